@@ -239,6 +239,12 @@ impl From<Url<'_>> for String {
     }
 }
 
+/// Encodes pairs of name and value as the query of a URL.
+pub(crate) fn encode_query(parameters: &[(&str, &str)]) -> String {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.extend_pairs(parameters).finish()
+}
+
 /// Returns a path without its leading `/console/`.
 pub(crate) fn below_console(path: &str) -> &str {
     path.trim_start_matches(&format!("{CONSOLE}/"))

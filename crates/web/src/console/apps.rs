@@ -19,8 +19,8 @@ mod saml;
 pub(super) mod tried;
 
 use quorid_directory::{
-    API_ADDRESS, APP_ADDRESS, APP_NAME, AttributeEdit, AttributeNumber, AttributeValue,
-    DirectoryObject, EditAction, ObjectId, ObjectKind, ObjectSelector, Role, TokenPurpose,
+    API_ADDRESS, APP_ADDRESS, APP_NAME, AttributeValue, DirectoryObject, ObjectId, ObjectKind,
+    ObjectSelector, Role, TokenPurpose,
     access::OpenTo,
     app::{App, Kind, Protocol, uses_saml},
     client::usual_id,
@@ -30,9 +30,7 @@ use quorid_oidc::{
     AUTHORIZE_PATH, INTROSPECT_PATH, JWKS_PATH, LOGOUT_PATH, OPENID_CONFIGURATION_PATH, TOKEN_PATH,
     USERINFO_PATH,
 };
-use quorid_service::{
-    ChangeRequest, Reader, ServiceError, SsoApp, SsoAppListItem, SsoAvailability,
-};
+use quorid_service::{Reader, ServiceError, SsoApp, SsoAppListItem, SsoAvailability};
 
 use self::group_picker::GroupPicker;
 use super::{
@@ -60,7 +58,7 @@ pub(super) fn path(app: &ObjectId) -> Url<'static> {
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Applications");
     let is_admin = visit.has(Role::Operator);
-    if is_admin && matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
+    if is_admin && !visit.has_sso()? {
         return Ok(Reply::Page(page.section(how_to_set_up())));
     }
     if visit.query.get("done") == "deleted" {
@@ -73,11 +71,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         let parsed = App::parse(&service);
         let kinds = parsed.kinds();
         let open_to = reading.open_to(&service).await?;
-        let mut groups: Vec<_> = open_to
-            .groups()
-            .iter()
-            .map(|group| group.name().to_owned())
-            .collect();
+        let names = open_to.groups().iter().map(|group| group.name().to_owned());
+        let mut groups: Vec<_> = names.collect();
         if groups.is_empty() && kinds != [Kind::Machine] {
             let open = match open_to {
                 OpenTo::Groups(_) => "nobody",
@@ -112,11 +107,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         _ => String::new(),
     };
     let head = &["Name", "Type", "Client ID", "Assigned to", "Status"];
-    let table = HtmlTable::new(
-        head,
-        "There are no applications yet. Add one from the catalog.",
-        rows,
-    );
+    let empty = "There are no applications yet. Add one from the catalog.";
+    let table = HtmlTable::new(head, empty, rows);
     if is_admin {
         page = page.button("Add application", Url::NewApp);
     }
@@ -187,23 +179,6 @@ fn reference(app: &ObjectId) -> AttributeValue {
     AttributeValue::Text(app.to_string())
 }
 
-/// Changes an attribute by which a group refers to apps.
-async fn change_group(
-    visit: &Visit,
-    group: ObjectId,
-    attribute: AttributeNumber,
-    action: EditAction,
-) -> Result<(), ServiceError> {
-    let edit = AttributeEdit { attribute, action };
-    let change = ChangeRequest::new(ObjectSelector::GroupId(group), vec![edit]);
-    visit
-        .service()
-        .objects()
-        .modify(&visit.caller, change)
-        .await?;
-    Ok(())
-}
-
 /// Creates a client secret for an app, and shows it only this once, with the app's other settings.
 async fn with_secret(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     // Read first: an error after the secret was created would lose it.
@@ -211,7 +186,7 @@ async fn with_secret(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, 
     match tokens::create(visit, selector, TokenPurpose::ClientSecret).await {
         Ok(created) => secret_page(visit, &app, &created.text).map(Reply::Page),
         Err(error) => {
-            let (status, text) = error.shown();
+            let (status, text) = error.status_and_text();
             let page = page(visit, selector, None).await?;
             Ok(Reply::Page(page.error(status, text)))
         }
@@ -289,11 +264,7 @@ pub(super) async fn page(
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let app = find(&reading, selector)?;
-    let allowed = visit
-        .service()
-        .permissions()
-        .allowed_actions(&visit.caller, &app)
-        .await?;
+    let allowed = visit.allowed_actions(&app).await?;
     let mut page = Page::new(display_name(&app));
     page.avatar = Some(avatar(visit, &app));
     if visit.query.get("done") == "created" {
@@ -319,15 +290,10 @@ pub(super) async fn page(
     } else {
         settings.folded()
     };
-    let setup = tried::section(&app)
-        .into_iter()
-        .chain(presets)
-        .chain([settings]);
-    page.add_tab(
-        "setup",
-        "Setup",
-        setup.chain(endpoints.map(PageSection::folded)),
-    );
+    let mut setup: Vec<_> = tried::section(&app).into_iter().chain(presets).collect();
+    setup.push(settings);
+    setup.extend(endpoints.map(PageSection::folded));
+    page.add_tab("setup", "Setup", setup);
 
     let parsed = App::parse(&app);
     let mut assignments = Vec::new();
@@ -343,26 +309,15 @@ pub(super) async fn page(
     page.add_tab("access", "Access", assignments);
     let is_oauth = parsed.protocol == Protocol::Oauth;
     if !parsed.is_public && is_oauth {
-        page.add_tab(
-            "credentials",
-            "Credentials",
-            [secrets(visit, selector, &app).await?],
-        );
+        let secrets = secrets(visit, selector, &app).await?;
+        page.add_tab("credentials", "Credentials", [secrets]);
     }
     let level = reading.level()?;
-    let claims = [preview::section(visit, &reading, &app).await?].into_iter();
-    page.add_tab(
-        "claims",
-        "Claims",
-        claims.chain(is_oauth.then(|| access::flows(&app, level))),
-    );
-    let details = details::section(
-        visit,
-        &reading,
-        &app,
-        &allowed.attributes,
-        submitted.as_ref(),
-    )?;
+    let mut claims = vec![preview::section(visit, &reading, &app).await?];
+    claims.extend(is_oauth.then(|| access::flows(&app, level)));
+    page.add_tab("claims", "Claims", claims);
+    let editable = &allowed.attributes;
+    let details = details::section(visit, &reading, &app, editable, submitted.as_ref())?;
     page.add_tab("options", "Options", [details]);
     page.tabs
         .push(PageLink::new("Provisioning", Url::Targets(app.id)));
@@ -419,9 +374,8 @@ pub(super) async fn change_secrets(
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     if tokens::revoke(visit).await? {
-        Ok(Reply::To(
-            subject::path_here(visit, selector).done(SECRET_REVOKED),
-        ))
+        let back = subject::path_here(visit, selector);
+        Ok(Reply::To(back.done(SECRET_REVOKED)))
     } else {
         with_secret(visit, selector).await
     }

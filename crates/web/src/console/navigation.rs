@@ -1,9 +1,8 @@
 //! The navigation of the console. Each entry is an area with one page, or with several as tabs.
 
 use quorid_directory::{REAL_NAME, Role};
-use quorid_service::ReadConsistency;
 
-use super::visit::Visit;
+use super::{groups::requests, visit::Visit};
 use crate::{
     html::{
         icons::Icon,
@@ -14,9 +13,17 @@ use crate::{
 
 /// An entry of the navigation. It leads to the first of its pages.
 struct Area {
+    /// Id of the message with the name.
     name: &'static str,
     icon: Icon,
     pages: Vec<(&'static str, Url<'static>)>,
+}
+
+impl Area {
+    fn link(&self, visit: &Visit) -> PageLink {
+        let (_, first_page) = self.pages[0];
+        PageLink::new(visit.language.text(self.name), first_page)
+    }
 }
 
 pub(super) fn frame(visit: &Visit) -> NavigationBar {
@@ -30,24 +37,20 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
         own: Vec::new(),
         tabs: Vec::new(),
         breadcrumb: Vec::new(),
-        search: if visit.path == "search" {
-            visit.query.get("q")
-        } else {
-            ""
-        }
-        .to_owned(),
+        search: String::new(),
         language: visit.language,
         seal: visit.seal.clone(),
     };
+    if visit.path == "search" {
+        visit.query.get("q").clone_into(&mut frame.search);
+    }
     if !is_admitted {
         return frame;
     }
     let mut areas = own_areas(visit);
     if frame.is_staff {
         let own = areas.drain(..);
-        frame.own = own
-            .map(|area| PageLink::new(area.name, area.pages[0].1))
-            .collect();
+        frame.own = own.map(|area| area.link(visit)).collect();
     }
     areas.extend(shared_areas(visit));
     let parent = parent(visit);
@@ -58,7 +61,7 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
             ..PageLink::new(name, *url)
         });
         let mut links: Vec<_> = links.collect();
-        let link = PageLink::new(area.name, area.pages[0].1);
+        let link = area.link(visit);
         let is_here = links.iter().any(|link| link.is_here);
         if is_here && is_top && links.len() > 1 {
             frame.tabs = links;
@@ -86,10 +89,8 @@ pub(super) async fn count_requests(visit: &Visit) {
     if visit.waiting_requests.get().is_some() {
         return;
     }
-    let delegation = visit.service().delegation();
-    let requests = delegation.membership_requests(&visit.caller, ReadConsistency::Stale);
-    if let Ok(requests) = requests.await {
-        let waiting = requests.value.iter().filter(|shown| shown.may_answer);
+    if let Ok(requests) = requests::list(visit).await {
+        let waiting = requests.iter().filter(|shown| shown.may_answer);
         visit.waiting_requests.get_or_init(|| waiting.count());
     }
 }
@@ -97,31 +98,25 @@ pub(super) async fn count_requests(visit: &Visit) {
 /// Creates an area from its pages, each with whether the visitor may open it. `None` if there is no
 /// such page.
 fn area(
-    visit: &Visit,
     name: &'static str,
     icon: Icon,
     pages: &[(&'static str, Url<'static>, bool)],
 ) -> Option<Area> {
     let allowed = pages.iter().filter(|(.., is_allowed)| *is_allowed);
     let pages: Vec<_> = allowed.map(|(name, url, _)| (*name, *url)).collect();
-    let name = visit.language.text(name);
+
     (!pages.is_empty()).then_some(Area { name, icon, pages })
+}
+
+/// Like [`area`], for a single page.
+fn page_area(name: &'static str, icon: Icon, url: Url<'static>, is_allowed: bool) -> Option<Area> {
+    area(name, icon, &[("", url, is_allowed)])
 }
 
 fn own_areas(visit: &Visit) -> Vec<Area> {
     let areas = [
-        area(
-            visit,
-            "frame-apps",
-            Icon::Apps,
-            &[("", Url::OwnApps, visit.has_apps())],
-        ),
-        area(
-            visit,
-            "frame-account",
-            Icon::User,
-            &[("", Url::Profile, true)],
-        ),
+        page_area("frame-apps", Icon::Apps, Url::OwnApps, visit.has_apps()),
+        page_area("frame-account", Icon::User, Url::Profile, true),
     ];
     areas.into_iter().flatten().collect()
 }
@@ -177,35 +172,15 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
         ("Backups", Url::Backups, is_admin),
     ];
     let areas = [
-        area(
-            visit,
-            "frame-dashboard",
-            Icon::Gauge,
-            &[("", Url::Console, is_help_desk)],
-        ),
-        area(visit, "frame-users", Icon::List, &users),
-        area(
-            visit,
-            "frame-groups",
-            Icon::Group,
-            &[("", Url::Groups, true)],
-        ),
-        area(visit, "frame-applications", Icon::Plug, &apps),
-        area(
-            visit,
-            "frame-requests",
-            Icon::Inbox,
-            &[("", Url::Requests, has_requests)],
-        ),
-        area(
-            visit,
-            "frame-reports",
-            Icon::Key,
-            &[("", Url::Report, is_auditor)],
-        ),
-        area(visit, "frame-logs", Icon::Clock, &logs),
-        area(visit, "frame-cluster", Icon::Servers, &cluster),
-        area(visit, "frame-settings", Icon::Sliders, &settings),
+        page_area("frame-dashboard", Icon::Gauge, Url::Console, is_help_desk),
+        area("frame-users", Icon::List, &users),
+        page_area("frame-groups", Icon::Group, Url::Groups, true),
+        area("frame-applications", Icon::Plug, &apps),
+        page_area("frame-requests", Icon::Inbox, Url::Requests, has_requests),
+        page_area("frame-reports", Icon::Key, Url::Report, is_auditor),
+        area("frame-logs", Icon::Clock, &logs),
+        area("frame-cluster", Icon::Servers, &cluster),
+        area("frame-settings", Icon::Sliders, &settings),
     ];
     areas.into_iter().flatten().collect()
 }

@@ -5,13 +5,13 @@ use quorid_directory::{
     ObjectSelector, ROLE, Role, SearchFilter,
 };
 use quorid_languages::Language;
-use quorid_service::{ChangeRequest, CreateRequest, Reader, ServiceError};
+use quorid_service::{CreateRequest, Reader, ServiceError};
 
 use super::{
     Reply,
     model::{
         fields::role_label,
-        subject::{find_group, path},
+        subject::{find_group, link, path},
     },
     visit::Visit,
 };
@@ -99,7 +99,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 .hidden("role", role.as_str())
                 .hidden("remove", group.id);
             vec![
-                HtmlTableCell::link(group.name(), path(group.kind, group.id)),
+                link(group),
                 HtmlTableCell::button(
                     (role != Role::Operator || protected_group != Some(group.id)).then_some(remove),
                 ),
@@ -144,11 +144,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(role) = Role::parse(visit.form.get("role")) else {
         return reject("Choose a role.".to_owned()).await;
     };
-    let edit = |action| AttributeEdit {
-        attribute: ROLE,
-        action,
-    };
-    let (service, caller) = (visit.service(), &visit.caller);
+
     if let Ok(id) = visit.form.get("remove").parse() {
         if role == Role::Operator
             && only_admin_group(visit, &visit.reading().await?).await? == Some(id)
@@ -156,40 +152,32 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
             return reject("Nothing was changed: you would no longer be an admin.".to_owned())
                 .await;
         }
-        let edits = vec![edit(EditAction::Remove(vec![value(role)]))];
-        service
-            .objects()
-            .modify(
-                caller,
-                ChangeRequest::new(ObjectSelector::GroupId(id), edits),
-            )
-            .await?;
+        let remove = EditAction::Remove(vec![value(role)]);
+        let group = ObjectSelector::GroupId(id);
+        visit.edit(group, ROLE, remove).await?;
         return Ok(Reply::To(Url::Roles.done("saved")));
     }
     let name = match GroupName::parse(visit.form.get("group").trim()) {
         Ok(name) => name,
         Err(why) => return reject(problem::sentence(&why.to_string())).await,
     };
-    let mut edits = vec![edit(EditAction::Add(vec![value(role)]))];
+    let action = EditAction::Add(vec![value(role)]);
     let found = find_group(&visit.reading().await?, name.as_str())?;
     let id = match found {
         Some(group) => {
-            service
-                .objects()
-                .modify(
-                    caller,
-                    ChangeRequest::new(ObjectSelector::GroupId(group.id), edits),
-                )
-                .await?;
+            let target = ObjectSelector::GroupId(group.id);
+            visit.edit(target, ROLE, action).await?;
             group.id
         }
         None => {
-            edits.push(AttributeEdit::group_name(&name));
-            let created = service
-                .objects()
-                .create(caller, CreateRequest::new(ObjectKind::Group, edits))
-                .await?;
-            created.value.object.id
+            let add_role = AttributeEdit {
+                attribute: ROLE,
+                action,
+            };
+            let edits = vec![add_role, AttributeEdit::group_name(&name)];
+            let request = CreateRequest::new(ObjectKind::Group, edits);
+            let created = visit.service().objects().create(&visit.caller, request);
+            created.await?.value.object.id
         }
     };
     Ok(Reply::To(path(ObjectKind::Group, id).done("saved")))

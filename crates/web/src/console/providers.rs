@@ -4,9 +4,9 @@
 mod form;
 
 use http::StatusCode;
-use quorid_directory::{ObjectKind, ObjectSelector};
+use quorid_directory::ObjectSelector;
 use quorid_service::{
-    DeleteRequest, ReadConsistency, ServiceError,
+    ReadConsistency, ServiceError,
     providers::{Error, Preset, State, Status, why_not_fetched},
 };
 use strum::{Display, EnumString};
@@ -115,25 +115,15 @@ fn badge(state: &State) -> Badge {
 }
 
 fn links(status: &Status) -> String {
-    format!(
-        "{}{}",
-        status.links,
-        if status.links == Status::LINKS_MAX {
-            " or more"
-        } else {
-            ""
-        }
-    )
+    match status.links {
+        Status::LINKS_MAX => format!("{} or more", status.links),
+        links => links.to_string(),
+    }
 }
 
 pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     let providers = visit.service().providers();
-    let Some(preset) = Preset::parse(
-        visit
-            .form
-            .find("preset")
-            .unwrap_or(visit.query.get("preset")),
-    ) else {
+    let Some(preset) = Preset::parse(visit.parameter("preset")) else {
         return Ok(Reply::To(Url::Providers.into()));
     };
     let mut draft = Draft::new(preset);
@@ -157,16 +147,10 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     if !visit.is_form() {
         return Ok(Reply::Page(page));
     }
-    if !providers
-        .list(&visit.caller, Some(&settings.name))
-        .await?
-        .value
-        .is_empty()
-    {
-        return Ok(Reply::Page(page.error(
-            StatusCode::CONFLICT,
-            "An identity provider with this name already exists. Choose another name.",
-        )));
+    let existing = providers.list(&visit.caller, Some(&settings.name)).await?;
+    if !existing.value.is_empty() {
+        let text = "An identity provider with this name already exists. Choose another name.";
+        return Ok(page.error(StatusCode::CONFLICT, text).into());
     }
     Ok(save(visit, draft)
         .await
@@ -187,44 +171,24 @@ async fn save(visit: &Visit, draft: Draft) -> Result<Reply, Error> {
 }
 
 pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
-    let (service, caller) = (visit.service(), &visit.caller);
-    let Some(status) = service
-        .providers()
-        .list(caller, Some(name))
-        .await?
-        .value
-        .pop()
-    else {
+    let providers = visit.service().providers();
+    let caller = &visit.caller;
+    let Some(status) = providers.list(caller, Some(name)).await?.value.pop() else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     let action = visit.form.get(ACTION).parse();
     let mut draft = Draft::from_status(&status);
-    let page = page(
-        visit,
-        &status,
-        draft.form(visit, action == Ok(Action::Save)),
-    );
+    let form = draft.form(visit, action == Ok(Action::Save));
+    let page = page(visit, &status, form);
     let result = match action {
         Ok(Action::Save) => save(visit, draft).await,
-        Ok(Action::Test) => service
-            .providers()
-            .test(caller, name)
-            .await
-            .map(|()| Reply::To(Url::Provider(name).done("tested"))),
+        Ok(Action::Test) => {
+            let result = providers.test(caller, name).await;
+            result.map(|()| Reply::To(Url::Provider(name).done("tested")))
+        }
         Ok(Action::Remove) => {
             let target = ObjectSelector::AccountId(status.id);
-            service
-                .objects()
-                .delete(
-                    caller,
-                    DeleteRequest {
-                        target,
-                        expected_version: None,
-                        current_password: None,
-                        request: None,
-                    },
-                )
-                .await?;
+            visit.delete(target, None).await?;
             Ok(Reply::To(Url::Providers.done("removed")))
         }
         Err(_) => return Ok(Reply::Page(page)),
@@ -334,8 +298,5 @@ pub(super) async fn unlink(
         .providers()
         .unlink(&visit.caller, selector, provider)
         .await?;
-    Ok(Reply::To(format!(
-        "{}?done=saved",
-        subject::path(ObjectKind::User, account.id)
-    )))
+    Ok(Reply::To(Url::Account(account.id).done("saved")))
 }

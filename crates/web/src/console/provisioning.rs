@@ -23,7 +23,7 @@ use crate::{
         },
         problem,
     },
-    url::Url,
+    url::{Url, encode_query},
 };
 
 /// The choices for `scim_user_name`.
@@ -48,12 +48,7 @@ enum Action {
 
 /// The protocol that the form or the URL names.
 fn protocol(visit: &Visit) -> Option<Protocol> {
-    Protocol::parse(
-        visit
-            .form
-            .find("protocol")
-            .unwrap_or(visit.query.get("protocol")),
-    )
+    Protocol::parse(visit.parameter("protocol"))
 }
 
 pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
@@ -238,9 +233,7 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
         match targets.iter().find(|target| target.id.protocol == protocol) {
             Some(status) => page = with_target(page, visit, status),
             None => {
-                let query = form_urlencoded::Serializer::new(String::new())
-                    .extend_pairs([("protocol", protocol.as_str()), ("app", &name)])
-                    .finish();
+                let query = encode_query(&[("protocol", protocol.as_str()), ("app", &name)]);
                 page = page.link(
                     &format!("Add {}", label(protocol)),
                     Url::NewTarget.with_query(query),
@@ -252,7 +245,8 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
 }
 
 fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
-    let (app, protocol) = (status.id.app, status.id.protocol);
+    let app = status.id.app;
+    let protocol = status.id.protocol;
     let progress = &status.progress;
     let mut section = PageSection::new(label(protocol))
         .lead(problem::sentence(&status.explanation()))
@@ -301,14 +295,9 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
         return page;
     }
     let rows = status.failed_items.iter().map(|item| {
-        [
-            &item.name,
-            &item.group,
-            &item.error,
-            &visit.time(item.retry),
-        ]
-        .map(HtmlTableCell::text)
-        .into()
+        let retry = visit.time(item.retry);
+        let cells = [&item.name, &item.group, &item.error, &retry];
+        cells.map(HtmlTableCell::text).into()
     });
     let mut table = HtmlTable::new(&["Name", "In group", "Error", "Next attempt"], "", rows);
     let shown = status.failed_items.len() as u64;
@@ -318,8 +307,10 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
 
 /// Creates a row for each action that applies in the target's state.
 fn action_table(status: &Status) -> HtmlTable {
-    let (app, protocol) = (status.id.app, status.id.protocol);
-    let (deactivations, creations) = (status.progress.held, status.progress.held_creations);
+    let app = status.id.app;
+    let protocol = status.id.protocol;
+    let deactivations = status.progress.held;
+    let creations = status.progress.held_creations;
     let held = deactivations + creations;
     let approval = match creations {
         0 => format!("Deactivates {held} users in the app. The dry run lists them."),
@@ -328,7 +319,7 @@ fn action_table(status: &Status) -> HtmlTable {
         ),
     };
     let is_paused = matches!(status.state, State::Paused(_));
-    let is_scim = protocol == Protocol::Scim;
+
     let button = |name, action: Action| {
         HtmlTableCell::button(Some(
             ButtonForm::new(Url::Targets(app), name)
@@ -339,74 +330,49 @@ fn action_table(status: &Status) -> HtmlTable {
         ))
     };
     let link = |name, url| HtmlTableCell::link(name, protocol_url(url, protocol));
-    let rows = [
-        (
-            held > 0,
-            button("Approve", Action::Approve),
-            approval.as_str(),
-        ),
-        (
-            is_paused,
-            button("Resume", Action::Resume),
-            "Continues where provisioning stopped.",
-        ),
-        (
-            !is_paused && (status.failed > 0 || status.state == State::Failing),
-            button("Try again", Action::Resume),
-            "Retries now instead of waiting for the next attempt.",
-        ),
-        (
-            !is_paused,
-            button("Pause", Action::Pause),
-            "Nothing is sent until you resume.",
-        ),
-        (
-            true,
-            button("Test", Action::Test),
-            "Sends test requests that do not change anything.",
-        ),
-        (
-            true,
-            link("Dry run", Url::TargetPlan(app)),
-            "Lists what would be sent next.",
-        ),
-        (
-            status.namesakes > 0,
-            HtmlTableCell::link(
-                "Existing users",
-                format!("{}&existing", protocol_url(Url::TargetPlan(app), protocol)),
-            ),
-            "Lists the users whose account in the app is not managed by Quorid.",
-        ),
-        (
-            !is_scim,
-            link("Replace the header", Url::TargetHeader(app)),
-            if status.header_fingerprint.is_empty() {
-                "The webhooks have no authentication header."
-            } else {
-                "The webhooks have an authentication header."
-            },
-        ),
-        (
-            is_scim,
-            button("Compare", Action::Compare),
-            "Reads the app's users and groups now, and repairs the differences.",
-        ),
-        (
-            true,
-            link("Replace the secret", Url::TargetSecret(app)),
-            if is_scim {
-                "Sets a new token."
-            } else {
-                "For one day, webhooks are also signed with the old secret."
-            },
-        ),
-        (
-            is_paused,
-            button("Remove", Action::Remove),
-            "Stops provisioning. The app keeps its current data.",
-        ),
-    ]
-    .map(|(is_shown, action, effect)| is_shown.then(|| vec![action, HtmlTableCell::text(effect)]));
-    HtmlTable::new(&["Action", "Effect"], "", rows.into_iter().flatten())
+    let mut rows = Vec::new();
+    let mut add = |action, effect: &str| rows.push(vec![action, HtmlTableCell::text(effect)]);
+    if held > 0 {
+        add(button("Approve", Action::Approve), &approval);
+    }
+    if is_paused {
+        let effect = "Continues where provisioning stopped.";
+        add(button("Resume", Action::Resume), effect);
+    } else {
+        if status.failed > 0 || status.state == State::Failing {
+            let effect = "Retries now instead of waiting for the next attempt.";
+            add(button("Try again", Action::Resume), effect);
+        }
+        let effect = "Nothing is sent until you resume.";
+        add(button("Pause", Action::Pause), effect);
+    }
+    let effect = "Sends test requests that do not change anything.";
+    add(button("Test", Action::Test), effect);
+    let effect = "Lists what would be sent next.";
+    add(link("Dry run", Url::TargetPlan(app)), effect);
+    if status.namesakes > 0 {
+        let url = format!("{}&existing", protocol_url(Url::TargetPlan(app), protocol));
+        let effect = "Lists the users whose account in the app is not managed by Quorid.";
+        add(HtmlTableCell::link("Existing users", url), effect);
+    }
+    let replace_secret = link("Replace the secret", Url::TargetSecret(app));
+    if protocol == Protocol::Scim {
+        let effect = "Reads the app's users and groups now, and repairs the differences.";
+        add(button("Compare", Action::Compare), effect);
+        add(replace_secret, "Sets a new token.");
+    } else {
+        let effect = if status.header_fingerprint.is_empty() {
+            "The webhooks have no authentication header."
+        } else {
+            "The webhooks have an authentication header."
+        };
+        add(link("Replace the header", Url::TargetHeader(app)), effect);
+        let effect = "For one day, webhooks are also signed with the old secret.";
+        add(replace_secret, effect);
+    }
+    if is_paused {
+        let effect = "Stops provisioning. The app keeps its current data.";
+        add(button("Remove", Action::Remove), effect);
+    }
+    HtmlTable::new(&["Action", "Effect"], "", rows)
 }

@@ -1,7 +1,7 @@
 //! The routes of the web console: who may use each path, and the page or form that answers it.
 
 use http::{HeaderMap, StatusCode};
-use quorid_directory::{ObjectId, ObjectSelector, Role, app::Kind};
+use quorid_directory::{ObjectId, ObjectKind, ObjectSelector, Role, app::Kind};
 use quorid_frontend::route_table::HttpRouteTable;
 use quorid_runtime::seams::BoxFuture;
 use quorid_service::ServiceError;
@@ -123,7 +123,10 @@ routes! {
     ForgetDevice for All { POST: factors::answer(visit, FactorPage::ForgetDevice).await? }
 
     Accounts for Admitted { GET: lists::search(visit, ListKind::Users).await? }
-    NewAccount for Admitted { GET: objects::new(visit, false).await?, POST: objects::create(visit, false).await? }
+    NewAccount for Admitted {
+        GET: objects::new(visit, ObjectKind::User).await?,
+        POST: objects::create(visit, ObjectKind::User).await?,
+    }
     Selection for Admitted { POST: lists::selection::act(visit, ListKind::Users).await? }
     ServiceAccounts for Admitted { GET: lists::search(visit, ListKind::ServiceAccounts).await? }
     ServiceAccountSelection for Admitted { POST: lists::selection::act(visit, ListKind::ServiceAccounts).await? }
@@ -152,7 +155,10 @@ routes! {
     LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
 
     Groups for Admitted { GET: lists::search(visit, ListKind::Groups).await? }
-    NewGroup for Admitted { GET: objects::new(visit, true).await?, POST: objects::create(visit, true).await? }
+    NewGroup for Admitted {
+        GET: objects::new(visit, ObjectKind::Group).await?,
+        POST: objects::create(visit, ObjectKind::Group).await?,
+    }
     Group for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
     EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }
     GroupHistory for Admitted { GET: changes::history(visit, named).await? }

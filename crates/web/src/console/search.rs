@@ -9,14 +9,14 @@ use super::{
     apps,
     model::{
         lists::scan::by_text,
-        subject::{avatar, path},
+        subject::{self, avatar},
     },
     self_service::own_apps::APPS_MAX,
     visit::Visit,
 };
 use crate::{
     html::page::{HtmlTable, HtmlTableCell, Page, PageLink, PageSection, shortened},
-    url::Url,
+    url::{Url, encode_query},
 };
 
 /// Maximum number of results of each kind.
@@ -31,9 +31,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         return Ok(page.lead(language.text("frame-search")));
     }
     let reading = visit.reading().await?;
-    let query = form_urlencoded::Serializer::new(String::new())
-        .append_pair("q", text)
-        .finish();
+    let query = encode_query(&[("q", text)]);
     let mut add = |title, head: &[&'static str], rows: Vec<_>, all: String| {
         if !rows.is_empty() {
             let more = (rows.len() > RESULTS_MAX)
@@ -52,12 +50,8 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         vec![link(user), name, email]
     });
     let head = ["profile-login-name", "desk-name", "desk-mail"];
-    add(
-        "frame-users",
-        &head,
-        rows.collect(),
-        Url::Accounts.with_query(&query),
-    );
+    let all = Url::Accounts.with_query(&query);
+    add("frame-users", &head, rows.collect(), all);
 
     let groups = by_text(&reading, ObjectKind::GROUPS, text, RESULTS_MAX + 1).await?;
     let rows = groups.iter().map(|group| {
@@ -65,12 +59,8 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         vec![link(group), HtmlTableCell::text(description)]
     });
     let head = ["desk-name", "profile-description"];
-    add(
-        "frame-groups",
-        &head,
-        rows.collect(),
-        Url::Groups.with_query(&query),
-    );
+    let all = Url::Groups.with_query(&query);
+    add("frame-groups", &head, rows.collect(), all);
 
     if visit.has(Role::Auditor) {
         let words = WildcardTextPattern::search_words(text);
@@ -82,12 +72,9 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 .all(|word| names.iter().any(|name| word.matches(name)))
         });
         let rows = found.map(|app| vec![apps::link(visit, app), HtmlTableCell::text(&app.address)]);
-        add(
-            "frame-applications",
-            &["desk-name", "desk-url"],
-            rows.collect(),
-            Url::AllApps.into(),
-        );
+        let head = ["desk-name", "desk-url"];
+        let all = Url::AllApps.to_string();
+        add("frame-applications", &head, rows.collect(), all);
     }
     if page.sections.is_empty() {
         page = page.lead(language.text("desk-nothing-found"));
@@ -96,5 +83,5 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 fn link(object: &DirectoryObject) -> HtmlTableCell {
-    HtmlTableCell::link(object.name(), path(object.kind, object.id)).with_avatar(avatar(object))
+    subject::link(object).with_avatar(avatar(object))
 }

@@ -4,11 +4,14 @@ use std::sync::{Arc, OnceLock};
 
 use http::HeaderMap;
 use quorid_api::Client;
-use quorid_directory::{Role, Time, ZONE};
+use quorid_directory::{
+    AttributeEdit, AttributeNumber, DirectoryObject, EditAction, ObjectSelector, Revision, Role,
+    Time, ZONE,
+};
 use quorid_languages::Language;
 use quorid_service::{
-    Caller, DirectoryService, LoginCredentials, ReadConsistency, Reader, ServiceError, SessionUser,
-    SsoAvailability,
+    AllowedObjectActions, Caller, ChangeRequest, DeleteRequest, DirectoryService, LoginCredentials,
+    ReadConsistency, Reader, ServiceError, SessionUser, SsoAvailability,
 };
 use subtle::ConstantTimeEq as _;
 
@@ -98,9 +101,15 @@ impl Visit {
         sent.ct_eq(self.seal.as_bytes()).into()
     }
 
+    /// Value of a form field, or else of the query parameter with this name. Empty if both are
+    /// missing.
+    pub(super) fn parameter(&self, name: &str) -> &str {
+        self.form.find(name).unwrap_or(self.query.get(name))
+    }
+
     /// Key of the tab that the visitor has asked for, or has sent a form from.
     pub(super) fn tab(&self) -> &str {
-        self.form.find(TAB).unwrap_or(self.query.get(TAB))
+        self.parameter(TAB)
     }
 
     /// Formats a time in the visitor's time zone.
@@ -117,19 +126,69 @@ impl Visit {
         &self.web.service
     }
 
-    /// Returns an API client for executing plans, with the permissions of `caller`.
-    pub(super) fn client(&self, caller: Caller) -> Client {
+    /// Returns an API client for executing plans, with the visitor's permissions.
+    pub(super) fn client(&self) -> Client {
+        self.client_as(self.caller.clone())
+    }
+
+    /// Like [`client`](Self::client), with the permissions of `caller`.
+    pub(super) fn client_as(&self, caller: Caller) -> Client {
         (self.web.local_client)(caller)
     }
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because
     /// the session check has already waited for all changes acknowledged before the request.
     pub(super) async fn reading(&self) -> Result<Reader, ServiceError> {
-        let reading = self
-            .service()
-            .objects()
-            .reading(&self.caller, ReadConsistency::Stale);
-        reading.await
+        let objects = self.service().objects();
+        objects.reading(&self.caller, ReadConsistency::Stale).await
+    }
+
+    /// Changes an object with the visitor's permissions.
+    pub(super) async fn modify(&self, change: ChangeRequest) -> Result<(), ServiceError> {
+        let objects = self.service().objects();
+        objects.modify(&self.caller, change).await.map(drop)
+    }
+
+    /// Like [`modify`](Self::modify), for one attribute.
+    pub(super) async fn edit(
+        &self,
+        target: ObjectSelector,
+        attribute: AttributeNumber,
+        action: EditAction,
+    ) -> Result<(), ServiceError> {
+        let edit = AttributeEdit { attribute, action };
+        self.modify(ChangeRequest::new(target, vec![edit])).await
+    }
+
+    /// Deletes an object with the visitor's permissions.
+    pub(super) async fn delete(
+        &self,
+        target: ObjectSelector,
+        expected_version: Option<Revision>,
+    ) -> Result<(), ServiceError> {
+        let request = DeleteRequest {
+            target,
+            expected_version,
+            current_password: None,
+            request: None,
+        };
+        let objects = self.service().objects();
+        objects.delete(&self.caller, request).await.map(drop)
+    }
+
+    /// Returns what the visitor may do with an object.
+    pub(super) async fn allowed_actions(
+        &self,
+        object: &DirectoryObject,
+    ) -> Result<AllowedObjectActions, ServiceError> {
+        let permissions = self.service().permissions();
+        permissions.allowed_actions(&self.caller, object).await
+    }
+
+    /// Whether single sign-on is set up, even if this server does not have its secret yet.
+    pub(super) fn has_sso(&self) -> Result<bool, ServiceError> {
+        let availability = self.service().sso().availability()?;
+        Ok(!matches!(availability, SsoAvailability::Off))
     }
 
     /// Whether the visitor has this role, or one that includes it.
@@ -155,10 +214,6 @@ impl Visit {
     /// Whether the web console shows its pages for apps: single sign-on is set up, or the visitor
     /// is an admin, who can set it up.
     pub(super) fn has_apps(&self) -> bool {
-        self.has(Role::Operator)
-            || !matches!(
-                self.service().sso().availability(),
-                Ok(SsoAvailability::Off)
-            )
+        self.has(Role::Operator) || self.has_sso().unwrap_or(true)
     }
 }

@@ -4,18 +4,23 @@ use quorid_directory::has_second_factor;
 use quorid_languages::Language;
 use quorid_service::SessionUser;
 
-use crate::{Web, html::page::PageSection, login, url::Url};
+use crate::{
+    Web,
+    html::page::PageSection,
+    login,
+    url::{Url, encode_query},
+};
 
 /// Returns the URL path at which a user adds a second factor, and then continues at `next`.
 pub(crate) fn path(next: &str) -> String {
     with_next(Url::Factors, next)
 }
 
+/// Adds the parameter `next` to a URL, unless it is empty.
 pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
-    let mut query = form_urlencoded::Serializer::new(String::new());
     match next {
         "" => url.into(),
-        next => url.with_query(query.append_pair("next", next).finish()),
+        next => url.with_query(encode_query(&[("next", next)])),
     }
 }
 
@@ -38,20 +43,21 @@ pub(crate) fn how_to_confirm(
         (true, true) => "factors-confirm-source-by-mail",
         (true, false) => "factors-confirm-source-by-administrator",
     };
-    let lead = language.text("factors-confirm-lead");
+    let open_link = if has_source {
+        "factors-confirm-source-open"
+    } else {
+        "factors-confirm-open"
+    };
+    let finish = if has_second_factor(&user.account) {
+        "factors-confirm-log-in"
+    } else {
+        "factors-confirm-add"
+    };
     let section = PageSection::new(language.text("factors-confirm"))
-        .lead(lead)
+        .lead(language.text("factors-confirm-lead"))
         .item(language.text(get_link))
-        .item(language.text(if has_source {
-            "factors-confirm-source-open"
-        } else {
-            "factors-confirm-open"
-        }))
-        .item(if has_second_factor(&user.account) {
-            language.text("factors-confirm-log-in")
-        } else {
-            language.text("factors-confirm-add")
-        });
+        .item(language.text(open_link))
+        .item(language.text(finish));
     if !gets_email {
         return section;
     }

@@ -254,7 +254,7 @@ pub(crate) async fn disable_page(
     if !allowed.attributes.contains(&DISABLED) {
         return Ok(page.forbidden("problem-forbidden"));
     }
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let draft = Draft::default();
     let drafted = reports::draft_disabling(&client.drafting(&draft), &object, true).await;
     let form = PageForm::new(Url::Account(object.id), language.text("desk-disable"))

@@ -240,7 +240,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         .map_err(|why| format!("The file cannot be read: {}.", file::for_console(&why)))
     {
         Ok((state, lines)) => {
-            let client = visit.client(visit.caller.clone()).dry_run();
+            let client = visit.client().dry_run();
             let state = Mutex::new(state);
             if let Err(error) = run::import(lines, client, true, &state).await {
                 let (status, why) = problem::of_plan(&error)?;

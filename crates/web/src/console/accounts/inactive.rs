@@ -122,9 +122,6 @@ async fn save(visit: &Visit) -> quorid_plans::Result {
             value: Some(value),
         });
     }
-    visit
-        .client(visit.caller.clone())
-        .change_settings(changes, None)
-        .await?;
+    visit.client().change_settings(changes, None).await?;
     Ok(())
 }

@@ -2,16 +2,16 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, EditAction, FeatureLevel, OPEN_TO, OPENS_APP,
-    ObjectId, ObjectKind, ObjectSelector,
+    AttributeValue, DirectoryObject, EditAction, FeatureLevel, OPEN_TO, OPENS_APP, ObjectId,
+    ObjectSelector,
     access::{EVERYBODY, GROUPS, OpenTo},
     app::{App, Kind},
     client::{self, Flow},
     is_app,
 };
-use quorid_service::{ChangeRequest, Reader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 
-use super::{GroupPicker, change_group, page, path, reference};
+use super::{GroupPicker, page, path, reference};
 use crate::{
     console::{
         Reply,
@@ -34,14 +34,8 @@ pub(super) fn flows(app: &DirectoryObject, level: FeatureLevel) -> PageSection {
     if !is_app(app) {
         return section;
     }
-    section.fact(
-        "PKCE",
-        if client::needs_pkce(app) {
-            "required"
-        } else {
-            "optional"
-        },
-    )
+    let needs_pkce = client::needs_pkce(app);
+    section.fact("PKCE", if needs_pkce { "required" } else { "optional" })
 }
 
 /// Creates the section with an app's assigned groups, and the section that gives all users access.
@@ -72,10 +66,7 @@ pub(super) async fn groups(
         let remove = ButtonForm::new(to.clone(), "Remove")
             .about(group.name())
             .hidden("remove", group.id);
-        vec![
-            HtmlTableCell::link(group.name(), subject::path(ObjectKind::Group, group.id)),
-            HtmlTableCell::button(Some(remove)),
-        ]
+        vec![subject::link(group), HtmlTableCell::button(Some(remove))]
     });
     let table = HtmlTable::new(&["Group", "Action"], "", rows);
     let add = PageForm::new(to.clone(), "Add").field(picker.field("add", "Add a group", ""));
@@ -100,21 +91,13 @@ pub(crate) async fn change(
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
-    let app = reading
-        .find(selector)?
-        .ok_or_else(|| subject::missing(&reading, selector))?;
+    let app = subject::get(&reading, selector)?;
     let open_to = reading.open_to(&app).await?;
     let name = visit.form.get("add").trim();
     let added = find_group(&reading, name)?;
     drop(reading);
-    let remove = |group| {
-        change_group(
-            visit,
-            group,
-            OPENS_APP,
-            EditAction::Remove(vec![reference(&app.id)]),
-        )
-    };
+    let edit_group = |group, action| visit.edit(ObjectSelector::GroupId(group), OPENS_APP, action);
+    let remove = |group| edit_group(group, EditAction::Remove(vec![reference(&app.id)]));
     if visit.form.get("open") == EVERYBODY {
         // Allow everyone before removing the groups, so that their members never lose access.
         set_open_to(visit, selector, EVERYBODY).await?;
@@ -124,13 +107,7 @@ pub(crate) async fn change(
     } else if let Ok(group) = visit.form.get("remove").parse::<ObjectId>() {
         remove(group).await?;
     } else if let Some(group) = added {
-        change_group(
-            visit,
-            group.id,
-            OPENS_APP,
-            EditAction::Add(vec![reference(&app.id)]),
-        )
-        .await?;
+        edit_group(group.id, EditAction::Add(vec![reference(&app.id)])).await?;
         // If the group already listed the app, the edit above was a no-op and has not restricted
         // access.
         if app.text(OPEN_TO) == EVERYBODY {
@@ -138,22 +115,13 @@ pub(crate) async fn change(
         }
     } else {
         let text = format!("There is no group \"{name}\". Nothing was changed.");
-        return Ok(Reply::Page(
-            page(visit, selector, None)
-                .await?
-                .error(StatusCode::NOT_FOUND, text),
-        ));
+        let page = page(visit, selector, None).await?;
+        return Ok(page.error(StatusCode::NOT_FOUND, text).into());
     }
     Ok(Reply::To(path(&app.id).done("saved")))
 }
 
 async fn set_open_to(visit: &Visit, app: &ObjectSelector, value: &str) -> Result<(), ServiceError> {
-    let edit = AttributeEdit::set(OPEN_TO, AttributeValue::Text(value.to_owned()));
-    let change = ChangeRequest::new(app.clone(), vec![edit]);
-    visit
-        .service()
-        .objects()
-        .modify(&visit.caller, change)
-        .await
-        .map(drop)
+    let action = EditAction::Replace(vec![AttributeValue::Text(value.to_owned())]);
+    visit.edit(app.clone(), OPEN_TO, action).await
 }

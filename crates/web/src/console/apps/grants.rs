@@ -8,7 +8,7 @@ use quorid_directory::{
 };
 use quorid_service::{Reader, ServiceError};
 
-use super::{GRANTED, GroupPicker, change_group, find, page, path};
+use super::{GRANTED, GroupPicker, find, page, path};
 use crate::{
     console::{
         Reply,
@@ -62,15 +62,11 @@ pub(super) async fn sections(
 
     let kinds = App::parse(app).kinds();
     let rows = role_grants.map(|grant| row(app, &grant.value[prefix.len()..], grant));
-    let roles = kinds
-        .iter()
-        .any(|kind| *kind != Kind::Machine)
-        .then(|| roles(visit, app, picker, rows));
+    let has_roles = kinds.iter().any(|kind| *kind != Kind::Machine);
+    let roles = has_roles.then(|| roles(visit, app, picker, rows));
     let is_api = kinds.contains(&Kind::Api);
-    Ok((
-        is_api.then(|| self::scopes(visit, app, picker, &scopes, scope_rows)),
-        roles,
-    ))
+    let scopes = is_api.then(|| self::scopes(visit, app, picker, &scopes, scope_rows));
+    Ok((scopes, roles))
 }
 
 fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCell> {
@@ -81,7 +77,7 @@ fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCel
         .hidden("grant", value);
     vec![
         HtmlTableCell::text(name),
-        HtmlTableCell::link(group.name(), subject::path(group.kind, group.id)),
+        subject::link(group),
         HtmlTableCell::button(Some(remove)),
     ]
 }
@@ -147,11 +143,12 @@ pub(crate) async fn change(
 ) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = find(&reading, selector)?;
-    let requested = requested(visit, &reading, &app)?;
+    let edit = parse_form(visit, &reading, &app)?;
     drop(reading);
-    match requested {
+    match edit {
         Ok((group, action)) => {
-            change_group(visit, group, GRANTS, action).await?;
+            let group = ObjectSelector::GroupId(group);
+            visit.edit(group, GRANTS, action).await?;
             Ok(Reply::To(path(&app.id).done(GRANTED)))
         }
         Err((status, why)) => {
@@ -165,7 +162,8 @@ pub(crate) async fn change(
 /// A group and the edit of its grants, or the status and text of an error.
 type GrantEdit = Result<(ObjectId, EditAction), (StatusCode, String)>;
 
-fn requested(
+/// Reads from the form which grant of which group it adds or removes.
+fn parse_form(
     visit: &Visit,
     reading: &Reader,
     app: &DirectoryObject,

@@ -12,7 +12,7 @@ use quorid_plans::app::{
     spec::AppSpec,
 };
 use quorid_presets::{SamlPreset, SsoAppPreset};
-use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
+use quorid_service::{ChangeRequest, Fault, Reader, ServiceError};
 
 use super::{
     catalog, find, how_to_set_up, page, path,
@@ -166,12 +166,12 @@ pub(crate) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceErro
     let is_chosen = kind != Kind::App
         || preset_names(visit, kind).is_some()
         || visit.query.find("protocol").is_some();
-    let page = match visit.service().sso().availability()? {
-        SsoAvailability::Off => Page::new("Add application").section(how_to_set_up()),
-        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing if is_chosen => {
-            form_page(visit, kind, &FormFieldErrors::new()).await?
-        }
-        SsoAvailability::Ready(_) | SsoAvailability::SecretMissing => catalog::page(),
+    let page = if !visit.has_sso()? {
+        Page::new("Add application").section(how_to_set_up())
+    } else if is_chosen {
+        form_page(visit, kind, &FormFieldErrors::new()).await?
+    } else {
+        catalog::page()
     };
     Ok(Reply::Page(page))
 }
@@ -210,14 +210,12 @@ async fn form_page(
         Some(input)
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
-    let mut form_fields: Vec<_> = saml_preset
-        .map(|preset| {
-            HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
-                .with_help(format!("Enter {}.", preset.tenant))
-                .required()
-        })
-        .into_iter()
-        .collect();
+    let mut form_fields = Vec::new();
+    if let Some(preset) = saml_preset {
+        let tenant = HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT));
+        let help = format!("Enter {}.", preset.tenant);
+        form_fields.push(tenant.with_help(help).required());
+    }
     form_fields.extend(attributes.iter().filter_map(attribute_field));
     let has_metadata = needs_metadata(visit, kind);
     form_fields.extend(has_metadata.then(|| saml::metadata_field(visit)));
@@ -339,7 +337,7 @@ pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceEr
 async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     let mut pasted = Pasted::default();
     let spec = spec(visit, &visit.reading().await?, kind, &mut pasted)?.check(&pasted)?;
-    let client = visit.client(confirmation::caller(visit)?);
+    let client = visit.client_as(confirmation::caller(visit)?);
     let plan = Plan::single(spec, Mode::Add, &client, &pasted).await?;
     // Reject an existing name. Otherwise a service account would become the app and keep its
     // groups, or an existing app would be reported as created.
@@ -348,10 +346,8 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
             "the name `{}` already belongs to an account; choose another one",
             plan.spec.name
         );
-        return Err(CreateError::Other(
-            StatusCode::CONFLICT,
-            problem::sentence(&text),
-        ));
+        let text = problem::sentence(&text);
+        return Err(CreateError::Other(StatusCode::CONFLICT, text));
     }
     let mut groups_to_join = Vec::new();
     if kind == Kind::Machine {
@@ -378,7 +374,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     let mut warnings = plan.warnings;
     for group in groups_to_join {
         let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), selector.clone());
-        if let Err(error) = visit.service().objects().modify(&visit.caller, join).await {
+        if let Err(error) = visit.modify(join).await {
             warnings.push(format!(
                 "the M2M app was not added to all its groups: {error}"
             ));
@@ -412,10 +408,8 @@ fn spec(
     let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
     let edits = edits.map_err(CreateError::Fields)?;
     let values = |attribute| {
-        edits
-            .iter()
-            .find(|edit| edit.attribute == attribute)
-            .map(plan::texts)
+        let edit = edits.iter().find(|edit| edit.attribute == attribute);
+        edit.map(plan::texts)
     };
     let value = |attribute| values(attribute)?.pop();
     let flag = |attribute| Some((attribute, is_true(&value(attribute)?)));

@@ -91,7 +91,7 @@ pub(crate) async fn of_edits(
     if !is_checked && !is_dry_run(visit) {
         return Ok(None);
     }
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let spec = CheckedSpec::with_attributes(app.username(), attributes);
     let mut plan = Plan::single(spec, Mode::Replace, &client, &Pasted::default()).await?;
     if is_dry_run(visit) {
@@ -108,27 +108,18 @@ pub(crate) async fn of_edits(
 
 /// Puts the changes that a form would make, and their effects, at the top of its page.
 pub(crate) async fn show(visit: &Visit, plan: &Plan, page: &mut Page) {
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let draft = Draft::default();
     let mut drafted = Plan::draft(&[plan], &client, &draft).await;
     // Groups grant roles by the name of the app.
-    if let Some(renamed) = plan
-        .changes
-        .iter()
-        .find(|change| change.name == "login_name")
-    {
+    let mut changes = plan.changes.iter();
+    if let Some(renamed) = changes.find(|change| change.name == "login_name") {
         let change = UpdateAccount {
             login_name: renamed.new.first().cloned(),
             ..UpdateAccount::of(AccountName::meant_by(&plan.spec.name))
         };
-        drafted = drafted.and(
-            client
-                .drafting(&draft)
-                .update_account(change)
-                .await
-                .map(drop)
-                .map_err(Into::into),
-        );
+        let result = client.drafting(&draft).update_account(change).await;
+        drafted = drafted.and(result.map(drop).map_err(Into::into));
     }
     let effects = reports::effects(&client, &draft, drafted).await;
     page.sections.splice(..0, [section(plan), effects]);

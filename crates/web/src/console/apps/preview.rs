@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    API_ADDRESS, DirectoryObject, ObjectId, ObjectSelector, Username,
+    API_ADDRESS, DirectoryObject, ObjectId, ObjectSelector,
     app::{App, Kind},
     is_api, is_app,
 };
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use super::{called_apis, clients, display_name, find, path};
 use crate::{
-    console::{Reply, visit::Visit},
+    console::{Reply, model::subject::find_account, visit::Visit},
     html::page::{
         FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
         SuggestionKind,
@@ -52,13 +52,8 @@ pub(super) async fn section(
     if !apis.is_empty() && (is_app(app) || !is_api(app)) {
         let apis = apis.iter();
         let apis = apis.map(|api| (api.text(API_ADDRESS), display_name(api)));
-        fields.push(
-            field("resource", "API").with_choices(
-                [("", "not specified in the request")]
-                    .into_iter()
-                    .chain(apis),
-            ),
-        );
+        let choices = [("", "not specified in the request")].into_iter();
+        fields.push(field("resource", "API").with_choices(choices.chain(apis)));
     }
     fields.push(
         field("requested", "Requested scopes")
@@ -115,12 +110,7 @@ fn request(
     };
     let account = match form.get("person").trim() {
         "" => Some(client),
-        typed => match Username::parse(typed) {
-            Ok(name) => reading
-                .find(&ObjectSelector::Username(name))?
-                .map(|object| object.id),
-            Err(_) => None,
-        },
+        typed => find_account(reading, typed)?.map(|account| account.id),
     };
     Ok(account.map(|account| PreviewRequest {
         app: ObjectSelector::AccountId(client),

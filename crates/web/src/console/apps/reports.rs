@@ -22,7 +22,7 @@ use crate::{
         },
         problem,
     },
-    url::Url,
+    url::{Url, encode_query},
 };
 
 /// Number of rows on a page.
@@ -71,20 +71,19 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     } else {
         BATCH as usize
     };
-    Ok(
-        match Table::read(&visit.client(visit.caller.clone()), question, rows_max).await {
-            Ok(table) if !is_download => page
-                .button("Download CSV", download)
-                .section(section(visit, &table))
-                .into(),
-            Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
-            Ok(_) => {
-                let why = "The report is too large to download. Choose an app, or use the command quorid access.";
-                page.invalid_input(why).into()
-            }
-            Err(error) => page.plan_error(&error)?.into(),
-        },
-    )
+    let table = Table::read(&visit.client(), question, rows_max).await;
+    Ok(match table {
+        Ok(table) if !is_download => page
+            .button("Download CSV", download)
+            .section(section(visit, &table))
+            .into(),
+        Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
+        Ok(_) => {
+            let why = "The report is too large to download. Choose an app, or use the command quorid access.";
+            page.invalid_input(why).into()
+        }
+        Err(error) => page.plan_error(&error)?.into(),
+    })
 }
 
 fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
@@ -129,15 +128,8 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
         }
         (None, filter) => {
             let days = filter.and_then(|days| days.parse::<u16>().ok());
-            let ago = |days| {
-                Time(
-                    visit
-                        .service()
-                        .time()
-                        .0
-                        .saturating_sub(u64::from(days) * DAY_MS),
-                )
-            };
+            let now_ms = visit.service().time().0;
+            let ago = |days| Time(now_ms.saturating_sub(u64::from(days) * DAY_MS));
             let is_unfiltered = ["account", "app", "group", "at"]
                 .into_iter()
                 .all(|name| field(name).is_none());
@@ -175,11 +167,7 @@ fn url_with(visit: &Visit, more: &[(&str, &str)]) -> String {
 
 fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     let given = fields.into_iter().filter(|(_, value)| !value.is_empty());
-    Url::Report.with_query(
-        form_urlencoded::Serializer::new(String::new())
-            .extend_pairs(given)
-            .finish(),
-    )
+    Url::Report.with_query(encode_query(&given.collect::<Vec<_>>()))
 }
 
 /// Creates one page of a batch of rows.
@@ -286,17 +274,15 @@ pub(crate) async fn draft_deletion(
 ) -> quorid_plans::Result {
     let id = object.id.uuid();
     if object.kind.is_account() {
-        drafting
-            .delete_account(DeleteAccount::of(AccountName::Id(id)))
-            .await?;
+        let request = DeleteAccount::of(AccountName::Id(id));
+        drafting.delete_account(request).await?;
     } else {
-        drafting
-            .delete_group(DeleteGroup {
-                group: GroupName::Id(id),
-                etag: None,
-                request_id: None,
-            })
-            .await?;
+        let request = DeleteGroup {
+            group: GroupName::Id(id),
+            etag: None,
+            request_id: None,
+        };
+        drafting.delete_group(request).await?;
     }
     Ok(())
 }

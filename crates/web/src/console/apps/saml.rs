@@ -12,11 +12,7 @@ use crate::{
 
 /// Whether the visitor has asked for the form of a new SAML app.
 pub(super) fn is_chosen(visit: &Visit) -> bool {
-    visit
-        .form
-        .find("protocol")
-        .unwrap_or(visit.query.get("protocol"))
-        == "saml"
+    visit.parameter("protocol") == "saml"
 }
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {

@@ -2,10 +2,10 @@
 //! them.
 
 use quorid_directory::{
-    AttributeEdit, DirectoryObject, EditAction, ObjectSelector,
+    DirectoryObject, EditAction, ObjectSelector,
     client::{AddressKind, TriedAddress, awaits_address},
 };
-use quorid_service::{ChangeRequest, ServiceError};
+use quorid_service::ServiceError;
 
 use super::page;
 use crate::{
@@ -90,11 +90,6 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         Some(_) => (kind.listed(), EditAction::Remove(vec![address])),
         None => (kind.registered(), EditAction::Add(vec![address])),
     };
-    let change = ChangeRequest::new(named.clone(), vec![AttributeEdit { attribute, action }]);
-    visit
-        .service()
-        .objects()
-        .modify(&visit.caller, change)
-        .await?;
+    visit.edit(named.clone(), attribute, action).await?;
     Ok(Reply::To(subject::path_here(visit, named).done("saved")))
 }

@@ -42,9 +42,10 @@ pub(crate) enum FactorPage {
 /// Returns the URL path at which the visitor continues after adding a required second factor. Empty
 /// if there is none.
 fn next(visit: &Visit) -> &str {
-    let next = visit.form.find("next").or(visit.query.find("next"));
-    next.filter(|next| !next.is_empty())
-        .map_or("", login::safe_next_path)
+    match visit.parameter("next") {
+        "" => "",
+        next => login::safe_next_path(next),
+    }
 }
 
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {

@@ -3,12 +3,12 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement,
-    ObjectKind, ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter, SettingChange,
-    Username, access::OpenTo, has_second_factor, is_app,
+    AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement, ObjectKind,
+    ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter, SettingChange, access::OpenTo,
+    has_second_factor, is_app,
 };
 use quorid_plans::requirement::{AffectedUser, Impact};
-use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
+use quorid_service::{Fault, Reader, ServiceError};
 
 use crate::{
     console::{
@@ -16,7 +16,7 @@ use crate::{
         model::{
             fields::consequence,
             lists::{PAGE, scan},
-            subject::{find_group, path},
+            subject::{find_account, find_group, path},
         },
         permissions,
         visit::Visit,
@@ -72,12 +72,7 @@ impl Scope {
             "everybody" => Ok(Self::Everybody),
             "roles" => Ok(Self::Roles),
             "app" => {
-                let named = Username::parse(name).ok().map(ObjectSelector::Username);
-                let found = named
-                    .map(|selector| reading.find(&selector))
-                    .transpose()?
-                    .flatten();
-                let app = found.filter(is_app).map(Self::App);
+                let app = find_account(reading, name)?.filter(is_app).map(Self::App);
                 app.ok_or_else(|| ScopeError::UnknownApp(name.to_owned()))
             }
             _ => {
@@ -217,7 +212,7 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
     let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows);
     page = page.table(table);
     let new = PageSection::new("New policy");
-    Ok(page.section(if has_sso(visit)? {
+    Ok(page.section(if visit.has_sso()? {
         new.form(form(&visit.query))
     } else {
         new.lead(WITHOUT_SSO)
@@ -226,13 +221,6 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
 }
 
 const WITHOUT_SSO: &str = "Users cannot set up MFA until single sign-on is set up.";
-
-fn has_sso(visit: &Visit) -> Result<bool, ServiceError> {
-    Ok(!matches!(
-        visit.service().sso().availability()?,
-        SsoAvailability::Off
-    ))
-}
 
 fn yes() -> AttributeValue {
     AttributeValue::Text("true".to_owned())
@@ -245,17 +233,13 @@ fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
         Scope::Group(group) => path(group.kind, group.id),
         Scope::App(app) => apps::path(&app.id),
     };
-    let mut remove = ButtonForm {
-        name: "Remove",
-        about: format!("the policy for {}", scope.description()),
-        to: Url::Requirements.into(),
-        hidden: scope.fields(requirement),
-    };
-    remove.hidden.push(("waive", "yes".to_owned()));
+    let mut remove = ButtonForm::new(Url::Requirements, "Remove")
+        .about(format!("the policy for {}", scope.description()));
+    remove.hidden = scope.fields(requirement);
     vec![
         HtmlTableCell::link(scope.description(), to),
         HtmlTableCell::text(names(requirement).1),
-        HtmlTableCell::button(Some(remove)),
+        HtmlTableCell::button(Some(remove.hidden("waive", "yes"))),
     ]
 }
 
@@ -336,11 +320,8 @@ async fn preview(
     } else {
         "No users are currently affected."
     };
-    let mut list = PageSection::new("Affected users").table(HtmlTable::new(
-        &["Username", "Name", "MFA"],
-        empty,
-        rows,
-    ));
+    let table = HtmlTable::new(&["Username", "Name", "MFA"], empty, rows);
+    let mut list = PageSection::new("Affected users").table(table);
     if users.len() > PAGE {
         list = list.lead(format!(
             "Showing the first {PAGE}, starting with users without MFA."
@@ -363,7 +344,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_required = visit.form.find("waive").is_none();
     let reading = visit.reading().await?;
     let scope = match Scope::parse(&reading, &visit.form)? {
-        Ok(_) if is_required && !has_sso(visit)? => Err(ScopeError::WithoutSso),
+        Ok(_) if is_required && !visit.has_sso()? => Err(ScopeError::WithoutSso),
         parsed => parsed,
     };
     let (service, caller) = (visit.service(), &visit.caller);
@@ -371,7 +352,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         Ok(scope) => scope,
         Err(why) => {
             let page = list(visit, &reading).await?;
-            return Ok(Reply::Page(page.invalid_input(why.to_string())));
+            return Ok(page.invalid_input(why.to_string()).into());
         }
     };
     drop(reading);
@@ -383,23 +364,13 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
             .change_settings(caller, vec![change], None)
             .await?;
     } else if let Scope::Group(holder) | Scope::App(holder) = scope {
-        let named = if holder.kind.is_account() {
-            ObjectSelector::AccountId(holder.id)
+        let target = ObjectSelector::from_id(holder.kind, holder.id);
+        let action = if is_required {
+            EditAction::Replace(vec![yes()])
         } else {
-            ObjectSelector::GroupId(holder.id)
+            EditAction::Clear
         };
-        let edit = AttributeEdit {
-            attribute: requirement.attribute(),
-            action: if is_required {
-                EditAction::Replace(vec![yes()])
-            } else {
-                EditAction::Clear
-            },
-        };
-        service
-            .objects()
-            .modify(caller, ChangeRequest::new(named, vec![edit]))
-            .await?;
+        visit.edit(target, requirement.attribute(), action).await?;
     }
     Ok(Reply::To(Url::Requirements.done("saved")))
 }

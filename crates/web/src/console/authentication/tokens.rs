@@ -34,19 +34,13 @@ pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Rep
 }
 
 async fn page(visit: &Visit, selector: &ObjectSelector) -> Result<Page, ServiceError> {
-    let to = to(selector);
+    let to = page_url(selector);
     let table = table(visit, selector, TokenPurpose::Program, &to).await?;
-    let service = visit.service();
+
     let reading = visit.reading().await?;
     let account = reading.find(selector)?;
     let may_create = match &account {
-        Some(account) => {
-            service
-                .permissions()
-                .allowed_actions(&visit.caller, account)
-                .await?
-                .tokens
-        }
+        Some(account) => visit.allowed_actions(account).await?.tokens,
         None => false,
     };
     let lead = "Apps and scripts log in with a token instead of a password.";
@@ -68,12 +62,10 @@ pub(crate) async fn table(
     purpose: TokenPurpose,
     to: &str,
 ) -> Result<HtmlTable, ServiceError> {
-    let (owner, stale) = (Some(selector), ReadConsistency::Stale);
-    let listed =
-        visit
-            .service()
-            .tokens()
-            .list(&visit.caller, purpose, owner, None, usize::MAX, stale);
+    let tokens = visit.service().tokens();
+    let owner = Some(selector);
+    let stale = ReadConsistency::Stale;
+    let listed = tokens.list(&visit.caller, purpose, owner, None, usize::MAX, stale);
     let is_client_secret = purpose == TokenPurpose::ClientSecret;
     let rows = listed.await?.value.items.into_iter().map(|shown| {
         let token = shown.token;
@@ -120,7 +112,8 @@ pub(crate) async fn table(
     })
 }
 
-fn to(selector: &ObjectSelector) -> String {
+/// URL path of the page with the tokens of an account.
+fn page_url(selector: &ObjectSelector) -> String {
     match selector {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => Url::Tokens(*id).into(),
         ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
@@ -150,12 +143,9 @@ pub(crate) async fn revoke(visit: &Visit) -> Result<bool, ServiceError> {
     let Ok(id) = visit.form.get("revoke").parse::<TokenId>() else {
         return Ok(false);
     };
-    let which = TokenSelector::Id(id);
-    visit
-        .service()
-        .tokens()
-        .revoke(&visit.caller, which, None)
-        .await?;
+    let token = TokenSelector::Id(id);
+    let tokens = visit.service().tokens();
+    tokens.revoke(&visit.caller, token, None).await?;
     Ok(true)
 }
 
@@ -165,7 +155,7 @@ pub(crate) async fn change(
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     if revoke(visit).await? {
-        return Ok(Reply::To(to(selector)));
+        return Ok(Reply::To(page_url(selector)));
     }
     match create(visit, selector, TokenPurpose::Program).await {
         Ok(created) => {
@@ -177,20 +167,15 @@ pub(crate) async fn change(
                     "Expires",
                     token.expires.map_or("when it is revoked".to_owned(), time),
                 );
-            let page = Page {
-                lead: Some(
-                    "Copy it now: it is shown only once, and no server stores it.".to_owned(),
-                ),
-                ..Page::new("New token")
-            };
-            let page = page
+            let page = Page::new("New token")
+                .lead("Copy it now: it is shown only once, and no server stores it.")
                 .section(section)
-                .link("Back to the tokens", to(selector));
+                .link("Back to the tokens", page_url(selector));
             Ok(Reply::Page(page))
         }
         Err(error) => {
             let page = page(visit, selector).await?;
-            let (status, text) = error.shown();
+            let (status, text) = error.status_and_text();
             Ok(Reply::Page(page.error(status, text)))
         }
     }
@@ -204,7 +189,7 @@ pub(crate) enum CreateError {
 
 impl CreateError {
     /// HTTP status and message with which the web console shows this error.
-    pub(crate) fn shown(&self) -> (StatusCode, String) {
+    pub(crate) fn status_and_text(&self) -> (StatusCode, String) {
         match self {
             Self::Service(error) => (problem::status(error), problem::text(error)),
             Self::Label(why) => (

@@ -2,13 +2,10 @@
 //! make these changes. Each change needs the admin's password, so that nobody else can make it at
 //! an unattended browser.
 
-use std::sync::Arc;
-
 use http::StatusCode;
 use quorid_frontend::servers::view;
 use quorid_net::named_server::check_name;
-use quorid_runtime::seams::BoxFuture;
-use quorid_service::{Caller, ClusterMember, DirectoryService, ObservedCluster, ServiceError};
+use quorid_service::{ClusterMember, ObservedCluster, ServiceError};
 
 use crate::{
     console::{Reply, authentication::confirmation, not_found_page, visit::Visit},
@@ -28,20 +25,6 @@ pub(crate) enum WebConsoleClusterAction {
     Remove,
 }
 
-impl WebConsoleClusterAction {
-    fn execute<'a>(
-        self,
-        service: &'a DirectoryService,
-        caller: &'a Caller,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<Arc<ObservedCluster>, ServiceError>> {
-        match self {
-            Self::Lead => Box::pin(service.cluster().transfer_leadership(caller, Some(name))),
-            Self::Remove => Box::pin(service.cluster().remove_server(caller, name)),
-        }
-    }
-}
-
 /// Shows the form to confirm a change of a cluster member, or makes the change.
 pub(crate) async fn change(
     visit: &Visit,
@@ -53,22 +36,24 @@ pub(crate) async fn change(
         return Ok(Reply::Page(not_found_page(visit)));
     };
     if !visit.is_form() {
-        return Ok(Reply::Page(confirmation_page(
-            visit, &cluster, member, change,
-        )));
+        return Ok(confirmation_page(visit, &cluster, member, change).into());
     }
-    let result = match confirmation::caller(visit) {
-        Ok(caller) => change.execute(visit.service(), &caller, name).await,
-        Err(error) => Err(error),
-    };
-    match result {
-        Ok(_) => {
-            let what = match change {
-                WebConsoleClusterAction::Lead => "leads",
-                WebConsoleClusterAction::Remove => "removed",
-            };
-            Ok(Reply::To(Url::Cluster.done(what)))
+    let execute = async {
+        let caller = confirmation::caller(visit)?;
+        let cluster = visit.service().cluster();
+        match change {
+            WebConsoleClusterAction::Lead => cluster
+                .transfer_leadership(&caller, Some(name))
+                .await
+                .map(|_| "leads"),
+            WebConsoleClusterAction::Remove => cluster
+                .remove_server(&caller, name)
+                .await
+                .map(|_| "removed"),
         }
+    };
+    match Box::pin(execute).await {
+        Ok(done) => Ok(Reply::To(Url::Cluster.done(done))),
         Err(error) => {
             // A leader hands over instead of removing itself, so reload the cluster state for the
             // link to the new leader.

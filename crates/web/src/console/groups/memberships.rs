@@ -16,7 +16,7 @@ use crate::{
             fields::role_labels,
             labels,
             lists::{PAGE, scan::by_text},
-            subject::{FormOutcome, avatar, find_group, path, path_of, selector},
+            subject::{FormOutcome, avatar, find_group, link, path, path_of, selector},
         },
         visit::Visit,
     },
@@ -27,7 +27,7 @@ use crate::{
             PageSection, SuggestionKind, UnfinishedSearchNotice, non_empty,
         },
     },
-    url::{Url, below_console},
+    url::{Url, below_console, encode_query},
 };
 
 /// Maximum number of groups that the page of their member lists.
@@ -67,19 +67,16 @@ pub(crate) fn groups(
                 )
                 .hidden("remove", path(ObjectKind::Group, group.id))
         });
+        let membership = if group.is_direct {
+            let direct = language.text("desk-direct");
+            describe(visit, reading, &group.id, object.kind, &object.id, direct)?
+        } else {
+            language.text("desk-indirect").to_owned()
+        };
         let mut row = vec![
-            HtmlTableCell::link(&group.name, path(ObjectKind::Group, group.id))
+            HtmlTableCell::link(&group.name, Url::Group(group.id))
                 .with_avatar(Avatar::with_icon(&group.name, Icon::Group)),
-            HtmlTableCell::text(if group.is_direct {
-                describe(
-                    visit,
-                    reading,
-                    (&group.id, object.kind, &object.id),
-                    visit.language.text("desk-direct"),
-                )?
-            } else {
-                visit.language.text("desk-indirect").to_owned()
-            }),
+            HtmlTableCell::text(membership),
             HtmlTableCell::lines(granted),
         ];
         row.extend(may_manage.then(|| HtmlTableCell::button(remove)));
@@ -117,17 +114,11 @@ pub(crate) fn groups(
     let section = PageSection::new(visit.language.text("desk-groups-and-roles"))
         .lead(lead)
         .table(table);
-    Ok(if may_manage {
-        section.form(add_form(
-            visit.language,
-            to,
-            visit.language.text("desk-add-to-group"),
-            "",
-            SuggestionKind::Groups,
-        ))
-    } else {
-        section
-    })
+    if !may_manage {
+        return Ok(section);
+    }
+    let label = language.text("desk-add-to-group");
+    Ok(section.form(add_form(language, to, label, "", SuggestionKind::Groups)))
 }
 
 /// Describes a direct membership: its origins, or `manual_label` if it is only manual, and its
@@ -135,7 +126,9 @@ pub(crate) fn groups(
 fn describe(
     visit: &Visit,
     reading: &Reader,
-    (group, kind, member): (&ObjectId, ObjectKind, &ObjectId),
+    group: &ObjectId,
+    kind: ObjectKind,
+    member: &ObjectId,
     manual_label: &str,
 ) -> Result<String, ServiceError> {
     let language = visit.language;
@@ -197,18 +190,21 @@ pub(crate) async fn members(
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<Vec<PageSection>, ServiceError> {
-    let (here, text) = (path(group.kind, group.id), visit.query.get("q").trim());
+    let text = visit.query.get("q").trim();
     let table = match text {
         "" => all_members(visit, reading, group, allowed).await?,
-        text => matches(visit, reading, group, allowed, text).await?,
+        text => search_results(visit, reading, group, allowed, text).await?,
     };
-    let search = PageForm::search(here, visit.language.text("desk-search"))
-        .field(HtmlFormField::new(
-            "q",
-            visit.language.text("desk-find-members"),
-            text,
-        ))
-        .quiet();
+    let search = PageForm::search(
+        path(group.kind, group.id),
+        visit.language.text("desk-search"),
+    )
+    .field(HtmlFormField::new(
+        "q",
+        visit.language.text("desk-find-members"),
+        text,
+    ))
+    .quiet();
     let mut sections = vec![
         PageSection::new(visit.language.text("desk-members"))
             .form(search)
@@ -234,12 +230,8 @@ async fn all_members(
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<HtmlTable, ServiceError> {
-    let kind = visit
-        .query
-        .get("kind")
-        .parse()
-        .ok()
-        .and_then(ObjectKind::of_byte);
+    let kind_byte = visit.query.get("kind").parse().ok();
+    let kind = kind_byte.and_then(ObjectKind::of_byte);
     let after = kind.zip(visit.query.get("after").parse().ok());
     let after = after.map(|(kind, member)| GroupMembership {
         group: group.id,
@@ -249,23 +241,20 @@ async fn all_members(
     let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
     let mut rows = Vec::new();
     for membership in &memberships {
+        let GroupMembership { kind, member, .. } = membership;
         let direct = describe(
             visit,
             reading,
-            (&group.id, membership.kind, &membership.member),
-            visit.language.text("desk-yes"),
+            &group.id,
+            *kind,
+            member,
+            language.text("desk-yes"),
         )?;
-        rows.extend(
-            reading
-                .object(&membership.member)?
-                .map(|object| row(visit.language, group, allowed, &object, Some(&direct), "")),
-        );
+        if let Some(object) = reading.object(member)? {
+            rows.push(row(language, group, allowed, &object, Some(&direct), ""));
+        }
     }
-    let mut table = HtmlTable::new(
-        &head(visit.language, allowed),
-        visit.language.text("desk-no-members"),
-        rows,
-    );
+    let mut table = member_table(language, allowed, "desk-no-members", rows);
     if has_more && let Some(last) = memberships.last() {
         let to = format!(
             "{}?kind={}&after={}",
@@ -278,14 +267,16 @@ async fn all_members(
     Ok(table)
 }
 
-async fn matches(
+/// Creates the table of the accounts and groups that match a text, with the direct members first.
+async fn search_results(
     visit: &Visit,
     reading: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     text: &str,
 ) -> Result<HtmlTable, ServiceError> {
-    let (mut found, mut is_partial) = (Vec::new(), false);
+    let mut found = Vec::new();
+    let mut is_partial = false;
     for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
         let objects = by_text(reading, kinds, text, limit).await?;
         is_partial |= objects.len() == limit;
@@ -294,37 +285,20 @@ async fn matches(
             let is_member = memberships
                 .iter()
                 .any(|membership| membership.id == group.id && membership.is_direct);
-            let direct = is_member.then(|| {
-                describe(
-                    visit,
-                    reading,
-                    (&group.id, object.kind, &object.id),
-                    visit.language.text("desk-yes"),
-                )
-            });
+            let yes = language.text("desk-yes");
+            let direct = is_member
+                .then(|| describe(visit, reading, &group.id, object.kind, &object.id, yes));
             found.push((direct.transpose()?, object));
         }
     }
     found.sort_by_key(|(direct, _)| direct.is_none());
-    let rows = found.iter().map(|(direct, object)| {
-        row(
-            visit.language,
-            group,
-            allowed,
-            object,
-            direct.as_deref(),
-            text,
-        )
-    });
-    let mut table = HtmlTable::new(
-        &head(visit.language, allowed),
-        visit.language.text("desk-nothing-found"),
-        rows,
-    );
+    let rows = found
+        .iter()
+        .map(|(direct, object)| row(language, group, allowed, object, direct.as_deref(), text))
+        .collect();
+    let mut table = member_table(language, allowed, "desk-nothing-found", rows);
     if is_partial {
-        let query = form_urlencoded::Serializer::new(String::new())
-            .extend_pairs([("q", text), ("group", group.name()), ("complete", "yes")])
-            .finish();
+        let query = encode_query(&[("q", text), ("group", group.name()), ("complete", "yes")]);
         table.unfinished = Some(UnfinishedSearchNotice {
             text: visit.language.text("desk-members-unfinished"),
             link: PageLink::new(
@@ -336,7 +310,13 @@ async fn matches(
     Ok(table)
 }
 
-fn head(language: Language, allowed: &AllowedObjectActions) -> Vec<&'static str> {
+/// Creates the table for rows from [`row`]. `empty` is the id of the message for no rows.
+fn member_table(
+    language: Language,
+    allowed: &AllowedObjectActions,
+    empty: &'static str,
+    rows: Vec<Vec<HtmlTableCell>>,
+) -> HtmlTable {
     let all = [
         "desk-name",
         "desk-name-or-kind",
@@ -344,7 +324,8 @@ fn head(language: Language, allowed: &AllowedObjectActions) -> Vec<&'static str>
         "sessions-action",
     ];
     let columns = if allowed.members { 4 } else { 3 };
-    all.map(|id| language.text(id))[..columns].to_vec()
+    let head = all.map(|id| language.text(id));
+    HtmlTable::new(&head[..columns], language.text(empty), rows)
 }
 
 /// Creates the row of an account or group, with the text for a direct member. Its button returns to
@@ -373,8 +354,7 @@ fn row(
         ObjectKind::Group | ObjectKind::Service => labels::object_type(language, object),
     };
     let mut row = vec![
-        HtmlTableCell::link(object.name(), path(object.kind, object.id))
-            .with_avatar(avatar(object)),
+        link(object).with_avatar(avatar(object)),
         HtmlTableCell::text(about),
         HtmlTableCell::text(direct.unwrap_or(language.text("desk-no"))),
     ];
@@ -432,13 +412,9 @@ async fn save(
     group: ObjectSelector,
     members: GroupMemberEdits,
 ) -> Result<FormOutcome, ServiceError> {
-    let (service, term) = (visit.service(), visit.form.get("term"));
+    let term = visit.form.get("term");
     if term.is_empty() {
-        let change = ChangeRequest {
-            members: Some(members),
-            ..ChangeRequest::new(group, Vec::new())
-        };
-        service.objects().modify(&visit.caller, change).await?;
+        edit_members(visit, group, members).await?;
     } else {
         let hours = term.parse::<u32>().ok().filter(|hours| *hours > 0);
         let reason = match parse_reason(visit.form.get("reason")) {
@@ -459,16 +435,25 @@ async fn save(
             duration_ms,
             reason,
         };
-        service
-            .groups()
-            .add_timed_members(&visit.caller, timed, None)
-            .await?;
+        let groups = visit.service().groups();
+        groups.add_timed_members(&visit.caller, timed, None).await?;
     }
     let query = form_urlencoded::Serializer::new(String::new())
         .append_pair("done", "saved")
         .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
         .finish();
     Ok(Ok(Reply::To(path_of(return_to).with_query(query))))
+}
+
+/// Adds members to a group without an expiry, or removes members.
+pub(crate) async fn edit_members(
+    visit: &Visit,
+    group: ObjectSelector,
+    members: GroupMemberEdits,
+) -> Result<(), ServiceError> {
+    let mut change = ChangeRequest::new(group, Vec::new());
+    change.members = Some(members);
+    visit.modify(change).await
 }
 
 fn reject((status, why): (StatusCode, String)) -> FormOutcome {
@@ -487,26 +472,17 @@ pub(crate) async fn find_changeable_group(
         StatusCode::FORBIDDEN,
         format!("You do not have permission to change the members of \"{typed}\"."),
     );
-    Ok(match find_group(reading, typed)? {
-        Some(group) => {
-            if visit
-                .service()
-                .permissions()
-                .allowed_actions(&visit.caller, &group)
-                .await?
-                .members
-            {
-                Ok(ObjectSelector::GroupId(group.id))
-            } else {
-                Err(forbidden)
-            }
+    let Some(group) = find_group(reading, typed)? else {
+        if !visit.has(Role::UserManager) {
+            return Ok(Err(forbidden));
         }
-        None if visit.has(Role::UserManager) => Err((
-            StatusCode::NOT_FOUND,
-            format!("There is no group named \"{typed}\"."),
-        )),
-        None => Err(forbidden),
-    })
+        let text = format!("There is no group named \"{typed}\".");
+        return Ok(Err((StatusCode::NOT_FOUND, text)));
+    };
+    if !visit.allowed_actions(&group).await?.members {
+        return Ok(Err(forbidden));
+    }
+    Ok(Ok(ObjectSelector::GroupId(group.id)))
 }
 
 /// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or

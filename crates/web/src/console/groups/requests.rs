@@ -24,16 +24,12 @@ const WAITING_MAX: usize = 200;
 const DESCRIPTION_CHARS_MAX: usize = 80;
 
 pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
-    let service = visit.service();
+    let delegation = visit.service().delegation();
     let caller = &visit.caller;
     let Ok(group) = visit.form.get("group").parse().map(ObjectSelector::GroupId) else {
         return Ok(not_found_page(visit).into());
     };
-    let account = visit
-        .form
-        .get("account")
-        .parse()
-        .map(ObjectSelector::AccountId);
+    let account = visit.form.get("account").parse();
     let action = visit.form.get(ACTION);
     let result = match (action, account) {
         ("ask", _) => {
@@ -41,28 +37,15 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
                 let why = visit.language.text("access-reason-needed");
                 return Ok(page(visit).await?.invalid_input(why).into());
             };
-            service
-                .delegation()
-                .request_membership(caller, group, reason, None)
-                .await
+            let request = delegation.request_membership(caller, group, reason, None);
+            request.await
         }
-        ("withdraw", _) => {
-            service
-                .delegation()
-                .withdraw_request(caller, group, None)
-                .await
-        }
-        ("approve", Ok(account)) => {
-            service
-                .delegation()
-                .answer_request(caller, group, account, true, None)
-                .await
-        }
-        ("refuse", Ok(account)) => {
-            service
-                .delegation()
-                .answer_request(caller, group, account, false, None)
-                .await
+        ("withdraw", _) => delegation.withdraw_request(caller, group, None).await,
+        ("approve" | "refuse", Ok(account)) => {
+            let account = ObjectSelector::AccountId(account);
+            let approves = action == "approve";
+            let answer = delegation.answer_request(caller, group, account, approves, None);
+            answer.await
         }
         _ => return Ok(not_found_page(visit).into()),
     };
@@ -74,11 +57,8 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
 
 /// Adds the link to this page, if the visitor can do anything on it.
 pub(crate) fn with_link(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
-    if visit
-        .service()
-        .delegation()
-        .has_delegated_groups(&visit.visitor.account.id)?
-    {
+    let delegation = visit.service().delegation();
+    if delegation.has_delegated_groups(&visit.visitor.account.id)? {
         return Ok(page.link(visit.language.text("owners-title"), Url::Requests));
     }
     Ok(page)
@@ -92,11 +72,7 @@ pub(crate) async fn apps_section(visit: &Visit) -> Result<Option<PageSection>, S
     if apps.is_empty() {
         return Ok(None);
     }
-    let requests = service
-        .delegation()
-        .membership_requests(&visit.caller, ReadConsistency::Stale)
-        .await?
-        .value;
+    let requests = list(visit).await?;
     let rows = apps.into_iter().map(|(app, groups)| {
         let action = if groups
             .iter()
@@ -114,6 +90,13 @@ pub(crate) async fn apps_section(visit: &Visit) -> Result<Option<PageSection>, S
     Ok(Some(section.table(HtmlTable::new(&head, "", rows))))
 }
 
+/// Returns the visitor's own requests, and those that the visitor may answer.
+pub(crate) async fn list(visit: &Visit) -> Result<Vec<ShownRequest>, ServiceError> {
+    let delegation = visit.service().delegation();
+    let requests = delegation.membership_requests(&visit.caller, ReadConsistency::Stale);
+    Ok(requests.await?.value)
+}
+
 /// Whether the visitor has a pending request for a group.
 fn is_pending(visit: &Visit, requests: &[ShownRequest], group: ObjectId) -> bool {
     requests.iter().any(|ShownRequest { request, .. }| {
@@ -127,11 +110,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
     let service = visit.service();
     let account = &visit.visitor.account;
-    let requests = service
-        .delegation()
-        .membership_requests(&visit.caller, ReadConsistency::Stale)
-        .await?
-        .value;
+    let requests = list(visit).await?;
     let is_pending = |group| is_pending(visit, &requests, group);
     if let Some(page) = form::app_page(visit, is_pending)? {
         return Ok(page);
@@ -152,11 +131,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         });
     let section = |title, head: &[&'static str], rows: Vec<_>| {
         let head: Vec<_> = head.iter().map(|id| language.text(id)).collect();
-        PageSection::new(language.text(title)).table(HtmlTable::new(
-            &head,
-            language.text("owners-none-waiting"),
-            rows,
-        ))
+        let table = HtmlTable::new(&head, language.text("owners-none-waiting"), rows);
+        PageSection::new(language.text(title)).table(table)
     };
     if !waiting.is_empty() || !owned.is_empty() {
         let head = [
@@ -184,11 +160,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 HtmlTableCell::text(shortened(&group.description, DESCRIPTION_CHARS_MAX)),
             ]
         });
-        page = page.section(section(
-            "owners-groups",
-            &["access-group", "owners-description"],
-            rows.collect(),
-        ));
+        let head = ["access-group", "owners-description"];
+        page = page.section(section("owners-groups", &head, rows.collect()));
     }
     if !own.is_empty() {
         let head = [
@@ -200,11 +173,8 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             "access-action",
         ];
         let rows = own.iter().map(|shown| own_row(visit, shown));
-        page = page.section(section(
-            "owners-own",
-            &head,
-            rows.collect::<Result<_, _>>()?,
-        ));
+        let rows = rows.collect::<Result<_, _>>()?;
+        page = page.section(section("owners-own", &head, rows));
     }
     Ok(page.section(form::section(visit, is_pending)?))
 }
@@ -219,17 +189,12 @@ fn duration(language: Language, offer: &Offer) -> String {
 fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let group = shown.request.key.group;
     let offer = visit.service().delegation().offer(&group)?;
+    let title = Offer::title(offer.as_ref(), &shown.group_name);
+    let duration = offer.map(|offer| duration(visit.language, &offer));
     Ok(vec![
         HtmlTableCell::lines(vec![shown.login_name.clone(), shown.real_name.clone()]),
-        HtmlTableCell::link(
-            Offer::title(offer.as_ref(), &shown.group_name),
-            Url::Review(group),
-        ),
-        HtmlTableCell::text(
-            offer
-                .map(|offer| duration(visit.language, &offer))
-                .unwrap_or_default(),
-        ),
+        HtmlTableCell::link(title, Url::Review(group)),
+        HtmlTableCell::text(duration.unwrap_or_default()),
         HtmlTableCell::text(&shown.request.reason),
         HtmlTableCell::text(visit.translated_time(shown.request.time)),
         HtmlTableCell::button(Some(button(visit, shown, "owners-approve", "approve"))),
@@ -245,17 +210,13 @@ fn own_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, Se
         RequestState::Withdrawn => (Tone::Plain, "owners-withdrawn"),
     };
     let is_open = shown.request.state == RequestState::Open;
-    let offer = visit
-        .service()
-        .delegation()
-        .offer(&shown.request.key.group)?;
+    let group = shown.request.key.group;
+    let offer = visit.service().delegation().offer(&group)?;
+    let title = Offer::title(offer.as_ref(), &shown.group_name);
+    let duration = offer.map(|offer| duration(visit.language, &offer));
     Ok(vec![
-        HtmlTableCell::text(Offer::title(offer.as_ref(), &shown.group_name)),
-        HtmlTableCell::text(
-            offer
-                .map(|offer| duration(visit.language, &offer))
-                .unwrap_or_default(),
-        ),
+        HtmlTableCell::text(title),
+        HtmlTableCell::text(duration.unwrap_or_default()),
         HtmlTableCell::text(&shown.request.reason),
         HtmlTableCell::badge(tone.badge(visit.language.text(state))),
         HtmlTableCell::text(visit.translated_time(shown.request.time)),

@@ -5,12 +5,15 @@ use quorid_directory::{
     TimedMembers, Username,
 };
 use quorid_service::{
-    ChangeRequest, ServiceError,
+    ServiceError,
     delegation::{Roster, RosterEntry},
 };
 
 use crate::{
-    console::{Reply, not_found_page, self_service::profile, visit::Visit},
+    console::{
+        Reply, accounts::invitations, groups::memberships::edit_members, not_found_page,
+        self_service::profile, visit::Visit,
+    },
     html::{
         forms::ACTION,
         page::{
@@ -62,16 +65,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
         return Ok(page.invalid_input(visit.language.text(why)).into());
     }
     let group = ObjectSelector::GroupId(id);
-    let change = |add, remove| {
-        let members = Some(GroupMemberEdits { add, remove });
-        service.objects().modify(
-            &visit.caller,
-            ChangeRequest {
-                members,
-                ..ChangeRequest::new(group.clone(), Vec::new())
-            },
-        )
-    };
+    let change = |add, remove| edit_members(visit, group.clone(), GroupMemberEdits { add, remove });
     let result = match (action, roster.review) {
         ("remove", _) => change(Vec::new(), members).await,
         ("add", None) => change(members, Vec::new()).await,
@@ -88,15 +82,15 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
                     String::new()
                 },
             };
-            service
+            let added = service
                 .groups()
-                .add_timed_members(&visit.caller, timed, None)
-                .await
+                .add_timed_members(&visit.caller, timed, None);
+            added.await.map(drop)
         }
         _ => return Ok(not_found_page(visit).into()),
     };
     Ok(match result {
-        Ok(_) => Reply::To(Url::Review(id).done("saved")),
+        Ok(()) => Reply::To(Url::Review(id).done("saved")),
         Err(error) => page.service_error(&error).into(),
     })
 }
@@ -104,14 +98,9 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
 /// The account whose name was typed, or else the selected members.
 async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
     if let Ok(name) = Username::parse(visit.form.get("member").trim()) {
-        let account = visit
-            .reading()
-            .await?
-            .find(&ObjectSelector::Username(name))?;
-        return Ok(account
-            .map(|account| ObjectSelector::AccountId(account.id))
-            .into_iter()
-            .collect::<Vec<_>>());
+        let reading = visit.reading().await?;
+        let account = reading.find(&ObjectSelector::Username(name))?;
+        return Ok(invitations::by_id(account.map(|account| account.id)));
     }
     let selected = visit.form.all("id").filter_map(parse_member);
     Ok(selected
@@ -135,32 +124,22 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
     let language = visit.language;
     let url = Url::Review(roster.group.id);
     let mut members = PageSection::new(language.text("owners-members"));
-    let mut actions = vec![(
-        "remove".to_owned(),
-        language.text("owners-remove").to_owned(),
-    )];
+    let mut actions = Vec::new();
     if !roster.may_change {
         members = members.lead(language.text("owners-privileged"));
     } else if let Some(review) = roster.review {
         let duration = language.duration(review.period_ms);
         members = members.lead(language.text("owners-review-lead"));
-        actions.insert(
-            0,
-            (
-                "renew".to_owned(),
-                language.format("owners-renew", &[("duration", &duration)]),
-            ),
-        );
+        let label = language.format("owners-renew", &[("duration", &duration)]);
+        actions.push(("renew".to_owned(), label));
     }
-    let selection = PageForm {
-        id: Some("selection"),
-        hidden: vec![("version", roster.version.0.to_string())],
-        fields: vec![HtmlFormField {
-            input: FormInputType::Choice(actions),
-            ..HtmlFormField::new(ACTION, language.text("owners-selected"), "")
-        }],
-        ..PageForm::new(url, language.text("owners-apply"))
-    };
+    let remove = language.text("owners-remove");
+    actions.push(("remove".to_owned(), remove.to_owned()));
+    let action = HtmlFormField::new(ACTION, language.text("owners-selected"), "");
+    let mut selection = PageForm::new(url, language.text("owners-apply"))
+        .hidden("version", roster.version.0)
+        .field(action.with_input(FormInputType::Choice(actions)));
+    selection.id = Some("selection");
     let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
     let first_column = if roster.may_change { 0 } else { 1 };
     let rows = roster
@@ -190,22 +169,14 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
     if !roster.may_change {
         return page;
     }
-    page.section(
-        PageSection::new(language.text("owners-add-title")).form(
-            PageForm::new(url, language.text("owners-add"))
-                .hidden(ACTION, "add")
-                .field(
-                    HtmlFormField::new(
-                        "member",
-                        language.text("owners-person"),
-                        visit.form.get("member"),
-                    )
-                    .with_help(language.text("owners-add-help"))
-                    .with_suggestions(SuggestionKind::Accounts)
-                    .required(),
-                ),
-        ),
-    )
+    let label = language.text("owners-person");
+    let member = HtmlFormField::new("member", label, visit.form.get("member"))
+        .with_help(language.text("owners-add-help"))
+        .with_suggestions(SuggestionKind::Accounts);
+    let form = PageForm::new(url, language.text("owners-add"))
+        .hidden(ACTION, "add")
+        .field(member.required());
+    page.section(PageSection::new(language.text("owners-add-title")).form(form))
 }
 
 fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {

@@ -36,7 +36,7 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
     };
     Ok(match plan_or_apply(visit, id, rule).await {
         Ok(Some(plan)) => {
-            let client = visit.client(visit.caller.clone());
+            let client = visit.client();
             let draft = Draft::default();
             let effects =
                 reports::effects(&client, &draft, plan.draft(&client, &draft).await).await;
@@ -55,7 +55,7 @@ async fn plan_or_apply(
     id: ObjectId,
     rule: &str,
 ) -> quorid_plans::Result<Option<Plan>> {
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let rule = Some(rule).filter(|rule| !rule.is_empty());
     let plan = Plan::new(&client, GroupName::meant_by(&id.to_string()), rule).await?;
     let Ok(approved) = visit.form.get("approve").parse() else {

@@ -13,10 +13,10 @@ use quorid_service::{Reader, ServiceError};
 pub(crate) use self::kind::ListKind;
 use self::{
     columns::{AccountState, ListColumn},
-    query::{LAST_LOGINS, ListQuery},
+    query::{LastLogin, ListQuery},
     scan::{FoundPage, ListPosition},
 };
-use super::subject::{avatar, path};
+use super::subject::{avatar, link};
 use crate::{
     console::{Reply, visit::Visit},
     html::page::{
@@ -38,22 +38,13 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
     let table = match query.filter(&reading)? {
         Some(filter) => {
             let key = visit.query.get("from").to_owned();
-            let after = visit
-                .query
-                .get("after")
-                .parse()
-                .ok()
-                .map(|id| ListPosition { key, id });
+            let after_id = visit.query.get("after").parse().ok();
+            let after = after_id.map(|id| ListPosition { key, id });
             let found = scan::find(&reading, &query, filter, after.clone(), PAGE).await?;
             let mut table = table(visit, &reading, &query, &columns, &found.objects)?;
             let skipped = visit.query.get("skipped").parse::<u32>().unwrap_or(0) as usize;
-            add_continuation(
-                language,
-                &mut table,
-                &query,
-                (after.as_ref(), skipped),
-                &found,
-            );
+            let after = after.as_ref();
+            add_continuation(language, &mut table, &query, after, skipped, &found);
             let total = if query.has_conditions() { None } else { total };
             table.range = range(language, skipped, &found, total);
             table
@@ -113,50 +104,26 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
         language.text("desk-name")
     };
     let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
-    let suggested = |name, label, value: &str, kind| {
-        HtmlFormField::new(name, label, value).with_suggestions(kind)
-    };
-    let choice = |name, label, value: &str, choices: &[(&str, &str)]| {
-        HtmlFormField::new(name, label, value).with_choices(
-            [("", language.text("desk-any"))]
-                .iter()
-                .chain(choices)
-                .copied(),
-        )
-    };
+    let field = |name, label, value: &str| HtmlFormField::new(name, language.text(label), value);
+    let any = ("", language.text("desk-any"));
     if !query.is_of_groups() {
-        fields.push(suggested(
-            "group",
-            language.text("desk-in-group"),
-            &query.group,
-            SuggestionKind::Groups,
-        ));
+        let group = field("group", "desk-in-group", &query.group);
+        fields.push(group.with_suggestions(SuggestionKind::Groups));
     }
     if columns.contains(&ListColumn::Department) {
-        fields.push(suggested(
-            "department",
-            language.text("profile-department"),
-            &query.department,
-            SuggestionKind::Departments,
-        ));
+        let department = field("department", "profile-department", &query.department);
+        fields.push(department.with_suggestions(SuggestionKind::Departments));
     }
     if columns.contains(&ListColumn::State) {
         let states = AccountState::ALL.map(|state| (state.as_str(), state.label(language)));
-        fields.push(choice(
-            "state",
-            language.text("desk-state"),
-            query.state.map_or("", AccountState::as_str),
-            &states,
-        ));
+        let selected = query.state.map_or("", AccountState::as_str);
+        let state = field("state", "desk-state", selected);
+        fields.push(state.with_choices([any].into_iter().chain(states)));
     }
     if columns.contains(&ListColumn::LastLogin) {
-        let logins = LAST_LOGINS.map(|(value, label, _)| (value, language.text(label)));
-        fields.push(choice(
-            "login",
-            language.text("desk-last-login"),
-            &query.last_login,
-            &logins,
-        ));
+        let logins = LastLogin::CHOICES.map(|(value, label, _)| (value, language.text(label)));
+        let login = field("login", "desk-last-login", &query.last_login);
+        fields.push(login.with_choices([any].into_iter().chain(logins)));
     }
     PageForm {
         hidden: query.order_parameters(),
@@ -178,17 +145,14 @@ fn table(
     let has_menus = has_selection && query.kind == ListKind::Users;
     let mut rows = Vec::new();
     for object in objects {
-        let mut row: Vec<_> = has_selection
-            .then(|| HtmlTableCell {
+        let mut row = Vec::new();
+        if has_selection {
+            row.push(HtmlTableCell {
                 checkbox: Some((object.id.to_string(), object.name().to_owned())),
                 ..HtmlTableCell::default()
-            })
-            .into_iter()
-            .collect();
-        row.push(
-            HtmlTableCell::link(object.name(), path(object.kind, object.id))
-                .with_avatar(avatar(object)),
-        );
+            });
+        }
+        row.push(link(object).with_avatar(avatar(object)));
         for column in &columns[1..] {
             row.push(column.cell(language, reading, object)?);
         }
@@ -207,12 +171,8 @@ fn table(
         language.text("desk-no-account-found")
     };
     let mut table = HtmlTable::new(&head, empty, rows);
-    for (heading, column) in table
-        .head
-        .iter_mut()
-        .skip(has_selection.into())
-        .zip(columns)
-    {
+    let first_column = if has_selection { 1 } else { 0 };
+    for (heading, column) in table.head.iter_mut().skip(first_column).zip(columns) {
         let is_sorted = query.sorted_by() == Some(*column);
         heading.order = match (is_sorted, query.is_descending) {
             (false, _) => None,
@@ -271,7 +231,8 @@ fn add_continuation(
     language: Language,
     table: &mut HtmlTable,
     query: &ListQuery,
-    (after, skipped): (Option<&ListPosition>, usize),
+    after: Option<&ListPosition>,
+    skipped: usize,
     found: &FoundPage,
 ) {
     table.first = after.map(|_| PageLink::new(language.text("desk-first-page"), query.url(&[])));

@@ -7,15 +7,15 @@ use quorid_directory::{
     delegation::Review, is_oauth_client,
 };
 use quorid_languages::Language;
-use quorid_service::{ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ServiceError};
+use quorid_service::{ChangeRequest, CreateRequest, PasswordChange, ServiceError};
 
 use super::{
     fields::{self, FormFieldErrors, WebFormWithErrors},
     labels,
     lists::ListKind,
     subject::{
-        FormOutcome, Subject, avatar, delete_section, facts, is_app_page, is_profile, missing,
-        path, path_here, path_of,
+        self, FormOutcome, Subject, avatar, delete_section, facts, is_app_page, is_profile, path,
+        path_here, path_of,
     },
 };
 use crate::{
@@ -29,7 +29,7 @@ use crate::{
         visit::Visit,
     },
     html::{
-        page::{HtmlFormField, Page, PageForm, PageLink, PageSection, SuggestionKind, shortened},
+        page::{HtmlFormField, Page, PageForm, PageLink, SuggestionKind, shortened},
         problem,
     },
     url::Url,
@@ -124,11 +124,8 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
     page.add_tab("members", language.text("desk-members"), members);
     let groups = memberships::groups(visit, reading, group)?;
     page.add_tab("groups", language.text("desk-member-of"), [groups]);
-    page.add_tab(
-        "details",
-        language.text("profile-details"),
-        [facts(visit, reading, group)?],
-    );
+    let details = facts(visit, reading, group)?;
+    page.add_tab("details", language.text("profile-details"), [details]);
     if allowed.history {
         let history = Url::GroupHistory(group.id);
         page.tabs
@@ -152,13 +149,12 @@ pub(crate) async fn form_page(
     // A rule has its own page, with a preview.
     allowed.attributes.remove(&MEMBER_RULE);
     let back = path(object.kind, object.id);
-    let mut page = Page::new(
-        visit
-            .language
-            .format("desk-edit-title", &[("name", object.name())]),
-    )
-    .language(visit.language)
-    .link(visit.language.text("profile-cancel"), back);
+    let title = visit
+        .language
+        .format("desk-edit-title", &[("name", object.name())]);
+    let mut page = Page::new(title)
+        .language(visit.language)
+        .link(visit.language.text("profile-cancel"), back);
     let fields = fields::fields(
         &reading,
         &visit.zone,
@@ -207,97 +203,90 @@ pub(crate) async fn change(
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
-    let found = reading.find(selector)?;
-    let object = found.ok_or_else(|| missing(&reading, selector))?;
+    let object = subject::get(&reading, selector)?;
     let language = if is_app_page(visit) {
         Language::ENGLISH
     } else {
         visit.language
     };
-    let submitted_form = |errors, is_conflict| WebFormWithErrors {
+    let edits = fields::edits(&reading, Some(&object), object.kind, &visit.form)?;
+    let submitted = || WebFormWithErrors {
         language,
         form: &visit.form,
-        wrong: errors,
-        is_conflict,
+        wrong: FormFieldErrors::new(),
+        is_conflict: false,
     };
-    let expected = version(visit);
-    let failure = match fields::edits(&reading, Some(&object), object.kind, &visit.form)? {
-        // `None` stands for a version conflict.
-        _ if expected != Some(object.version) => None,
+    if version(visit) != Some(object.version) {
+        return conflict_page(visit, selector, submitted()).await;
+    }
+    let edits = match edits {
+        Ok(edits) => edits,
         Err(errors) => {
-            let page = page(visit, selector, Some(submitted_form(errors, false))).await?;
+            let mut submitted = submitted();
+            submitted.wrong = errors;
+            let page = page(visit, selector, Some(submitted)).await?;
             let text = language.text("profile-not-saved");
-            return Ok(Reply::Page(page.invalid_input(text)));
-        }
-        Ok(edits) if edits.is_empty() && !apps::plan::is_dry_run(visit) => {
-            return Ok(Reply::To(path_here(visit, selector).into()));
-        }
-        Ok(edits) => {
-            let mut warnings = Vec::new();
-            // The form of a service account can make it an app.
-            let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
-            if is_app_page(visit) || may_become_app {
-                let page_with_input = || {
-                    page(
-                        visit,
-                        selector,
-                        Some(submitted_form(FormFieldErrors::new(), false)),
-                    )
-                };
-                match apps::plan::of_edits(visit, &object, &edits).await {
-                    Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
-                        let mut page = page_with_input().await?;
-                        apps::plan::show(visit, &plan, &mut page).await;
-                        return Ok(Reply::Page(page));
-                    }
-                    Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
-                    Err(error) => {
-                        let (status, text) = problem::of_plan(&error)?;
-                        return Ok(Reply::Page(page_with_input().await?.error(status, text)));
-                    }
-                }
-            }
-            let service = visit.service();
-            let change = ChangeRequest {
-                expected_version: expected,
-                ..ChangeRequest::new(selector.clone(), edits)
-            };
-            let changed = service.objects().modify(&visit.caller, change).await;
-            match changed {
-                Ok(_) if warnings.is_empty() => {
-                    let is_disabled =
-                        changed.is_ok_and(|changed| changed.value.object.is_set(DISABLED));
-                    let is_newly_disabled_user =
-                        is_disabled && !object.is_set(DISABLED) && object.kind == ObjectKind::User;
-                    let done = if is_newly_disabled_user {
-                        "disabled"
-                    } else {
-                        "saved"
-                    };
-                    return Ok(Reply::To(path_here(visit, selector).done(done)));
-                }
-                Ok(_) => {
-                    let page = page(visit, selector, None)
-                        .await?
-                        .with_success(success_message(language, "saved"));
-                    return Ok(Reply::Page(page.with_warnings(&warnings)));
-                }
-                Err(error) if problem::is_session_ended(&error) => return Err(error),
-                Err(error) if problem::is_conflict(&error) => None,
-                Err(error) => Some(error),
-            }
+            return Ok(page.invalid_input(text).into());
         }
     };
-    let page = page(
-        visit,
-        selector,
-        Some(submitted_form(FormFieldErrors::new(), failure.is_none())),
-    )
-    .await?;
-    Ok(Reply::Page(match failure {
-        Some(error) => page.error(problem::status(&error), problem::text_in(language, &error)),
-        None => page.error(StatusCode::CONFLICT, language.text("profile-conflict")),
-    }))
+    if edits.is_empty() && !apps::plan::is_dry_run(visit) {
+        return Ok(Reply::To(path_here(visit, selector).into()));
+    }
+    let mut warnings = Vec::new();
+    // The form of a service account can make it an app.
+    let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
+    if is_app_page(visit) || may_become_app {
+        match apps::plan::of_edits(visit, &object, &edits).await {
+            Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
+                let mut page = page(visit, selector, Some(submitted())).await?;
+                apps::plan::show(visit, &plan, &mut page).await;
+                return Ok(Reply::Page(page));
+            }
+            Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
+            Err(error) => {
+                let (status, text) = problem::of_plan(&error)?;
+                let page = page(visit, selector, Some(submitted())).await?;
+                return Ok(page.error(status, text).into());
+            }
+        }
+    }
+    let change = ChangeRequest {
+        expected_version: Some(object.version),
+        ..ChangeRequest::new(selector.clone(), edits)
+    };
+    let objects = visit.service().objects();
+    let is_disabled = match objects.modify(&visit.caller, change).await {
+        Ok(changed) => changed.value.object.is_set(DISABLED),
+        Err(error) if problem::is_session_ended(&error) => return Err(error),
+        Err(error) if problem::is_conflict(&error) => {
+            return conflict_page(visit, selector, submitted()).await;
+        }
+        Err(error) => {
+            let page = page(visit, selector, Some(submitted())).await?;
+            let text = problem::text_in(language, &error);
+            return Ok(page.error(problem::status(&error), text).into());
+        }
+    };
+    if !warnings.is_empty() {
+        let page = page(visit, selector, None).await?;
+        let page = page.with_success(success_message(language, "saved"));
+        return Ok(page.with_warnings(&warnings).into());
+    }
+    let is_offboarded = is_disabled && !object.is_set(DISABLED) && object.kind == ObjectKind::User;
+    let done = if is_offboarded { "disabled" } else { "saved" };
+    Ok(Reply::To(path_here(visit, selector).done(done)))
+}
+
+/// Shows the form again, with the values that another client has stored in the meantime.
+async fn conflict_page(
+    visit: &Visit,
+    selector: &ObjectSelector,
+    mut submitted: WebFormWithErrors<'_>,
+) -> Result<Reply, ServiceError> {
+    submitted.is_conflict = true;
+    let text = submitted.language.text("profile-conflict");
+    let page = page(visit, selector, Some(submitted)).await?;
+    Ok(page.error(StatusCode::CONFLICT, text).into())
 }
 
 /// Sets the password of an account other than the visitor's own.
@@ -305,32 +294,25 @@ pub(crate) async fn set_password(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let failure = match new_password::parse(visit.language, &visit.form) {
-        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
-        Ok(password) => {
-            let change = ChangeRequest {
-                password: PasswordChange::Set(password),
-                ..ChangeRequest::new(selector.clone(), Vec::new())
-            };
-            match visit
-                .service()
-                .objects()
-                .modify(&visit.caller, change)
-                .await
-            {
-                Ok(_) => {
-                    return Ok(Reply::To(path_of(selector).done("password")));
-                }
-                Err(error) if problem::is_session_ended(&error) => return Err(error),
-                Err(error) => (
-                    problem::status(&error),
-                    problem::text_in(visit.language, &error),
-                ),
-            }
+    let password = match new_password::parse(visit.language, &visit.form) {
+        Ok(password) => password,
+        Err(why) => {
+            let page = account::password_page(visit, selector).await?;
+            return Ok(page.invalid_input(why.to_string()).into());
         }
     };
-    let page = account::password_page(visit, selector).await?;
-    Ok(Reply::Page(page.error(failure.0, failure.1)))
+    let change = ChangeRequest {
+        password: PasswordChange::Set(password),
+        ..ChangeRequest::new(selector.clone(), Vec::new())
+    };
+    match visit.modify(change).await {
+        Ok(()) => Ok(Reply::To(path_of(selector).done("password"))),
+        Err(error) if problem::is_session_ended(&error) => Err(error),
+        Err(error) => {
+            let page = account::password_page(visit, selector).await?;
+            Ok(page.service_error(&error).into())
+        }
+    }
 }
 
 /// Number of accounts after which the page before a deletion stops counting, so that it appears at
@@ -354,13 +336,11 @@ pub(crate) async fn deletion_page(
             "You do not have permission to delete this.",
         ));
     }
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let draft = Draft::counting_up_to(EFFECTS_MAX);
     let drafted = reports::draft_deletion(&client.drafting(&draft), &object).await;
-    let button = PageSection {
-        action: None,
-        ..delete_section(visit, Language::ENGLISH, to, &object)
-    };
+    let mut button = delete_section(visit, Language::ENGLISH, to, &object);
+    button.action = None;
     let mut effects = reports::effects(&client, &draft, drafted).await;
     if object.kind == ObjectKind::User {
         effects.items.extend(review::lost_owners(visit, &[object])?);
@@ -372,18 +352,8 @@ pub(crate) async fn delete(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let removal = DeleteRequest {
-        target: selector.clone(),
-        expected_version: version(visit),
-        current_password: None,
-        request: None,
-    };
     let object = visit.reading().await?.find(selector)?;
-    visit
-        .service()
-        .objects()
-        .delete(&visit.caller, removal)
-        .await?;
+    visit.delete(selector.clone(), version(visit)).await?;
     let list = match object.as_ref().and_then(ListKind::for_object) {
         _ if is_app_page(visit) => Url::AllApps,
         kind => kind.unwrap_or_default().url(),
@@ -393,20 +363,18 @@ pub(crate) async fn delete(
 
 /// Creates the web console form for a new account or group with its most important attributes. The
 /// other attributes can be set later on the page of the new object.
-pub(crate) async fn new(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
-    Ok(Reply::Page(
-        new_page(visit, is_group, FormFieldErrors::new()).await?,
-    ))
+pub(crate) async fn new(visit: &Visit, kind: ObjectKind) -> Result<Page, ServiceError> {
+    new_page(visit, kind, FormFieldErrors::new()).await
 }
 
 async fn new_page(
     visit: &Visit,
-    is_group: bool,
+    kind: ObjectKind,
     errors: FormFieldErrors,
 ) -> Result<Page, ServiceError> {
+    let is_group = kind == ObjectKind::Group;
     let reading = visit.reading().await?;
-    let is_service =
-        !is_group && visit.form.find("kind").unwrap_or(visit.query.get("kind")) == "service";
+    let is_service = !is_group && visit.parameter("kind") == "service";
     let (title, to, names): (_, _, &[&str]) = if is_group {
         ("New group", Url::NewGroup, &["group_name", "description"])
     } else if is_service {
@@ -466,99 +434,86 @@ async fn new_page(
             ..HtmlFormField::lines("groups", "Groups", visit.form.get("groups"))
         });
     }
-    let form = PageForm {
-        hidden: is_service
-            .then(|| ("kind", "service".to_owned()))
-            .into_iter()
-            .collect(),
-        fields,
-        ..PageForm::new(to, "Create")
-    };
+    let mut form = PageForm::new(to, "Create").fields(fields);
+    if is_service {
+        form = form.hidden("kind", "service");
+    }
     Ok(Page::new(title).form(form))
 }
 
-pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
+/// Creates a group or an account. For `ObjectKind::User`, the form may ask for a service account.
+pub(crate) async fn create(visit: &Visit, kind: ObjectKind) -> Result<Reply, ServiceError> {
+    match try_create(visit, kind).await? {
+        Ok(reply) => Ok(reply),
+        Err((status, text)) => Ok(new(visit, kind).await?.error(status, text).into()),
+    }
+}
+
+async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, ServiceError> {
+    let is_group = kind == ObjectKind::Group;
     let kind = match visit.form.get("kind") {
-        _ if is_group => ObjectKind::Group,
-        "service" => ObjectKind::Service,
-        _ => ObjectKind::User,
+        "service" if !is_group => ObjectKind::Service,
+        _ => kind,
     };
     let reading = visit.reading().await?;
     let edits = match fields::edits(&reading, None, kind, &visit.form)? {
         Ok(edits) => edits,
         Err(errors) => {
-            let page = new_page(visit, is_group, errors).await?;
+            let page = new_page(visit, kind, errors).await?;
             let text = "Nothing was created: correct the highlighted fields.";
-            return Ok(Reply::Page(page.invalid_input(text)));
+            return Ok(Ok(page.invalid_input(text).into()));
         }
     };
-    let mut members = Vec::new();
-    let typed = visit.form.get("members").lines();
-    for name in typed.filter(|name| is_group && !name.trim().is_empty()) {
-        match memberships::find_member(&reading, name)? {
-            Ok(member) => members.push(member),
-            Err((status, why)) => {
-                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
-                let text = format!("{why} Nothing was created.");
-                return Ok(Reply::Page(page.error(status, text)));
-            }
-        }
-    }
-    let mut groups = Vec::new();
-    for name in visit
-        .form
-        .get("groups")
-        .lines()
-        .filter(|name| !is_group && !name.trim().is_empty())
-    {
-        match memberships::find_changeable_group(visit, &reading, name).await? {
-            Ok(group) => groups.push(group),
-            Err((status, why)) => {
-                let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
-                return Ok(Reply::Page(
-                    page.error(status, format!("{why} Nothing was created.")),
-                ));
-            }
+    // The form of a group names its members, and that of an account names its groups.
+    let mut selectors = Vec::new();
+    let names = visit.form.get(if is_group { "members" } else { "groups" });
+    for name in names.lines().filter(|name| !name.trim().is_empty()) {
+        let found = if is_group {
+            memberships::find_member(&reading, name)?
+        } else {
+            memberships::find_changeable_group(visit, &reading, name).await?
+        };
+        match found {
+            Ok(selector) => selectors.push(selector),
+            Err((status, why)) => return Ok(Err((status, format!("{why} Nothing was created.")))),
         }
     }
     drop(reading);
+    let (members, groups) = if is_group {
+        (selectors, Vec::new())
+    } else {
+        (Vec::new(), selectors)
+    };
     let password = match visit.form.get("new-password") {
-        "" => Ok(None),
-        _ => new_password::parse(Language::ENGLISH, &visit.form).map(Some),
+        "" => None,
+        _ => match new_password::parse(Language::ENGLISH, &visit.form) {
+            Ok(password) => Some(password),
+            Err(why) => return Ok(Err((StatusCode::UNPROCESSABLE_ENTITY, why.to_string()))),
+        },
     };
-    let failure = match password {
-        Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
-        Ok(password) => {
-            let service = visit.service();
-            let new = CreateRequest {
-                members,
-                password,
-                ..CreateRequest::new(kind, edits)
-            };
-            match service.objects().create(&visit.caller, new).await {
-                Ok(created) => {
-                    let id = created.value.object.id;
-                    for group in groups {
-                        let join =
-                            ChangeRequest::adding_member(group, ObjectSelector::AccountId(id));
-                        if let Err(error) = service.objects().modify(&visit.caller, join).await {
-                            let page = page(visit, &ObjectSelector::AccountId(id), None).await?;
-                            let text = format!(
-                                "The account was created, but could not be added to all the groups. {}",
-                                problem::text(&error)
-                            );
-                            return Ok(Reply::Page(page.error(problem::status(&error), text)));
-                        }
-                    }
-                    let outcome = invitations::after_creation(visit, id).await;
-                    let outcome = outcome.map(|()| Reply::To(path(kind, id).done("created")));
-                    return after_form(visit, &ObjectSelector::AccountId(id), outcome).await;
-                }
-                Err(error) if problem::is_session_ended(&error) => return Err(error),
-                Err(error) => (problem::status(&error), problem::text(&error)),
-            }
+    let new = CreateRequest {
+        members,
+        password,
+        ..CreateRequest::new(kind, edits)
+    };
+    let id = match visit.service().objects().create(&visit.caller, new).await {
+        Ok(created) => created.value.object.id,
+        Err(error) if problem::is_session_ended(&error) => return Err(error),
+        Err(error) => return Ok(Err((problem::status(&error), problem::text(&error)))),
+    };
+    let account = ObjectSelector::AccountId(id);
+    for group in groups {
+        let join = ChangeRequest::adding_member(group, account.clone());
+        if let Err(error) = visit.modify(join).await {
+            let page = page(visit, &account, None).await?;
+            let text = format!(
+                "The account was created, but could not be added to all the groups. {}",
+                problem::text(&error)
+            );
+            return Ok(Ok(page.error(problem::status(&error), text).into()));
         }
-    };
-    let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
-    Ok(Reply::Page(page.error(failure.0, failure.1)))
+    }
+    let outcome = invitations::after_creation(visit, id).await;
+    let outcome = outcome.map(|()| Reply::To(path(kind, id).done("created")));
+    after_form(visit, &account, outcome).await.map(Ok)
 }

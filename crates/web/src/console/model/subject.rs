@@ -5,6 +5,7 @@ use http::StatusCode;
 use quorid_directory::{
     DISABLED, DirectoryObject, GROUP_NAME, GroupName, HOLDS, Hold, LOGIN_NAME, ObjectId,
     ObjectKind, ObjectSelector, PROVIDER_LINK, REAL_NAME, ROLE, Rejection, Role, SECOND_FACTORS,
+    Username,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, Reader, ServiceError};
@@ -14,7 +15,7 @@ use crate::{
     console::{Reply, visit::Visit},
     html::{
         icons::Icon,
-        page::{Avatar, PageForm, PageSection, day},
+        page::{Avatar, HtmlTableCell, PageForm, PageSection, day},
     },
     url::Url,
 };
@@ -33,13 +34,8 @@ pub(crate) struct Subject {
 impl Subject {
     pub(crate) async fn read(visit: &Visit, named: &ObjectSelector) -> Result<Self, ServiceError> {
         let reading = visit.reading().await?;
-        let found = reading.find(named)?;
-        let object = found.ok_or_else(|| missing(&reading, named))?;
-        let allowed = visit
-            .service()
-            .permissions()
-            .allowed_actions(&visit.caller, &object)
-            .await?;
+        let object = get(&reading, named)?;
+        let allowed = visit.allowed_actions(&object).await?;
         Ok(Self {
             reading,
             object,
@@ -64,6 +60,12 @@ pub(crate) fn avatar(object: &DirectoryObject) -> Avatar {
     }
 }
 
+/// Creates the table cell with an object's name, which links to its page.
+pub(crate) fn link(object: &DirectoryObject) -> HtmlTableCell {
+    HtmlTableCell::link(object.name(), path(object.kind, object.id))
+}
+
+/// URL path of the page for the object that an id selects, or of the start page for a name.
 pub(crate) fn path_of(named: &ObjectSelector) -> Url<'static> {
     match named {
         ObjectSelector::AccountId(id) => path(ObjectKind::User, *id),
@@ -93,6 +95,14 @@ pub(crate) fn is_profile(visit: &Visit) -> bool {
 
 pub(crate) fn is_app_page(visit: &Visit) -> bool {
     visit.path.starts_with("apps/")
+}
+
+/// Reads an object. Fails if it does not exist, or if the visitor may not see it.
+pub(crate) fn get(
+    reading: &Reader,
+    named: &ObjectSelector,
+) -> Result<DirectoryObject, ServiceError> {
+    reading.find(named)?.ok_or_else(|| missing(reading, named))
 }
 
 pub(crate) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError {
@@ -136,17 +146,14 @@ pub(crate) fn facts(
 ) -> Result<PageSection, ServiceError> {
     let mut section = PageSection::new(visit.language.text("profile-details"));
     // The title, the badge and the sign-in methods show these.
-    let is_shown_elsewhere = |number| {
-        [
-            LOGIN_NAME,
-            GROUP_NAME,
-            DISABLED,
-            HOLDS,
-            SECOND_FACTORS,
-            PROVIDER_LINK,
-        ]
-        .contains(&number)
-    };
+    let shown_elsewhere = [
+        LOGIN_NAME,
+        GROUP_NAME,
+        DISABLED,
+        HOLDS,
+        SECOND_FACTORS,
+        PROVIDER_LINK,
+    ];
     let holds = object.holds();
     if object.kind == ObjectKind::User && !holds.is_empty() && reading.shows(object, HOLDS) {
         let holds = holds.iter().map(|hold| hold_label(visit.language, hold));
@@ -159,22 +166,18 @@ pub(crate) fn facts(
         } else {
             fields::readable_values(reading, &visit.zone, row, object)?
         };
-        if !value.is_empty() && !is_shown_elsewhere(row.number) {
+        if !value.is_empty() && !shown_elsewhere.contains(&row.number) {
             section = section.fact(&labels::for_staff(visit.language, row), value);
         }
     }
     if let Some(login) = reading.last_login(&object.id)? {
         section = section.fact(visit.language.text("desk-last-login"), day(login));
     }
+    let created = visit.translated_time(object.created.time);
+    let changed = visit.translated_time(object.changed.time);
     Ok(section
-        .fact(
-            visit.language.text("desk-created"),
-            visit.translated_time(object.created.time),
-        )
-        .fact(
-            visit.language.text("desk-last-change"),
-            visit.translated_time(object.changed.time),
-        )
+        .fact(visit.language.text("desk-created"), created)
+        .fact(visit.language.text("desk-last-change"), changed)
         .setting(visit.language.text("desk-id"), object.id))
 }
 
@@ -195,6 +198,17 @@ pub(crate) fn find_group(
 ) -> Result<Option<DirectoryObject>, ServiceError> {
     match GroupName::parse(typed.trim()) {
         Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Finds the account with a username that a visitor typed.
+pub(crate) fn find_account(
+    reading: &Reader,
+    typed: &str,
+) -> Result<Option<DirectoryObject>, ServiceError> {
+    match Username::parse(typed) {
+        Ok(name) => reading.find(&ObjectSelector::Username(name)),
         Err(_) => Ok(None),
     }
 }

@@ -74,46 +74,35 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
         steps.extend(stuck_provisioning(visit)?);
     }
     navigation::count_requests(visit).await;
-    let requests = visit
-        .waiting_requests
-        .get()
-        .map_or(0, |count| *count as u64);
+    let requests = visit.waiting_requests.get().copied().unwrap_or(0) as u64;
     let invitations = service.account_invitations().counts()?;
     let undelivered = invitations.deferred + invitations.failed;
     let pending = invitations.waiting + invitations.sent;
-    for (count, title, text, action, url, tone) in [
-        (
-            requests,
-            "frame-requests",
-            "desk-waiting-requests",
-            "desk-review",
-            Url::Requests,
-            Tone::Warning,
-        ),
-        (
-            undelivered,
-            "desk-invitations",
-            "desk-undelivered",
-            "desk-show-invitations",
-            Url::Invitations,
-            Tone::Warning,
-        ),
-        (
-            pending,
-            "desk-invitations",
-            "desk-pending",
-            "desk-show-invitations",
-            Url::Invitations,
-            Tone::Plain,
-        ),
-    ] {
-        steps.extend((count > 0).then(|| Step {
-            title: language.text(title).to_owned(),
-            text: language.plural(text, count, &[]),
+    if requests > 0 {
+        steps.push(Step {
+            title: language.text("frame-requests").to_owned(),
+            text: language.plural("desk-waiting-requests", requests, &[]),
             fix: None,
-            action: PageLink::new(language.text(action), url),
-            tone,
-        }));
+            action: PageLink::new(language.text("desk-review"), Url::Requests),
+            tone: Tone::Warning,
+        });
+    }
+    let invitation_step = |text, count, tone| Step {
+        title: language.text("desk-invitations").to_owned(),
+        text: language.plural(text, count, &[]),
+        fix: None,
+        action: PageLink::new(language.text("desk-show-invitations"), Url::Invitations),
+        tone,
+    };
+    if undelivered > 0 {
+        steps.push(invitation_step(
+            "desk-undelivered",
+            undelivered,
+            Tone::Warning,
+        ));
+    }
+    if pending > 0 {
+        steps.push(invitation_step("desk-pending", pending, Tone::Plain));
     }
     Ok(steps)
 }

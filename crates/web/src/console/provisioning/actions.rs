@@ -3,12 +3,12 @@
 
 use quorid_api::{AccountName, Read};
 use quorid_directory::{
-    AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
+    EditAction, ObjectId, ObjectSelector, Revision,
     provisioning::{Control, Protocol},
 };
 use quorid_plans::provisioning::describe_findings;
 use quorid_service::{
-    ChangeRequest, ServiceError,
+    ServiceError,
     provisioning::{Error, check_secret, webhook_secret},
 };
 use zeroize::Zeroizing;
@@ -46,7 +46,7 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
         Ok(confirmed) => confirmed,
         Err(error) => return Ok(refuse(page, &error)),
     };
-    let client = visit.client(caller);
+    let client = visit.client_as(caller);
     let target = match spec
         .add(&secret, visit.form.get("header").trim(), &client)
         .await
@@ -148,7 +148,7 @@ pub(crate) async fn replace_header(visit: &Visit, app: ObjectId) -> Result<Reply
 
 /// Tests a target, and shows what was found on its page.
 async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply, ServiceError> {
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let name = AccountName::meant_by(&app.to_string());
     let tested = client.examine_receiver(&name, protocol.as_str()).await;
     let page = app_page(visit, app).await?;
@@ -186,12 +186,8 @@ async fn try_control(
 ) -> Result<&'static str, Error> {
     let (service, caller) = (visit.service(), &visit.caller);
     let number = || {
-        visit
-            .form
-            .get("number")
-            .trim()
-            .parse()
-            .map_err(|_| Error::Invalid("the revision must be a number".to_owned()))
+        let number = visit.form.get("number").trim().parse();
+        number.map_err(|_| Error::Invalid("the revision must be a number".to_owned()))
     };
     let control = match visit.form.get(ACTION).parse() {
         Ok(Action::Pause) => Control::Pause,
@@ -200,13 +196,8 @@ async fn try_control(
         Ok(Action::Approve) => Control::Approve(number()?),
         Ok(Action::Rewind) => Control::Rewind(Revision(number()?)),
         Ok(Action::Remove) => {
-            let edit = AttributeEdit {
-                attribute: protocol.address(),
-                action: EditAction::Clear,
-            };
-            service
-                .objects()
-                .modify(caller, ChangeRequest::new(app.clone(), vec![edit]))
+            visit
+                .edit(app.clone(), protocol.address(), EditAction::Clear)
                 .await?;
             return Ok("saved");
         }
@@ -234,43 +225,24 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
     };
     let page = page.link("Back", Url::Targets(app));
     let target = (&ObjectSelector::AccountId(app), protocol);
-    let preview = match visit
-        .service()
-        .deliveries()
-        .preview(
-            &visit.caller,
-            target,
-            visit.query.get("after"),
-            lists_existing_users,
-        )
-        .await
-    {
+    let deliveries = visit.service().deliveries();
+    let after = visit.query.get("after");
+    let preview = deliveries.preview(&visit.caller, target, after, lists_existing_users);
+    let preview = match preview.await {
         Ok(preview) => preview.value,
         Err(error) => return Ok(refuse(page, &error)),
     };
     let rows = preview.intentions.into_iter().map(|intention| {
-        [
-            intention.action.replace('_', " "),
-            intention.name,
-            intention.detail,
-        ]
-        .map(HtmlTableCell::text)
-        .into()
+        let action = intention.action.replace('_', " ");
+        let cells = [action, intention.name, intention.detail];
+        cells.map(HtmlTableCell::text).into()
     });
     let more = (!preview.next.is_empty()).then(|| {
-        PageLink::new(
-            "Next page",
-            format!(
-                "{}{}&after={}",
-                protocol_url(Url::TargetPlan(app), protocol),
-                if lists_existing_users {
-                    "&existing"
-                } else {
-                    ""
-                },
-                preview.next
-            ),
-        )
+        let mut url = protocol_url(Url::TargetPlan(app), protocol);
+        if lists_existing_users {
+            url += "&existing";
+        }
+        PageLink::new("Next page", format!("{url}&after={}", preview.next))
     });
     let empty = if more.is_some() {
         "Nothing so far."

@@ -122,17 +122,10 @@ pub(crate) async fn change_password(
         ..ChangeRequest::new(ObjectSelector::AccountId(account.id), Vec::new())
     };
     let changed = if !visit.has_password() {
-        visit
-            .service()
-            .objects()
-            .modify(&visit.caller, change)
-            .await
+        visit.modify(change).await
     } else if change.current_password.is_some() {
-        visit
-            .service()
-            .objects()
-            .modify(&visit.with(None), change)
-            .await
+        let objects = visit.service().objects();
+        objects.modify(&visit.with(None), change).await.map(drop)
     } else {
         Err(AccessDenied::WrongPassword.into())
     };

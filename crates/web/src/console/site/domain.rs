@@ -32,10 +32,10 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(site::without_sso(visit, TITLE).unwrap_or_default().into());
     };
     let current = sso.issuer.as_str();
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let page = if visit.is_form() {
         match confirmation::caller(visit) {
-            Ok(caller) => submit(visit, current, &visit.client(caller)).await,
+            Ok(caller) => submit(visit, current, &visit.client_as(caller)).await,
             Err(error) if problem::is_session_ended(&error) => return Err(error),
             Err(error) => Ok(base_page().service_error(&error)),
         }

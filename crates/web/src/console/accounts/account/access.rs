@@ -40,7 +40,7 @@ pub(super) async fn section(
         }),
         ..ListAccessRequest::default()
     };
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let mut entries = match pin!(client.access(request)).try_next().await {
         Ok(response) => response.unwrap_or_default().entries,
         Err(error) => return Ok(Some(section.lead(problem::of_plan(&error.into())?.1))),

@@ -112,7 +112,7 @@ async fn former_apps(
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let name = AccountName::meant_by(&account.id.to_string());
-    let client = visit.client(visit.caller.clone());
+    let client = visit.client();
     let apps = match logout::connected_apps(&name, &client).await {
         Ok(apps) => apps,
         // The help desk may not read the history.

@@ -44,7 +44,7 @@ impl WebConsoleImportJob {
             upload
         };
         let web = Arc::clone(&visit.web);
-        let client = visit.client(visit.caller.clone().after_request());
+        let client = visit.client_as(visit.caller.clone().after_request());
         let creates_groups = visit.form.find(CREATE_GROUPS).is_some();
         tokio::spawn(async move {
             let run = async {

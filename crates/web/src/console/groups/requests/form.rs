@@ -23,7 +23,7 @@ pub(super) fn app_page(
     is_pending: impl Fn(ObjectId) -> bool,
 ) -> Result<Option<Page>, ServiceError> {
     let language = visit.language;
-    let Ok(id) = parameter(visit, "app").parse::<ObjectId>() else {
+    let Ok(id) = visit.parameter("app").parse::<ObjectId>() else {
         return Ok(None);
     };
     let choices = choices(visit, Some(&id), is_pending)?;
@@ -93,30 +93,18 @@ fn group_field(visit: &Visit, choices: &[(GroupSummary, Offer)]) -> HtmlFormFiel
         parts.retain(|part| !part.is_empty());
         (group.id.to_string(), parts.join(" \u{b7} "))
     });
-    HtmlFormField::new(
-        "group",
-        language.text("home-access"),
-        parameter(visit, "group"),
-    )
-    .with_input(FormInputType::Choice(options.collect()))
+    let label = language.text("home-access");
+    HtmlFormField::new("group", label, visit.parameter("group"))
+        .with_input(FormInputType::Choice(options.collect()))
 }
 
 /// Creates the form without its group.
 fn form(visit: &Visit) -> PageForm {
     let language = visit.language;
+    let label = language.text("access-reason");
+    let reason = HtmlFormField::new("reason", label, visit.form.get("reason"))
+        .with_help(language.text("owners-reason-help"));
     PageForm::new(Url::Requests, language.text("owners-send"))
         .hidden(ACTION, "ask")
-        .field(
-            HtmlFormField::new(
-                "reason",
-                language.text("access-reason"),
-                visit.form.get("reason"),
-            )
-            .with_help(language.text("owners-reason-help"))
-            .required(),
-        )
-}
-
-fn parameter<'a>(visit: &'a Visit, name: &str) -> &'a str {
-    visit.form.find(name).unwrap_or(visit.query.get(name))
+        .field(reason.required())
 }

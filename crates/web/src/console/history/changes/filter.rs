@@ -2,12 +2,12 @@
 
 use quorid_directory::{
     ChangeAuthor, ChangeMetadata, ChangeRecord, HistoryRecord, ObjectChangeKind, ObjectKind,
-    ObjectSelector, PasswordEffect, Revision, Time, Username,
+    PasswordEffect, Revision, Time,
 };
 use quorid_service::{Reader, ServiceError};
 
 use crate::{
-    console::visit::Visit,
+    console::{model::subject::find_account, visit::Visit},
     html::page::{FormInputType, HtmlFormField, PageForm, SuggestionKind},
     url::Url,
 };
@@ -73,17 +73,11 @@ pub(super) struct Filter {
 impl Filter {
     pub(super) fn parse(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
         let text = |name| visit.query.get(name).trim();
-        let named = Username::parse(text("by")).map(ObjectSelector::Username);
-        let account = named
-            .ok()
-            .map(|selector| reading.find(&selector))
-            .transpose()?;
+        let account = find_account(reading, text("by"))?;
         Ok(Self {
             object: text("object").to_lowercase(),
             by: text("by").to_owned(),
-            account: account
-                .flatten()
-                .map(|account| ChangeAuthor::Account(account.id)),
+            account: account.map(|account| ChangeAuthor::Account(account.id)),
             kind: condition_for(&KINDS, text("kind")),
             change: condition_for(&CHANGES, text("change")),
             before: visit.zone.time_of_picker(text("before")),

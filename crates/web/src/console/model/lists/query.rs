@@ -25,39 +25,9 @@ const SEARCHED: [&str; 6] = [
     "description",
 ];
 
-/// Choices of the filter by last login: the parameter's value, its label, and its condition.
-pub(super) const LAST_LOGINS: [(&str, &str, LastLoginCondition); 6] = [
-    ("7", "desk-within-7-days", LastLoginCondition::WithinDays(7)),
-    (
-        "30",
-        "desk-within-30-days",
-        LastLoginCondition::WithinDays(30),
-    ),
-    (
-        "not-30",
-        "desk-over-30-days",
-        LastLoginCondition::OverDaysAgo(30),
-    ),
-    (
-        "not-90",
-        "desk-over-90-days",
-        LastLoginCondition::OverDaysAgo(90),
-    ),
-    (
-        "not-365",
-        "desk-over-a-year",
-        LastLoginCondition::OverDaysAgo(365),
-    ),
-    (
-        "none",
-        "desk-none-recorded",
-        LastLoginCondition::NoneRecorded,
-    ),
-];
-
 /// Condition on the day of an account's last login.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum LastLoginCondition {
+pub(super) enum LastLogin {
     WithinDays(u64),
     /// Needs a recorded login. An account without one may be new, or may have logged in before
     /// logins were recorded.
@@ -65,7 +35,18 @@ pub(super) enum LastLoginCondition {
     NoneRecorded,
 }
 
-impl LastLoginCondition {
+impl LastLogin {
+    /// Choices of the filter: the parameter's value, the message id of its label, and its
+    /// condition.
+    pub(super) const CHOICES: [(&'static str, &'static str, Self); 6] = [
+        ("7", "desk-within-7-days", Self::WithinDays(7)),
+        ("30", "desk-within-30-days", Self::WithinDays(30)),
+        ("not-30", "desk-over-30-days", Self::OverDaysAgo(30)),
+        ("not-90", "desk-over-90-days", Self::OverDaysAgo(90)),
+        ("not-365", "desk-over-a-year", Self::OverDaysAgo(365)),
+        ("none", "desk-none-recorded", Self::NoneRecorded),
+    ];
+
     fn filter(self, now: Time) -> SearchFilter {
         let within = |days: u64| {
             SearchFilter::LoggedInSince(Time(now.0.saturating_sub(days * DAY_MS)).day())
@@ -92,7 +73,7 @@ pub(super) struct ListQuery {
     pub(super) group: String,
     pub(super) department: String,
     pub(super) state: Option<AccountState>,
-    /// A value of [`LAST_LOGINS`].
+    /// A value of [`LastLogin::CHOICES`].
     pub(super) last_login: String,
     pub(super) sort: Option<ListColumn>,
     pub(super) is_descending: bool,
@@ -212,7 +193,7 @@ impl ListQuery {
                 AttributeValue::Text(self.department.clone()),
             ));
         }
-        let last_login = LAST_LOGINS
+        let last_login = LastLogin::CHOICES
             .iter()
             .find(|(value, ..)| *value == self.last_login);
         filter.extend(last_login.map(|(.., condition)| condition.filter(reading.now())));

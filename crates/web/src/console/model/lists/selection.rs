@@ -4,13 +4,13 @@ use futures_util::{StreamExt as _, stream};
 use http::StatusCode;
 use quorid_api::{AccountName, Client, Draft, MemberChanges, MemberName};
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits,
-    ObjectKind, ObjectSelector, Role,
+    AttributeValue, DISABLED, DirectoryObject, EditAction, GroupMemberEdits, ObjectKind,
+    ObjectSelector, Role,
 };
 use quorid_formats::{KIND, SERVICE, attributes};
 use quorid_languages::Language;
 use quorid_plans::members::change_members;
-use quorid_service::{ChangeRequest, DeleteRequest, Reader, ServiceError};
+use quorid_service::{Reader, ServiceError};
 use strum::{EnumIter, EnumString, IntoEnumIterator as _, IntoStaticStr};
 use tokio::time::Instant;
 
@@ -20,7 +20,7 @@ use crate::{
         Reply,
         accounts::invitations,
         apps::reports,
-        groups::review,
+        groups::{memberships, review},
         model::{fields, subject::find_group},
         visit::Visit,
     },
@@ -55,6 +55,10 @@ enum SelectionAction {
 }
 
 impl SelectionAction {
+    fn is_destructive(self) -> bool {
+        matches!(self, Self::Disable | Self::Delete)
+    }
+
     /// The message id of the label, and the past tense for the result message.
     fn words(self) -> (&'static str, &'static str) {
         match self {
@@ -97,22 +101,19 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     let form = &visit.form;
     let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
     let page = Page::new("Selected users").link("Back to the list", query.url(&[]));
-    let reject = |page: Page, status, why: &str| {
+    let reject = |page: Page, why: &str| {
         Ok(Reply::Page(
-            page.error(status, format!("Nothing was changed: {why}.")),
+            page.invalid_input(format!("Nothing was changed: {why}.")),
         ))
     };
     if !visit.has(Role::UserManager) {
-        return reject(
-            page,
-            StatusCode::FORBIDDEN,
-            "only user managers can do this",
-        );
+        let text = "Nothing was changed: only user managers can do this.";
+        return Ok(page.error(StatusCode::FORBIDDEN, text).into());
     }
     let action = match form.get(ACTION).parse() {
         Ok(SelectionAction::Invite) => return invite(visit, &query).await,
         Ok(action) => action,
-        Err(_) => return reject(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action"),
+        Err(_) => return reject(page, "choose an action"),
     };
     let reading = visit.reading().await?;
     let is_all = form.get("scope") == "all";
@@ -136,33 +137,28 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         _ => None,
     };
     if let Some(why) = obstacle {
-        return reject(page, StatusCode::UNPROCESSABLE_ENTITY, why);
+        return reject(page, why);
     }
     if action == SelectionAction::Export {
-        return Ok(Reply::csv(
-            "accounts.csv",
-            export(&reading, &accounts).await?,
-        ));
+        let records = export(&reading, &accounts).await?;
+        return Ok(Reply::csv("accounts.csv", records));
     }
     drop(reading);
-    let is_destructive = matches!(action, SelectionAction::Delete | SelectionAction::Disable);
-    if (is_all || is_destructive) && form.find("confirmed").is_none() {
+
+    if (is_all || action.is_destructive()) && form.find("confirmed").is_none() {
         let (own, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()
             .partition(|account| is_skipped(visit, action, account));
         if accounts.is_empty() {
-            return reject(
-                page,
-                StatusCode::UNPROCESSABLE_ENTITY,
-                "only your own account is selected; make this change on your account's page",
-            );
+            let why = "only your own account is selected; make this change on your account's page";
+            return reject(page, why);
         }
-        let client = visit.client(visit.caller.clone());
+        let client = visit.client();
         let draft = Draft::default();
         let drafted =
             draft_action(&client.drafting(&draft), action, group.as_ref(), &accounts).await;
         let mut effects = reports::effects(&client, &draft, drafted).await;
-        if is_destructive {
+        if action.is_destructive() {
             effects.items.extend(review::lost_owners(visit, &accounts)?);
         }
         let mut confirmation = confirmation(form, &query, action, &accounts);
@@ -175,36 +171,24 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         Some(group) => match add_to_group(visit, &group, &accounts).await {
             Ok(()) => Vec::new(),
             Err(error) if problem::is_session_ended(&error) => return Err(error),
-            Err(error) => {
-                let page = page.error(problem::status(&error), problem::text(&error));
-                return Ok(Reply::Page(page));
-            }
+            Err(error) => return Ok(page.service_error(&error).into()),
         },
         None => change_each(visit, action, &accounts).await,
     };
-    Ok(Reply::Page(outcome(
-        page,
-        action,
-        accounts.len(),
-        &failures,
-    )))
+    Ok(outcome(page, action, accounts.len(), &failures).into())
 }
 
 /// Whether an action would lock the visitor out.
 fn is_skipped(visit: &Visit, action: SelectionAction, account: &DirectoryObject) -> bool {
-    account.id == visit.visitor.account.id
-        && matches!(action, SelectionAction::Disable | SelectionAction::Delete)
+    account.id == visit.visitor.account.id && action.is_destructive()
 }
 
 /// Invites the selected accounts at once, or all that match after a confirmation.
 async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError> {
     let (reading, action) = (visit.reading().await?, invitations::Action::Invite);
     if visit.form.get("scope") != "all" {
-        let accounts = invitations::by_id(
-            selected(&reading, query.kind, &visit.form)?
-                .iter()
-                .map(|object| object.id),
-        );
+        let accounts = selected(&reading, query.kind, &visit.form)?;
+        let accounts = invitations::by_id(accounts.iter().map(|account| account.id));
         drop(reading);
         return invitations::execute(visit, action, &accounts).await;
     }
@@ -300,7 +284,7 @@ fn confirmation(
             ("id", ids.join(" ")),
             ("confirmed", "yes".to_owned()),
         ],
-        is_danger: matches!(action, SelectionAction::Disable | SelectionAction::Delete),
+        is_danger: action.is_destructive(),
         ..PageForm::new(query.kind.selection_url(), Language::ENGLISH.text(label))
     })
 }
@@ -315,15 +299,11 @@ async fn draft_action(
     let name = |account: &DirectoryObject| AccountName::Id(account.id.uuid());
     if let Some(group) = group {
         let add = accounts.iter().map(name).map(MemberName::Account).collect();
-        return Ok(change_members(
-            drafting,
-            &group.id.to_string(),
-            MemberChanges {
-                add,
-                remove: Vec::new(),
-            },
-        )
-        .await?);
+        let changes = MemberChanges {
+            add,
+            remove: Vec::new(),
+        };
+        return Ok(change_members(drafting, &group.id.to_string(), changes).await?);
     }
     for account in accounts {
         if action == SelectionAction::Delete {
@@ -341,22 +321,10 @@ async fn add_to_group(
     accounts: &[DirectoryObject],
 ) -> Result<(), ServiceError> {
     let members = GroupMemberEdits {
-        add: accounts
-            .iter()
-            .map(|account| ObjectSelector::AccountId(account.id))
-            .collect(),
+        add: invitations::by_id(accounts.iter().map(|account| account.id)),
         remove: Vec::new(),
     };
-    let change = ChangeRequest {
-        members: Some(members),
-        ..ChangeRequest::new(ObjectSelector::GroupId(group.id), Vec::new())
-    };
-    visit
-        .service()
-        .objects()
-        .modify(&visit.caller, change)
-        .await
-        .map(drop)
+    memberships::edit_members(visit, ObjectSelector::GroupId(group.id), members).await
 }
 
 /// Disables, enables or deletes each account. Returns the usernames of those that could not be
@@ -397,27 +365,15 @@ async fn change(
     if is_skipped(visit, action, account) {
         return Err(ChangeError::OwnAccount);
     }
-    let (service, target) = (visit.service(), ObjectSelector::AccountId(account.id));
-    let changed = if action == SelectionAction::Delete {
-        let removal = DeleteRequest {
-            target,
-            expected_version: None,
-            current_password: None,
-            request: None,
-        };
-        service.objects().delete(&visit.caller, removal).await
+    let target = ObjectSelector::AccountId(account.id);
+    let result = if action == SelectionAction::Delete {
+        visit.delete(target, None).await
     } else {
         let value = AttributeValue::Text((action == SelectionAction::Disable).to_string());
-        let edit = AttributeEdit {
-            attribute: DISABLED,
-            action: EditAction::Replace(vec![value]),
-        };
-        service
-            .objects()
-            .modify(&visit.caller, ChangeRequest::new(target, vec![edit]))
-            .await
+        let replace = EditAction::Replace(vec![value]);
+        visit.edit(target, DISABLED, replace).await
     };
-    changed.map(drop).map_err(ChangeError::Service)
+    result.map_err(ChangeError::Service)
 }
 
 fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
