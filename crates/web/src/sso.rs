@@ -22,6 +22,7 @@ mod saml_logout;
 
 use std::{
     borrow::Cow,
+    fmt::Display,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -46,8 +47,8 @@ use quorid_net::ports::{Remote, until_taken};
 use quorid_oidc::{PendingAuthorization, discovery, extend_discovery, key_set};
 use quorid_runtime::traces;
 use quorid_service::{
-    Caller, CurrentIssuer, DirectoryService, Fault, Freshness, GrantError, Issuer, ServiceError,
-    SsoAvailability,
+    Caller, CurrentIssuer, DirectoryService, Fault, Freshness, GrantError, Issuer, LoginFailure,
+    ServiceError, SessionUser, SsoApp, SsoAvailability,
 };
 use serde_json::Value as Json;
 use tokio::time::timeout;
@@ -332,6 +333,18 @@ impl SsoHttpRequest {
         self.service().time().0
     }
 
+    /// Writes a client's denied request to the audit log.
+    fn audit_denial(&self, action: &'static str, client_id: &str, reason: &dyn Display) {
+        let audit = self.service().audit();
+        audit.client_refused(&self.caller, action, client_id, reason);
+    }
+
+    /// Records a user's login to an app, or the reason why it failed.
+    fn record_login(&self, user: &SessionUser, app: &SsoApp, failure: Option<LoginFailure>) {
+        let logins = self.service().logins();
+        logins.app_visited(&self.caller, user.account.id, app, failure);
+    }
+
     /// Encrypts an authorization request for a URL or a form.
     fn seal(&self, pending: &PendingAuthorization) -> String {
         self.service().sso().seal_authorization(&self.sso, pending)
@@ -373,12 +386,8 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         }
         Err(HttpRouteError::Method(allowed)) => {
             let text = format!("This endpoint supports only {allowed}.\n");
-            return (
-                StatusCode::METHOD_NOT_ALLOWED,
-                [(header::ALLOW, allowed)],
-                text,
-            )
-                .into_response();
+            let allow = [(header::ALLOW, allowed)];
+            return (StatusCode::METHOD_NOT_ALLOWED, allow, text).into_response();
         }
         Err(HttpRouteError::Path) => return StatusCode::NOT_FOUND.into_response(),
     };
@@ -404,7 +413,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
         }
     };
-    let answer = Box::pin(respond(&web, remote.as_ref(), (endpoint, realm), request));
+    let answer = Box::pin(respond(&web, remote.as_ref(), endpoint, realm, request));
     let code = |response: &Response| http_status::code(response.status());
     let (mut response, permit) = envelope.run(answer, error_response, code).await;
     let headers = response.headers_mut();
@@ -444,13 +453,14 @@ fn preflight(allowed: &str) -> Response {
 async fn respond(
     web: &Arc<Web>,
     remote: Option<&Remote>,
-    (endpoint, realm): (SsoEndpoint, Option<String>),
+    endpoint: SsoEndpoint,
+    realm: Option<String>,
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
     let is_post = parts.method == Method::POST;
     let parameters = if is_post {
-        match read(body).await {
+        match read_body(body).await {
             Ok(form) => form,
             Err(refused) => return refused,
         }
@@ -479,19 +489,15 @@ async fn respond(
         }
         Err(error) => return pages::failed(&error, web, web.language(&parts.headers)),
     };
-    match realm
-        .as_deref()
-        .map(|realm| web.service.sso().has_realm(realm))
-    {
-        None | Some(Ok(true)) => {}
-        Some(Ok(false)) => {
-            return (
-                StatusCode::NOT_FOUND,
-                "No realm with this name was migrated.\n",
-            )
-                .into_response();
+    if let Some(realm) = &realm {
+        match web.service.sso().has_realm(realm) {
+            Ok(true) => {}
+            Ok(false) => {
+                let text = "No realm with this name was migrated.\n";
+                return (StatusCode::NOT_FOUND, text).into_response();
+            }
+            Err(fault) => return pages::failed(&fault.into(), web, web.language(&parts.headers)),
         }
-        Some(Err(fault)) => return pages::failed(&fault.into(), web, web.language(&parts.headers)),
     }
     let mut request = SsoHttpRequest {
         web: Arc::clone(web),
@@ -589,7 +595,7 @@ async fn public_keys(request: &SsoHttpRequest) -> Response {
     })
 }
 
-async fn read(body: Body) -> Result<Vec<u8>, Response> {
+async fn read_body(body: Body) -> Result<Vec<u8>, Response> {
     let read = to_bytes(body, FORM_BYTES_MAX).await;
     read.map(Into::into).map_err(|_| {
         let text = "The request is incomplete or larger than 64 KiB.\n";
@@ -597,6 +603,7 @@ async fn read(body: Body) -> Result<Vec<u8>, Response> {
     })
 }
 
+/// Like [`for_app`], with status 201 for a success.
 fn created(answer: Result<Json, GrantError>) -> Response {
     match answer {
         Ok(document) => document_response(StatusCode::CREATED, &document),
@@ -605,21 +612,14 @@ fn created(answer: Result<Json, GrantError>) -> Response {
 }
 
 fn cacheable_response(document: Json) -> Response {
-    (
-        [(header::CACHE_CONTROL, CACHE_POLICY)],
-        document_response(StatusCode::OK, &document),
-    )
-        .into_response()
+    let cache = [(header::CACHE_CONTROL, CACHE_POLICY)];
+    (cache, document_response(StatusCode::OK, &document)).into_response()
 }
 
 fn document_response(status: StatusCode, document: &Json) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/json")];
-    (
-        status,
-        kind,
-        serde_json::to_vec(document).expect("a JSON value has a text"),
-    )
-        .into_response()
+    let body = serde_json::to_vec(document).expect("a JSON value has a text");
+    (status, kind, body).into_response()
 }
 
 #[cfg(test)]

@@ -188,13 +188,9 @@ fn role(
         ServerRole::Leader if overview.cluster.leader == Some(member.member.id) => "Leader",
         ServerRole::Leader => "Former leader (not yet aware)",
         ServerRole::Candidate => "Candidate",
-        ServerRole::Learner => "Learner (non-voter)",
-        ServerRole::Follower | ServerRole::Unspecified => {
-            if member.member.voter {
-                "Follower (voter)"
-            } else {
-                "Learner (non-voter)"
-            }
+        ServerRole::Follower | ServerRole::Unspecified if member.member.voter => "Follower (voter)",
+        ServerRole::Learner | ServerRole::Follower | ServerRole::Unspecified => {
+            "Learner (non-voter)"
         }
     }
 }

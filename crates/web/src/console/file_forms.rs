@@ -73,12 +73,9 @@ impl FileForm {
             Ok((_, Some(visit))) => visit,
             Ok((_, None)) => return Err(anonymous_response(Reply::LoggedOut, &head.headers)),
             Err(error) => {
-                return Err(anonymous_response(
-                    Reply::Page(
-                        problem::page_in(web.language(&head.headers), &error).with_branding(web),
-                    ),
-                    &head.headers,
-                ));
+                let page = problem::page_in(web.language(&head.headers), &error);
+                let reply = Reply::Page(page.with_branding(web));
+                return Err(anonymous_response(reply, &head.headers));
             }
         };
         if !visit.has(self.role) {

@@ -110,10 +110,8 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
         Ok(Reply::Page(page)) if page.is_live => page,
         Ok(answer) => return response(answer, &visit),
         Err(error) => {
-            return response(
-                Reply::Page(problem::page_in(visit.language, &error)),
-                &visit,
-            );
+            let page = problem::page_in(visit.language, &error);
+            return response(Reply::Page(page), &visit);
         }
     };
     let Some(remote) = parts.extensions.get::<Remote>() else {

@@ -236,6 +236,7 @@ pub(super) async fn links_section(
     visit: &Visit,
     subject: &Subject,
 ) -> Result<Option<PageSection>, ServiceError> {
+    let language = visit.language;
     let selector = ObjectSelector::AccountId(subject.object.id);
     let links = visit
         .service()
@@ -245,22 +246,22 @@ pub(super) async fn links_section(
         .value;
     let rows = links.iter().map(|link| {
         let name = if link.provider_name.is_empty() {
-            visit.language.text("desk-removed-provider")
+            language.text("desk-removed-provider")
         } else {
             &link.provider_name
         };
         let button = subject.allowed.factors.then(|| {
             ButtonForm::new(
                 Url::LinksOf(subject.object.id),
-                visit.language.text("desk-unlink"),
+                language.text("desk-unlink"),
             )
             .about(name)
             .hidden("provider", link.provider)
         });
         let state = if link.is_usable {
-            Tone::Good.badge(visit.language.text("desk-usable"))
+            Tone::Good.badge(language.text("desk-usable"))
         } else {
-            Tone::Warning.badge(visit.language.text("desk-not-usable"))
+            Tone::Warning.badge(language.text("desk-not-usable"))
         };
         vec![
             HtmlTableCell::text(name),
@@ -271,16 +272,16 @@ pub(super) async fn links_section(
     });
     let table = HtmlTable::new(
         &[
-            visit.language.text("desk-provider"),
-            visit.language.text("desk-account-there"),
-            visit.language.text("desk-state"),
-            visit.language.text("sessions-action"),
+            language.text("desk-provider"),
+            language.text("desk-account-there"),
+            language.text("desk-state"),
+            language.text("sessions-action"),
         ],
         "",
         rows,
     );
-    let section = PageSection::new(visit.language.text("desk-linked"))
-        .lead(visit.language.text("desk-linked-lead"));
+    let section =
+        PageSection::new(language.text("desk-linked")).lead(language.text("desk-linked-lead"));
     Ok((!links.is_empty()).then(|| section.table(table)))
 }
 

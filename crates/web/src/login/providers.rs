@@ -6,7 +6,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_enco
 use quorid_directory::providers::Refusal;
 use quorid_languages::Language;
 use quorid_service::{
-    Caller, CurrentIssuer, SsoAvailability,
+    Caller, CurrentIssuer,
     providers::{Attempt, Departure, Error, Intent, ProtocolError},
 };
 use tokio::time::Instant;
@@ -43,16 +43,11 @@ pub(crate) const OTHER_ACCOUNT: &str = "other";
 /// Creates the buttons of a login page. They lead to the issuer's host, because the provider's
 /// answer arrives there, and needs the cookie.
 pub(super) fn for_login(forms: &LoginForms<'_>) -> Option<PageSection> {
-    let Ok(SsoAvailability::Ready(sso)) = forms.web.service.sso().availability() else {
-        return None;
-    };
+    let sso = forms.web.issuer()?;
     let query = query(&forms.next, forms.is_fresh);
     buttons(forms.web, forms.language, |name| {
-        format!(
-            "{}{}",
-            sso.issuer,
-            Url::ProviderLogin(name).with_query(&query)
-        )
+        let path = Url::ProviderLogin(name).with_query(&query);
+        format!("{}{path}", sso.issuer)
     })
 }
 
@@ -63,12 +58,10 @@ pub(crate) fn buttons(
     language: Language,
     url: impl Fn(&str) -> String,
 ) -> Option<PageSection> {
-    let offers = web
-        .service
-        .providers()
-        .offers()
-        .ok()
-        .filter(|offers| !offers.is_empty())?;
+    let offers = web.service.providers().offers().ok()?;
+    if offers.is_empty() {
+        return None;
+    }
     let choices = offers.iter().map(|offer| {
         PageLink::new(
             &language.format("providers-continue", &[("provider", &offer.label)]),
@@ -84,16 +77,14 @@ pub(crate) fn buttons(
 /// Begins a login at a provider. Returns its URL, and the cookies to set.
 pub(crate) async fn depart(
     web: &Web,
-    (caller, headers): (&Caller, &HeaderMap),
+    caller: &Caller,
+    headers: &HeaderMap,
     name: &str,
     intent: Intent<'_>,
     next: &str,
 ) -> Result<(String, Vec<String>), Error> {
-    let departure = web
-        .service
-        .providers()
-        .begin(caller, name, intent, next)
-        .await;
+    let providers = web.service.providers();
+    let departure = providers.begin(caller, name, intent, next).await;
     let departure =
         departure.and_then(|departure| Ok((set_cookies(&departure, headers)?, departure)));
     let (cookies, departure) = departure.inspect_err(|error| report(web, caller, name, error))?;
@@ -188,7 +179,8 @@ pub(crate) fn concerns_account(error: &Error) -> bool {
         && !matches!(error, Error::SecondFactor(_) | Error::Service(_))
 }
 
-/// Reports a failure in the metrics, in the audit log, and in the server's log if they must act.
+/// Reports a failure in the metrics, in the audit log, and in the server's log if an admin must
+/// act.
 pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) {
     let is_fault =
         status(error) == StatusCode::FAILED_DEPENDENCY || status(error).is_server_error();

@@ -24,7 +24,8 @@ pub(super) fn report(
     app: &SsoApp,
     user: &SessionUser,
 ) -> Page {
-    let (name, account) = (&app.registration.name, &user.account);
+    let name = &app.registration.name;
+    let account = &user.account;
     let (message_id, target) = match refusal {
         LoginRefusal::Api(why) => (
             "refusal-api",
@@ -41,18 +42,13 @@ pub(super) fn report(
         LoginRefusal::App(_) => ("refusal-app", name.clone()),
     };
     let reason = format!("{} has no access to {target}", account.username());
-    request.service().audit().client_refused(
-        &request.caller,
-        "issue_token",
-        &app.registration.client_id,
-        &reason,
-    );
-    let logins = request.service().logins();
+    request.audit_denial("issue_token", &app.registration.client_id, &reason);
+
     let failure = match refusal {
         LoginRefusal::App(why) => why.into(),
         LoginRefusal::Api(_) => LoginFailure::NoApiAccess,
     };
-    logins.app_visited(&request.caller, account.id, app, Some(failure));
+    request.record_login(user, app, Some(failure));
     let why = match refusal {
         LoginRefusal::Api(why) => why.to_string(),
         LoginRefusal::App(_) => String::new(),

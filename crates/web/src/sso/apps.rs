@@ -23,6 +23,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     let answer = async {
         let params = parsed?;
         let sso = request.service().sso();
+        // Only a deliberate bug for the simulation has keys without the read barrier.
         let planted = sso.planted_issuer();
         let keys = match &planted {
             Some(keys) if params.client.secret.is_some() => keys,
@@ -37,16 +38,12 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     request.web.metrics.token_requested(grant, result);
     let audit = |error: &_| {
         let is_exchange = request.parameter("grant_type").ends_with(":token-exchange");
-        audit(
-            request,
-            if is_exchange {
-                "exchange_token"
-            } else {
-                "issue_token"
-            },
-            &client_id,
-            error,
-        );
+        let action = if is_exchange {
+            "exchange_token"
+        } else {
+            "issue_token"
+        };
+        audit(request, action, &client_id, error);
     };
     answer.inspect_err(audit)
 }
@@ -63,10 +60,7 @@ pub(super) fn audit(
         error,
         GrantError::Failed(_) | GrantError::Pending | GrantError::TooSoon
     ) {
-        request
-            .service()
-            .audit()
-            .client_refused(&request.caller, action, client_id, error);
+        request.audit_denial(action, client_id, error);
     }
 }
 
@@ -108,10 +102,8 @@ pub(super) async fn authenticate_with_proof(
         access_token: None,
     };
     // Verify the proof first, so that an invalid one does not use up the client assertion.
-    let proof_key = request
-        .service()
-        .sso()
-        .verify_proof(keys, &dpop_proofs(request), target)?;
+    let sso = request.service().sso();
+    let proof_key = sso.verify_proof(keys, &dpop_proofs(request), target)?;
     let mut client = authenticate(request, keys, client).await?;
     client.proof_key = proof_key;
     Ok(client)
@@ -133,10 +125,8 @@ pub(super) async fn push(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     let pushed = async {
         let keys = request.keys().await?;
         let client = authenticate_with_proof(request, keys, &params.client, PUSH_PATH).await?;
-        request
-            .service()
-            .sso()
-            .push_request(keys, &client, &params.request)
+        let sso = request.service().sso();
+        sso.push_request(keys, &client, &params.request)
     };
     let pushed = pushed.await;
     pushed.inspect_err(|error| audit(request, "issue_token", &params.client.client_id, error))
@@ -219,12 +209,8 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantEr
         .introspect(keys, &client, params.token.expose())
         .await?;
     Ok(answer.unwrap_or_else(|why| {
-        service.audit().client_refused(
-            &request.caller,
-            ACTION,
-            client_id,
-            &format_args!("the token is not active: {why}"),
-        );
+        let reason = format_args!("the token is not active: {why}");
+        request.audit_denial(ACTION, client_id, &reason);
         json!({ "active": false })
     }))
 }

@@ -7,8 +7,8 @@ use quorid_directory::{
 use quorid_languages::Language;
 use quorid_oidc::{
     AuthorizationRequest, AuthorizationResponse, NonRedirectableError, OauthAuthorizationError,
-    OauthAuthorizationRequest, OauthError, OauthErrorCode, OidcPromptParameter,
-    PendingAuthorization,
+    OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthRedirectTarget,
+    OidcPromptParameter, PendingAuthorization,
 };
 use quorid_saml::Unmet;
 use quorid_service::{CurrentIssuer, GrantError, LoginApi, LoginFailure, ServiceError, SsoApp};
@@ -43,10 +43,8 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         if let Some(page) = record_first_redirect_uri(request, &client_id, &sent).await? {
             return Ok(page);
         }
-        return Ok(error_reply(
-            request,
-            &NonRedirectableError::UnknownClient { client_id },
-        ));
+        let cause = NonRedirectableError::UnknownClient { client_id };
+        return Ok(error_reply(request, &cause));
     };
     if let Some(uri) = parsed.pushed_uri() {
         return Box::pin(begin_pushed(request, &app, uri)).await;
@@ -57,16 +55,11 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             return refused_with_advice(request, &app, &cause).await;
         }
         Err(OauthAuthorizationError::Redirect { target, error }) => {
-            return Ok(BrowserReply::response(
-                target.failure(&request.sso.issuer, &error),
-            ));
+            return Ok(error_for_app(request, &target, &error));
         }
     };
-    match request
-        .service()
-        .sso()
-        .accept_direct_request(&app, &parsed, &mut validated)
-    {
+    let sso = request.service().sso();
+    match sso.accept_direct_request(&app, &parsed, &mut validated) {
         Ok(()) => accept(request, validated, &app).await,
         Err(error) => reject(request, &validated, error),
     }
@@ -108,12 +101,7 @@ async fn begin_pushed(
     let Some(pushed) = pushed.filter(|pushed| pushed.request.is_allowed_by(&app.registration))
     else {
         let cause = NonRedirectableError::UnknownRequestUri;
-        request.service().audit().client_refused(
-            &request.caller,
-            "issue_token",
-            &app.registration.client_id,
-            &cause,
-        );
+        request.audit_denial("issue_token", &app.registration.client_id, &cause);
         return Ok(error_reply(request, &cause));
     };
     match sso.use_pushed_request(&request.caller, app, &pushed).await {
@@ -145,9 +133,7 @@ fn reject(
     }
     apps::audit(request, "issue_token", &authorization.client_id, &error);
     let error = oauth_error(&error).expect("only a failure has no error of OAuth");
-    Ok(BrowserReply::response(
-        authorization.target.failure(&request.sso.issuer, &error),
-    ))
+    Ok(error_for_app(request, &authorization.target, &error))
 }
 
 /// Begins the login for a request that matches its app.
@@ -194,21 +180,15 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
         Ok(visitor) if login::has_sent_form(request, &visitor.form_token) => visitor,
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
-    let reply = match request.parameter("answer").as_str() {
-        "allow" => match request.service().sso().admit_request(
-            &app,
-            &pending.request,
-            &visitor.user.account,
-        )? {
+    let reply = if request.parameter("answer") == "allow" {
+        let sso = request.service().sso();
+        match sso.admit_request(&app, &pending.request, &visitor.user.account)? {
             Ok(apis) => grant(request, &pending, &app, &visitor, apis).await?,
             Err(refusal) => report(request, &pending, &admission::error(refusal)),
-        },
-        _ => failure(
-            request,
-            &pending,
-            OauthErrorCode::AccessDenied,
-            "The user denied access.",
-        ),
+        }
+    } else {
+        let text = "The user denied access.";
+        failure(request, &pending, OauthErrorCode::AccessDenied, text)
     };
     Ok(reply.after_form())
 }
@@ -251,6 +231,7 @@ pub(super) fn pending(
     }))
 }
 
+/// Like [`report`], for an error code and its description.
 fn failure(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -258,6 +239,15 @@ fn failure(
     text: &str,
 ) -> BrowserReply {
     report(request, pending, &OauthError::new(code, text))
+}
+
+/// Returns the browser to an OpenID Connect app with an error.
+fn error_for_app(
+    request: &SsoHttpRequest,
+    target: &OauthRedirectTarget,
+    error: &OauthError,
+) -> BrowserReply {
+    BrowserReply::response(target.failure(&request.sso.issuer, error))
 }
 
 /// Sends an error to the app. With SAML, the user gets it instead, unless the request was passive.
@@ -268,7 +258,7 @@ fn report(
 ) -> BrowserReply {
     match pending.request.saml {
         Some(_) => saml::denied(request, &pending.request, error.description()),
-        None => BrowserReply::response(pending.request.target.failure(&request.sso.issuer, error)),
+        None => error_for_app(request, &pending.request.target, error),
     }
 }
 
@@ -303,7 +293,8 @@ pub(super) async fn accepted_visitor(
                 Some((_, required_by)) => Err(second_factor_needed(
                     request,
                     pending,
-                    (app, &required_by),
+                    app,
+                    &required_by,
                     &visitor,
                 )?),
             }
@@ -426,16 +417,14 @@ fn may_enroll(
 fn second_factor_needed(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
-    (app, required_by): (&SsoApp, &SsoApp),
+    app: &SsoApp,
+    required_by: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> Result<BrowserReply, ServiceError> {
-    let (service, account) = (request.service(), &visitor.user.account);
     let next = resume_path(request, pending);
     let language = visitor.language(request);
     let failure = Some(LoginFailure::SecondFactorNeeded);
-    service
-        .logins()
-        .app_visited(&request.caller, account.id, app, failure);
+    request.record_login(&visitor.user, app, failure);
     if may_enroll(request, required_by, visitor)? || !request.web.console {
         return Ok(login::add_second_factor(request, language, &next));
     }
@@ -443,14 +432,10 @@ fn second_factor_needed(
         "refusal-unconfirmed-factor",
         &[("app", &app.registration.name)],
     );
+    let advice = enrolment::how_to_confirm(&request.web, language, &visitor.user, &next);
     let page = Page::translated(language, "refusal-factor")
         .error(StatusCode::FORBIDDEN, text)
-        .section(enrolment::how_to_confirm(
-            &request.web,
-            language,
-            &visitor.user,
-            &next,
-        ));
+        .section(advice);
     let error = OauthError::new(
         OauthErrorCode::UnmetAuthenticationRequirements,
         "The user has no confirmed MFA method.",
@@ -468,11 +453,8 @@ fn is_expected_user(
     visitor: &LoggedInBrowserUser,
 ) -> bool {
     let account = &visitor.user.account;
-    if let Some(name) = pending
-        .request
-        .saml
-        .as_ref()
-        .and_then(|login| login.subject.as_ref())
+    if let Some(login) = &pending.request.saml
+        && let Some(name) = &login.subject
     {
         // Some apps identify the user by email address, regardless of the `NameID` that they
         // receive.
@@ -493,6 +475,8 @@ fn is_expected_user(
     }
 }
 
+/// Continues an authorization request: asks for a login or for consent if needed, and then grants
+/// or denies it.
 async fn proceed(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -559,11 +543,7 @@ async fn grant(
     if let Some(login) = &pending.request.saml {
         return Box::pin(saml::respond(request, (pending, login), app, user, level)).await;
     }
-    let user_id = visitor.user.account.id;
-    request
-        .service()
-        .logins()
-        .app_visited(&request.caller, user_id, app, None);
+    request.record_login(user, app, None);
     let authorization = &pending.request;
     let code = sso.issue_code(
         request.keys().await?,
@@ -585,21 +565,11 @@ fn unmet_level(
 ) -> BrowserReply {
     let authorization = &pending.request;
     if authorization.saml.is_some() {
-        return saml::unmet(
-            request,
-            app,
-            authorization,
-            &Unmet::Context(authorization.levels.join(", ")),
-        );
+        let why = Unmet::Context(authorization.levels.join(", "));
+        return saml::unmet(request, app, authorization, &why);
     }
     let text = "The login meets none of the requested authentication levels.";
-    let audit = request.service().audit();
-    audit.client_refused(
-        &request.caller,
-        "issue_token",
-        &authorization.client_id,
-        &text,
-    );
+    request.audit_denial("issue_token", &authorization.client_id, &text);
     failure(
         request,
         pending,

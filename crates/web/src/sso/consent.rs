@@ -28,11 +28,8 @@ pub(super) fn page(
         section = section.item(scopes::describe(language, scope));
     }
     for api in apis {
-        section = section.item(scopes::describe_api(
-            language,
-            &api.api.registration.name,
-            &api.scopes,
-        ));
+        let name = &api.api.registration.name;
+        section = section.item(scopes::describe_api(language, name, &api.scopes));
     }
     if app.is_agent {
         section = section.fact(
@@ -40,20 +37,19 @@ pub(super) fn page(
             destination(language, &pending.request.target.redirect_uri),
         );
     }
-    let form = |answer: &str, submit, is_quiet| PageForm {
+    let form = |answer: &str, submit| PageForm {
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("answer", answer.to_owned()),
             ("request", request.seal(pending)),
         ],
-        is_quiet,
-        ..PageForm::new(Url::Consent, submit)
+        ..PageForm::new(Url::Consent, language.text(submit))
     };
     let page = Page::new(language.format("consent-title", &values))
         .language(language)
         .lead(language.format("login-as", &[("name", username)]))
-        .section(section.form(form("allow", language.text("consent-allow"), false)))
-        .form(form("deny", language.text("consent-cancel"), true));
+        .section(section.form(form("allow", "consent-allow")))
+        .form(form("deny", "consent-cancel").quiet());
     BrowserReply::Page(page)
 }
 

@@ -24,8 +24,9 @@ use crate::{
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
 /// device code with which it polls for tokens.
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> {
+    const ACTION: &str = "begin_device_login";
     let params = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters());
-    let params = params.map_err(|error| apps::malformed(request, "begin_device_login", error))?;
+    let params = params.map_err(|error| apps::malformed(request, ACTION, error))?;
     let codes = async {
         let keys = request.keys().await?;
         let client = apps::authenticate(request, keys, &params.client).await?;
@@ -33,14 +34,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> 
         sso.begin_device_login(&request.caller, keys, &client.app, &params.api)
             .await
     };
-    let audit = |error: &_| {
-        apps::audit(
-            request,
-            "begin_device_login",
-            &params.client.client_id,
-            error,
-        )
-    };
+    let audit = |error: &_| apps::audit(request, ACTION, &params.client.client_id, error);
     let (user_code, device_code) = codes.await.inspect_err(audit)?;
     Ok(device_authorization_response(
         &request.sso.issuer,
@@ -89,22 +83,15 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     )? {
         Ok(api) => api,
         Err(refusal) => {
-            return Ok(BrowserReply::Page(admission::report(
-                refusal,
-                request,
-                &device.app,
-                &visitor.user,
-            )));
+            let page = admission::report(refusal, request, &device.app, &visitor.user);
+            return Ok(BrowserReply::Page(page));
         }
     };
     let mut unmet = None;
-    for app in [&device.app]
-        .into_iter()
-        .chain(api.as_ref().map(|api| &api.api))
-    {
-        unmet = unmet.or(service
-            .factors()
-            .unmet_login_requirement(app, &visitor.user)?);
+    let factors = service.factors();
+    let api_app = api.as_ref().map(|api| &api.api);
+    for app in [&device.app].into_iter().chain(api_app) {
+        unmet = unmet.or(factors.unmet_login_requirement(app, &visitor.user)?);
     }
     match unmet {
         Some(LoginRequirement::FreshLogin) => {
@@ -137,14 +124,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             Page::translated(language, "device-refused").lead(language.text("device-refused-lead"))
         }));
     }
-    let form = |answer: &str, submit, is_quiet| PageForm {
+    let form = |answer: &str, submit| PageForm {
         hidden: vec![
             ("seal", visitor.form_token.clone()),
             ("user_code", code.to_string()),
             ("answer", answer.to_owned()),
         ],
-        is_quiet,
-        ..PageForm::new(Url::Device, submit)
+        ..PageForm::new(Url::Device, language.text(submit))
     };
     let zone = VisitorTimeZone::first_of([visitor.user.account.text(ZONE)]);
     let mut section = PageSection::default()
@@ -165,16 +151,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         section = section.item(scopes::describe(language, scope));
     }
     if let Some(api) = &api {
-        section = section.item(scopes::describe_api(
-            language,
-            &api.api.registration.name,
-            &api.scopes,
-        ));
+        let name = &api.api.registration.name;
+        section = section.item(scopes::describe_api(language, name, &api.scopes));
     }
     let page = Page::new(language.format("device-question", &values))
         .language(language)
-        .section(section.form(form("allow", language.text("login-submit"), false)))
-        .form(form("refuse", language.text("device-refuse"), true));
+        .section(section.form(form("allow", "login-submit")))
+        .form(form("refuse", "device-refuse").quiet());
     Ok(BrowserReply::Page(page))
 }
 

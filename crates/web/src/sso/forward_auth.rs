@@ -245,11 +245,9 @@ async fn finish(
         Ok(redeemed) => forward_auth.seal_grant(&redeemed),
         Err(GrantError::Failed(error)) => return Err(error),
         Err(error) => {
-            return Ok(forbidden(
-                oauth_error(&error)
-                    .as_ref()
-                    .map_or("", OauthError::description),
-            ));
+            let error = oauth_error(&error);
+            let text = error.as_ref().map_or("", OauthError::description);
+            return Ok(forbidden(text));
         }
     };
     let cookie = cookies::set(&app_cookie(app), &sealed);

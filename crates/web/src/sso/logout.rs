@@ -57,10 +57,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let audit = || {
         if let Err(refusal) = &next {
             let reason = refusal.text(Language::ENGLISH);
-            let service = request.service();
-            service
-                .audit()
-                .client_refused(&request.caller, "logout_request", &client_id, &reason);
+            request.audit_denial("logout_request", &client_id, &reason);
         }
     };
     if request.is_post && session::token(&request.headers).is_none() {
@@ -98,13 +95,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
                 }
                 (None, None) => language.text("logout-apps-remain").to_owned(),
             };
-            return Ok(BrowserReply::Page(question(
-                request,
-                (Url::Logout, &FORWARDED_PARAMETERS),
-                language,
-                lead,
-                form_token,
-            )));
+            let target = (Url::Logout, &FORWARDED_PARAMETERS[..]);
+            let page = confirmation_page(request, target, language, lead, form_token);
+            return Ok(BrowserReply::Page(page));
         }
     }
     let hinted_session = hinted_session_id.map(|id| service.sessions().stored_session(&id));
@@ -122,11 +115,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     if logout.has_apps() {
         return saml_logout::proceed(request, logout).await;
     }
-    Ok(logged_out_response(
-        Page::translated(language, "logout-done"),
-        next,
-        app.as_ref(),
-    ))
+    let page = Page::translated(language, "logout-done");
+    Ok(logged_out_response(page, next, app.as_ref()))
 }
 
 /// A parameter that has failed its check. The user can still log out, but the browser must not
@@ -176,20 +166,20 @@ const FORWARDED_PARAMETERS: [&str; 5] = [
     "ui_locales",
 ];
 
-/// The page on which a user confirms a logout. Its form repeats the `kept` parameters.
-pub(super) fn question(
+/// Creates the page on which a user confirms a logout. Its form repeats the named parameters.
+pub(super) fn confirmation_page(
     request: &SsoHttpRequest,
-    (to, kept): (Url<'_>, &[&'static str]),
+    (to, parameters): (Url<'_>, &[&'static str]),
     language: Language,
     lead: String,
     form_token: String,
 ) -> Page {
-    let kept = kept.iter().map(|name| (*name, request.parameter(name)));
-    let kept = kept.filter(|(_, value)| !value.is_empty());
-    let form = PageForm {
-        hidden: [("seal", form_token)].into_iter().chain(kept).collect(),
-        ..PageForm::new(to, language.text("logout-submit"))
-    };
+    let mut form = PageForm::new(to, language.text("logout-submit")).hidden("seal", form_token);
+    let values = parameters
+        .iter()
+        .map(|name| (*name, request.parameter(name)));
+    form.hidden
+        .extend(values.filter(|(_, value)| !value.is_empty()));
     Page::translated(language, "logout-question")
         .section(PageSection::default().lead(lead).form(form))
 }

@@ -24,23 +24,18 @@ fn name(request: &SsoHttpRequest) -> &str {
 
 pub(super) async fn begin(request: &SsoHttpRequest) -> BrowserReply {
     let query = FormValues::parse(&request.parameters);
-    let (next, is_fresh) = (
-        login::safe_next_path(query.get("next")),
-        query.find(AGAIN).is_some(),
-    );
-    let client = (&request.caller, &request.headers);
-    match providers::depart(
-        &request.web,
-        client,
-        name(request),
-        Intent::LogIn {
-            is_fresh,
-            chooses_account: query.find(providers::OTHER_ACCOUNT).is_some(),
-        },
-        next,
-    )
-    .await
-    {
+    let next = login::safe_next_path(query.get("next"));
+    let intent = Intent::LogIn {
+        is_fresh: query.find(AGAIN).is_some(),
+        chooses_account: query.find(providers::OTHER_ACCOUNT).is_some(),
+    };
+    let SsoHttpRequest {
+        web,
+        caller,
+        headers,
+        ..
+    } = request;
+    match providers::depart(web, caller, headers, name(request), intent, next).await {
         Ok((url, cookies)) => BrowserReply::To(url).with_cookies(cookies),
         Err(error) => BrowserReply::Page(providers::failure(request.language(None), &error, next)),
     }

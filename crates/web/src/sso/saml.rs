@@ -4,8 +4,6 @@
 //! Errors are shown to the user. If the app's request cannot be satisfied, the app also gets an
 //! unsigned error response.
 
-use std::fmt::Display;
-
 use axum::response::{IntoResponse as _, Response};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{StatusCode, header};
@@ -59,12 +57,9 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
 
 /// The oldest certificate, or the one that `key` names.
 pub(super) fn certificate(request: &SsoHttpRequest) -> Response {
-    document(
-        "text/plain",
-        certificates(request)
-            .first()
-            .map(|certificate| certificate.to_pem()),
-    )
+    let certificates = certificates(request);
+    let pem = certificates.first().map(|oldest| oldest.to_pem());
+    document("text/plain", pem)
 }
 
 fn certificates(request: &SsoHttpRequest) -> Vec<&Certificate> {
@@ -92,10 +87,8 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     let authn_request = match AuthnRequest::decode(&request.parameter("SAMLRequest")) {
         Ok(authn_request) => authn_request,
         Err(why) => {
-            return Ok(refused(
-                request,
-                &format!("the SAMLRequest is rejected: {why}"),
-            ));
+            let why = format!("the SAMLRequest is rejected: {why}");
+            return Ok(refused(request, &why));
         }
     };
     request.barrier().await?;
@@ -121,7 +114,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         Ok(consumer) => consumer.to_owned(),
         Err(why) => {
             let name = &app.login_name;
-            audit(request, &app, &why);
+            request.audit_denial("issue_token", name, &why);
             let why = format!(
                 "{why}; an admin can store the indexes with `quorid app modify {name} --metadata FILE`"
             );
@@ -148,27 +141,17 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
 /// Begins an IdP-initiated login, as from the page *Apps*.
 pub(super) async fn start(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
-    match find_app(request, &request.parameter("app"))? {
-        // Use the configured `RelayState`, never one from the link: anybody could forge it, and
-        // many apps redirect to it.
-        Some(app) => {
-            let settings = app.saml();
-            let consumer = settings.consumers.first().cloned().unwrap_or_default();
-            let relay_state = settings.relay_state.to_owned();
-            log_in(
-                request,
-                &app,
-                &AuthnRequest::default(),
-                consumer,
-                relay_state,
-            )
-            .await
-        }
-        None => Ok(refused(
-            request,
-            request.language(None).text("refusal-unknown-app-text"),
-        )),
-    }
+    let Some(app) = find_app(request, &request.parameter("app"))? else {
+        let text = request.language(None).text("refusal-unknown-app-text");
+        return Ok(refused(request, text));
+    };
+    let settings = app.saml();
+    let consumer = settings.consumers.first().cloned().unwrap_or_default();
+    // Use the configured `RelayState`, never one from the link: anybody could forge it, and many
+    // apps redirect to it.
+    let relay_state = settings.relay_state.to_owned();
+    let unsolicited = AuthnRequest::default();
+    log_in(request, &app, &unsolicited, consumer, relay_state).await
 }
 
 /// Finds a SAML app by its id or its name.
@@ -204,16 +187,13 @@ async fn log_in(
     };
     let mut authorization =
         AuthorizationRequest::of_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
-    authorization.prompt.extend(
-        authn_request
-            .forces_login
-            .then_some(OidcPromptParameter::Login),
-    );
-    authorization.prompt.extend(
-        authn_request
-            .is_passive
-            .then_some(OidcPromptParameter::None),
-    );
+    let prompts = [
+        (authn_request.forces_login, OidcPromptParameter::Login),
+        (authn_request.is_passive, OidcPromptParameter::None),
+    ];
+    for (is_requested, prompt) in prompts {
+        authorization.prompt.extend(is_requested.then_some(prompt));
+    }
     if let Err(why) = negotiated {
         return Ok(unmet(request, app, &authorization, &why));
     }
@@ -232,17 +212,10 @@ pub(super) async fn respond(
     level: Option<&str>,
 ) -> Result<BrowserReply, ServiceError> {
     let (sso, authorization) = (request.service().sso(), &pending.request);
-    let xml = match sso
-        .issue_assertion(
-            &request.caller,
-            request.keys().await?,
-            app,
-            (authorization, saml),
-            user,
-            level,
-        )
-        .await
-    {
+    let keys = request.keys().await?;
+    let login = (authorization, saml);
+    let assertion = sso.issue_assertion(&request.caller, keys, app, login, user, level);
+    let xml = match assertion.await {
         Ok(xml) => xml,
         Err(SamlError::Grant(GrantError::Failed(error))) => return Err(error),
         Err(SamlError::Grant(error)) => {
@@ -253,10 +226,7 @@ pub(super) async fn respond(
             return Ok(denied(request, authorization, &error.to_string()));
         }
     };
-    request
-        .service()
-        .logins()
-        .app_visited(&request.caller, user.account.id, app, None);
+    request.record_login(user, app, None);
     Ok(post(authorization, &xml))
 }
 
@@ -269,13 +239,9 @@ fn post(authorization: &AuthorizationRequest, xml: &str) -> BrowserReply {
 
 fn fields(authorization: &AuthorizationRequest, xml: &str) -> Vec<(&'static str, String)> {
     let mut fields = vec![("SAMLResponse", BASE64_STANDARD.encode(xml))];
-    fields.extend(
-        authorization
-            .target
-            .state
-            .clone()
-            .map(|state| ("RelayState", state)),
-    );
+    if let Some(state) = &authorization.target.state {
+        fields.push(("RelayState", state.clone()));
+    }
     fields
 }
 
@@ -290,15 +256,11 @@ pub(super) fn denied(
     authorization: &AuthorizationRequest,
     why: &str,
 ) -> BrowserReply {
+    let sso = request.service().sso();
     // python3-saml shows the message instead of the status.
     let text = "NoPassive: the user cannot be logged in without interaction.";
     if is_passive(authorization)
-        && let Ok(xml) = request.service().sso().refuse_saml(
-            &request.sso,
-            authorization,
-            Status::NoPassive,
-            text,
-        )
+        && let Ok(xml) = sso.refuse_saml(&request.sso, authorization, Status::NoPassive, text)
     {
         return post(authorization, &xml);
     }
@@ -317,14 +279,10 @@ pub(super) fn unmet(
     authorization: &AuthorizationRequest,
     why: &Unmet,
 ) -> BrowserReply {
-    audit(request, app, why);
+    request.audit_denial("issue_token", &app.login_name, why);
     let text = problem::sentence(&why.to_string());
-    let Ok(xml) =
-        request
-            .service()
-            .sso()
-            .refuse_saml(&request.sso, authorization, why.status(), &text)
-    else {
+    let sso = request.service().sso();
+    let Ok(xml) = sso.refuse_saml(&request.sso, authorization, why.status(), &text) else {
         return refused(request, &text);
     };
     if is_passive(authorization) {
@@ -355,13 +313,6 @@ pub(super) fn unmet(
     let page =
         Page::translated(language, "refusal-invalid-request").error(StatusCode::BAD_REQUEST, text);
     BrowserReply::PageWithAppForm(page.section(advice).form(form))
-}
-
-fn audit(request: &SsoHttpRequest, app: &SsoApp, why: &dyn Display) {
-    request
-        .service()
-        .audit()
-        .client_refused(&request.caller, "issue_token", &app.login_name, why);
 }
 
 pub(super) fn refused(request: &SsoHttpRequest, why: &str) -> BrowserReply {

@@ -5,7 +5,7 @@ use quorid_oidc::STATE_BYTES_MAX;
 use quorid_saml::{LogoutRequest, QuerySignature, Signed, reports_logout};
 use quorid_service::{SamlLogout, ServiceError};
 
-use super::{SsoHttpRequest, login, logout::question, pages::BrowserReply, saml::refused};
+use super::{SsoHttpRequest, login, logout::confirmation_page, pages::BrowserReply, saml::refused};
 use crate::{
     html::{forms, page::Page},
     login::session,
@@ -61,27 +61,21 @@ fn continue_by_get(request: &SsoHttpRequest, parameters: &[&str]) -> BrowserRepl
 /// site can link to this endpoint.
 async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let reject = |app: &str, why: &dyn std::fmt::Display| {
-        let audit = request.service().audit();
-        audit.client_refused(&request.caller, "logout_request", app, why);
-        Ok(refused(
-            request,
-            &format!("the LogoutRequest is rejected: {why}"),
-        ))
+        request.audit_denial("logout_request", app, why);
+        let text = format!("the LogoutRequest is rejected: {why}");
+        Ok(refused(request, &text))
     };
     let query = if request.is_post {
         None
     } else {
         request.uri.query()
     };
-    let parsed =
-        LogoutRequest::decode(&request.parameter("SAMLRequest")).and_then(|logout_request| {
-            Ok((
-                logout_request,
-                QuerySignature::find(query.unwrap_or_default())?,
-            ))
-        });
-    let (logout_request, signature) = match parsed {
-        Ok(parsed) => parsed,
+    let logout_request = match LogoutRequest::decode(&request.parameter("SAMLRequest")) {
+        Ok(logout_request) => logout_request,
+        Err(why) => return reject("", &why),
+    };
+    let signature = match QuerySignature::find(query.unwrap_or_default()) {
+        Ok(signature) => signature,
         Err(why) => return reject("", &why),
     };
     let (service, keys) = (request.service(), request.keys().await?);
@@ -121,10 +115,9 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
             let user = service.sessions().visitor_by_own_state(&cookie)?;
             let language = request.language(user.as_ref().map(|user| &user.account));
             let lead = language.format("logout-by-app", &[("app", &app.registration.name)]);
-            let form = (Url::SamlLogout, &FORWARDED_PARAMETERS[..]);
-            return Ok(BrowserReply::Page(question(
-                request, form, language, lead, form_token,
-            )));
+            let target = (Url::SamlLogout, &FORWARDED_PARAMETERS[..]);
+            let page = confirmation_page(request, target, language, lead, form_token);
+            return Ok(BrowserReply::Page(page));
         }
     }
     sso.log_out(
@@ -140,8 +133,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     if logout.is_denied {
         let why = "it is not signed or names no session of this app, and the browser does not \
             have the session";
-        let audit = service.audit();
-        audit.client_refused(caller, "logout_request", &app.login_name, &why);
+        request.audit_denial("logout_request", &app.login_name, &why);
     }
     proceed(request, logout).await
 }

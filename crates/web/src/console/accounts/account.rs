@@ -59,13 +59,12 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         .lead(summary.join(" \u{b7} "));
     page.avatar = Some(subject::avatar(account));
     let state = AccountState::for_account(reading, account);
-    page.badges
-        .extend(state.map(|state| state.badge(visit.language)));
+    page.badges.extend(state.map(|state| state.badge(language)));
     page = with_links(page, visit, account, allowed);
     if invitations::may_invite(visit, account).await? {
         page.buttons.push(ButtonForm::new(
             Url::Invitation(account.id),
-            visit.language.text("desk-send-invitation"),
+            language.text("desk-send-invitation"),
         ));
     }
     if account.id != visit.visitor.account.id {
@@ -119,40 +118,35 @@ fn with_links(
     account: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Page {
+    let language = visit.language;
     if !allowed.attributes.is_empty() {
-        page = page.button(
-            visit.language.text("profile-edit"),
-            Url::EditAccount(account.id),
-        );
+        page = page.button(language.text("profile-edit"), Url::EditAccount(account.id));
     }
     if allowed.password {
         page = page.link(
-            visit.language.text("desk-new-password"),
+            language.text("desk-new-password"),
             Url::SetPassword(account.id),
         );
     }
     if allowed.confirmation_link {
         page = page.link(
-            visit.language.text("desk-confirm-title"),
+            language.text("desk-confirm-title"),
             Url::SetPassword(account.id),
         );
     }
     if allowed.factors && has_second_factor(account) {
         page = page.link(
-            visit.language.text("desk-reset-factors"),
+            language.text("desk-reset-factors"),
             Url::ResetFactors(account.id),
         );
     }
     if allowed.history {
-        page = page.link(
-            visit.language.text("profile-tokens"),
-            Url::Tokens(account.id),
-        );
+        page = page.link(language.text("profile-tokens"), Url::Tokens(account.id));
     }
     page.links.extend(reports::link(visit, &page, account));
     if is_provider(account) && visit.has(Role::Operator) {
         page = page.link(
-            visit.language.text("desk-provider"),
+            language.text("desk-provider"),
             Url::Provider(account.username()),
         );
     }
@@ -205,37 +199,38 @@ pub(crate) async fn password_page(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Page, ServiceError> {
+    let language = visit.language;
     let Subject {
         object, allowed, ..
     } = Subject::read(visit, selector).await?;
     if allowed.confirmation_link {
-        let page = action_page(visit.language, "desk-confirm-title", &object);
-        let lead = visit.language.text("desk-confirm-lead");
+        let page = action_page(language, "desk-confirm-title", &object);
+        let lead = language.text("desk-confirm-lead");
         return Ok(page.section(
             PageSection::default()
                 .lead(lead)
                 .form(links::form(visit, &object)),
         ));
     }
-    let page = action_page(visit.language, "desk-new-password", &object);
+    let page = action_page(language, "desk-new-password", &object);
     if !allowed.password {
-        return Ok(page.lead(visit.language.text("desk-no-password-right")));
+        return Ok(page.lead(language.text("desk-no-password-right")));
     }
     let form = PageForm {
         username: Some(object.username().to_owned()),
         fields: vec![new_password::field(
             visit.service(),
-            visit.language,
+            language,
             Some(&object),
         )],
         ..PageForm::new(
             Url::SetPassword(object.id),
-            visit.language.text("desk-set-password"),
+            language.text("desk-set-password"),
         )
     };
-    let lead = visit.language.text("desk-set-yourself-lead");
+    let lead = language.text("desk-set-yourself-lead");
     Ok(page.section(links::section(visit, &object)).section(
-        PageSection::new(visit.language.text("desk-set-yourself"))
+        PageSection::new(language.text("desk-set-yourself"))
             .lead(lead)
             .form(form),
     ))
@@ -273,14 +268,15 @@ pub(crate) async fn reset_page(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Page, ServiceError> {
+    let language = visit.language;
     let Subject {
         object, allowed, ..
     } = Subject::read(visit, selector).await?;
-    let page = action_page(visit.language, "desk-reset-factors", &object);
+    let page = action_page(language, "desk-reset-factors", &object);
     Ok(if allowed.factors && has_second_factor(&object) {
-        page.section(factor_reset::section(visit.language, &object))
+        page.section(factor_reset::section(language, &object))
     } else {
-        page.lead(visit.language.text("desk-no-reset-right"))
+        page.lead(language.text("desk-no-reset-right"))
     })
 }
 

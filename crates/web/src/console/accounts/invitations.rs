@@ -169,15 +169,10 @@ pub(crate) async fn change(
     let Some(obstacle) = tally.skipped.keys().next() else {
         return Ok(Ok(Reply::To(subject::path_of(named).into())));
     };
-    let status = match obstacle {
-        InvitationObstacle::NotPermitted => StatusCode::FORBIDDEN,
-        InvitationObstacle::NotFound
-        | InvitationObstacle::NotPerson
-        | InvitationObstacle::CanLogIn
-        | InvitationObstacle::Inactive
-        | InvitationObstacle::NoAddress
-        | InvitationObstacle::AlreadyInvited
-        | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
+    let status = if *obstacle == InvitationObstacle::NotPermitted {
+        StatusCode::FORBIDDEN
+    } else {
+        StatusCode::UNPROCESSABLE_ENTITY
     };
     let why = obstacle_text(visit.language, *obstacle);
     Ok(Err((
@@ -224,12 +219,7 @@ pub(crate) async fn confirm(
     caller.dry_run = true;
     let tally = apply(visit, &caller, action, accounts).await?;
     form.hidden.push(("confirmed", "yes".to_owned()));
-    Ok(Reply::Page(page::confirmation(
-        visit.language,
-        action,
-        &tally,
-        form,
-    )))
+    Ok(page::confirmation(visit.language, action, &tally, form).into())
 }
 
 /// Executes an action, and leads to the page *Invitations*, which has the result and the progress.
@@ -245,14 +235,14 @@ pub(crate) async fn execute(
     Ok(page::result(action, &tally, ""))
 }
 
+/// Returns the error page if an action would send email, and the server cannot. Visitors without
+/// the role get `None`, because the service denies them.
 fn no_smtp_error(visit: &Visit, action: Action) -> Option<Reply> {
-    (action != Action::Cancel && visit.web.email().is_none() && visit.has(Role::HelpDesk)).then(
-        || {
-            let text = no_email_text(visit.language);
-            let page = Page::translated(visit.language, "desk-invitations").invalid_input(text);
-            Reply::Page(page)
-        },
-    )
+    if action == Action::Cancel || visit.web.email().is_some() || !visit.has(Role::HelpDesk) {
+        return None;
+    }
+    let page = Page::translated(visit.language, "desk-invitations");
+    Some(page.invalid_input(no_email_text(visit.language)).into())
 }
 
 fn obstacle_text(language: Language, obstacle: InvitationObstacle) -> &'static str {
@@ -305,29 +295,26 @@ pub(crate) fn by_id(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelect
     ids.into_iter().map(ObjectSelector::AccountId).collect()
 }
 
-/// Finds all accounts that match both `filter` and `is_wanted`. Only their ids are kept, so there
+/// Finds all accounts that match both `filter` and `accepts`. Only their ids are kept, so there
 /// may be any number.
 pub(crate) async fn matching(
     reading: &Reader,
     filter: SearchFilter,
-    is_wanted: impl Fn(&DirectoryObject) -> bool,
+    accepts: impl Fn(&DirectoryObject) -> bool,
 ) -> Result<Vec<ObjectSelector>, ServiceError> {
     let mut search = reading.search(filter, None).await?;
     let mut ids = Vec::new();
     while !search.has_ended() {
         let found = reading.next(&mut search, usize::MAX).await?;
-        ids.extend(
-            found
-                .iter()
-                .filter(|account| is_wanted(account))
-                .map(|account| account.id),
-        );
+        let accepted = found.iter().filter(|account| accepts(account));
+        ids.extend(accepted.map(|account| account.id));
     }
     Ok(by_id(ids))
 }
 
 async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
-    let (reading, users) = (visit.reading().await?, &[ObjectKind::User]);
+    let reading = visit.reading().await?;
+    let users = &[ObjectKind::User];
     let has_no_password = |account: &DirectoryObject| account.password_version.is_none();
     matching(&reading, SearchFilter::Kinds(users), has_no_password).await
 }

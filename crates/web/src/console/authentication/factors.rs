@@ -77,9 +77,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
                 .factors()
                 .renew_recovery_codes(caller, &visit.visitor)
                 .await;
-            codes.map(|codes| {
-                added_response(visit, &codes, visit.language.text("factors-codes-renewed"))
-            })
+            codes.map(|codes| added_response(visit, &codes, "factors-codes-renewed"))
         }
         (FactorPage::Remove, Ok(factor)) => {
             match service.factors().remove_own(caller, factor).await {
@@ -148,28 +146,21 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         page = page.section(warning);
     }
     let table = |kind, empty| {
-        let rows = of_kind(&listed, kind).map(|factor| {
-            row(
-                visit,
-                factor,
-                language.text("factors-remove"),
-                Url::RemoveFactor,
-            )
-        });
+        let remove = language.text("factors-remove");
+        let rows =
+            of_kind(&listed, kind).map(|factor| row(visit, factor, remove, Url::RemoveFactor));
         let head = [
             "factors-name",
             "factors-added",
             "sessions-last-use",
             "sessions-action",
         ];
-        HtmlTable::new(&head.map(|id| language.text(id)), empty, rows)
+        let head = head.map(|id| language.text(id));
+        HtmlTable::new(&head, language.text(empty), rows)
     };
     let passkeys = PageSection::new(language.text("factors-passkeys"))
         .lead(language.text("factors-passkeys-lead"))
-        .table(table(
-            SecondFactorKind::Passkey,
-            language.text("factors-no-passkey"),
-        ))
+        .table(table(SecondFactorKind::Passkey, "factors-no-passkey"))
         .with_action(
             language.text("factors-add-passkey"),
             with_next(Url::AddPasskey, next),
@@ -181,22 +172,15 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     };
     let totp = PageSection::new(language.text("factors-app"))
         .lead(language.text("factors-app-lead"))
-        .table(table(
-            SecondFactorKind::Totp,
-            language.text("factors-no-app"),
-        ))
+        .table(table(SecondFactorKind::Totp, "factors-no-app"))
         .quiet_action(language.text(add_totp), with_next(Url::AddTotp, next));
     page = page.section(passkeys).section(totp);
     if !has_factor {
         return Ok(page);
     }
     if !has_confirmed_factor(&listed.factors) {
-        page = page.section(how_to_confirm(
-            &visit.web,
-            language,
-            &visit.visitor,
-            &Url::Factors.to_string(),
-        ));
+        let here = Url::Factors.to_string();
+        page = page.section(how_to_confirm(&visit.web, language, &visit.visitor, &here));
     }
     let unused_codes = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new(language.text("factors-codes"))
@@ -213,22 +197,13 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         "sessions-action",
     ];
     let head = &head.map(|id| language.text(id));
+    let forget = language.text("factors-forget");
     let rows = listed.devices.iter();
-    let rows = rows.map(|device| {
-        row(
-            visit,
-            device,
-            language.text("factors-forget"),
-            Url::ForgetDevice,
-        )
-    });
+    let rows = rows.map(|device| row(visit, device, forget, Url::ForgetDevice));
+    let table = HtmlTable::new(head, language.text("factors-no-devices"), rows);
     let devices = PageSection::new(language.text("factors-devices"))
         .lead(language.text("factors-devices-lead"))
-        .table(HtmlTable::new(
-            head,
-            language.text("factors-no-devices"),
-            rows,
-        ));
+        .table(table);
     Ok(page.section(codes).section(devices))
 }
 
@@ -275,35 +250,26 @@ fn row(
 /// its codes.
 async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let language = visit.language;
-    let (service, user) = (visit.service(), &visit.visitor);
+    let factors = visit.service().factors();
+    let user = &visit.visitor;
     let sealed = visit.form.find("seed");
     let mut is_wrong_code = false;
     if let Some(sealed) = sealed {
         let code = visit.form.get("code");
-        match service
-            .factors()
-            .add_totp(&visit.caller, user, sealed, code, &visit.receipt)
-            .await
-        {
-            Ok(codes) => {
-                return Ok(added_response(
-                    visit,
-                    &codes,
-                    language.text("factors-app-added"),
-                ));
-            }
+        let result = factors.add_totp(&visit.caller, user, sealed, code, &visit.receipt);
+        match result.await {
+            Ok(codes) => return Ok(added_response(visit, &codes, "factors-app-added")),
             Err(SecondFactorError::WrongCode) => is_wrong_code = true,
             Err(error) => return Err(error),
         }
     }
-    let enrolment = service.factors().begin_totp_enrolment(user, sealed)?;
+    let enrolment = factors.begin_totp_enrolment(user, sealed)?;
+    // A phone cannot scan its own screen, so it gets a link.
+    let open_app = language.text("factors-open-app");
     let mut scan = PageSection::new(language.text("factors-scan"))
-        .lead(
-            language.text("factors-scan-lead"),
-        )
+        .lead(language.text("factors-scan-lead"))
         .setting(language.text("factors-key"), enrolment.text.as_str())
-        // A phone cannot scan its own screen.
-        .quiet_action(language.text("factors-open-app"), enrolment.uri.to_string());
+        .quiet_action(open_app, enrolment.uri.to_string());
     scan.class = Some("app-key");
     scan.qr_code = QrCodeImage::encode(&enrolment.uri);
     let confirm = PageSection::new(language.text("factors-enter-code")).form(
@@ -333,24 +299,23 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
 /// Shows the form on which the browser makes a passkey, or adds that passkey.
 async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let language = visit.language;
-    let (service, user, form) = (visit.service(), &visit.visitor, &visit.form);
+    let factors = visit.service().factors();
+    let user = &visit.visitor;
+    let form = &visit.form;
     let response = (form.get("challenge"), form.get("passkey"));
-    if !response.1.is_empty() {
+    if !form.get("passkey").is_empty() {
         // The browser has already created the passkey, so truncate a long name instead of failing.
         let name = form.get("label").trim();
         let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
         let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();
-        let codes =
-            service
-                .factors()
-                .add_passkey(&visit.caller, user, label, response, &visit.receipt);
+        let codes = factors.add_passkey(&visit.caller, user, label, response, &visit.receipt);
         return Ok(added_response(
             visit,
             &codes.await?,
-            language.text("factors-passkey-added"),
+            "factors-passkey-added",
         ));
     }
-    let (prompt, issuer) = service.factors().begin_passkey_enrolment(user)?;
+    let (prompt, issuer) = factors.begin_passkey_enrolment(user)?;
     let section = PageSection::default().form(PageForm {
         hidden: vec![("next", next(visit).to_owned())],
         fields: vec![HtmlFormField {
@@ -377,7 +342,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
 }
 
 /// Responds to an added second factor. New recovery codes are shown this one time.
-fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply {
+fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, message_id: &'static str) -> Reply {
     if codes.is_empty() {
         return Reply::To(match next(visit) {
             "" => Url::Factors.done("added"),
@@ -394,7 +359,8 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply
         "" => Url::Factors.into(),
         next => next.to_owned(),
     };
-    let mut page = Page::translated(language, "factors-save-codes").with_success(done);
+    let mut page =
+        Page::translated(language, "factors-save-codes").with_success(language.text(message_id));
     // The codes are shown only once, so neither an error nor a link may lead away from them.
     if let Ok(Some(warning)) = recovery::warning(visit) {
         page = page.section(PageSection {

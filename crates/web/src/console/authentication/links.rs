@@ -20,7 +20,7 @@ use quorid_outbound::email::{EmailClient, EmailError};
 use quorid_service::{
     Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
     PasswordResetLinkAccount, PasswordResetLinkEmail, Recipient, SecondFactorError, ServiceError,
-    SsoAvailability, TokenCreationRequest, providers::Intent,
+    TokenCreationRequest, providers::Intent,
 };
 
 use super::{new_password, password_reset};
@@ -58,23 +58,20 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
 
 /// Creates the form that creates a link.
 pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
+    let language = visit.language;
     let address = account.text(MAIL);
     let may_email = visit.web.email().is_some() && !address.is_empty();
     let delivery_field = may_email.then(|| {
-        HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
-            .with_help(
-                visit
-                    .language
-                    .format("desk-link-address", &[("address", address)]),
-            )
+        HtmlFormField::new("way", language.text("desk-link-delivery"), "")
+            .with_help(language.format("desk-link-address", &[("address", address)]))
             .with_choices(vec![
-                ("page", visit.language.text("desk-link-here")),
-                (BY_EMAIL, visit.language.text("desk-link-by-mail")),
+                ("page", language.text("desk-link-here")),
+                (BY_EMAIL, language.text("desk-link-by-mail")),
             ])
     });
     PageForm::new(
         Url::PasswordLink(account.id),
-        visit.language.text("desk-link-create"),
+        language.text("desk-link-create"),
     )
     .field(delivery_field)
 }
@@ -92,6 +89,7 @@ pub(crate) async fn create(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
+    let language = visit.language;
     let new = TokenCreationRequest::password_link(selector.clone(), None, None, None);
     let created = visit.service().tokens().create(&visit.caller, new).await?;
     let shown = &created.value.shown;
@@ -105,10 +103,10 @@ pub(crate) async fn create(
         }
     }
     let link = visit.web.password_link(&created.value.text, false);
-    let mut section = PageSection::default().setting(visit.language.text("desk-link"), link);
+    let mut section = PageSection::default().setting(language.text("desk-link"), link);
     if let Some(expires) = shown.token.expires {
         section = section.fact(
-            visit.language.text("desk-link-valid"),
+            language.text("desk-link-valid"),
             visit.translated_time(expires),
         );
     }
@@ -117,18 +115,14 @@ pub(crate) async fn create(
     } else {
         "desk-link-give"
     };
-    let lead = visit.language.format(lead, &[("name", &shown.login_name)]);
-    let page = Page::translated(visit.language, title(&created.value)).lead(lead);
+    let lead = language.format(lead, &[("name", &shown.login_name)]);
+    let page = Page::translated(language, title(&created.value)).lead(lead);
     let to = path(selector.kind(), shown.token.account);
-    let page = page
-        .section(section)
-        .link(visit.language.text("desk-back"), to);
+    let page = page.section(section).link(language.text("desk-back"), to);
     Ok(Reply::Page(match send_error {
         None => page,
         Some(why) => {
-            let text = visit
-                .language
-                .format("desk-link-not-sent", &[("why", &why.to_string())]);
+            let text = language.format("desk-link-not-sent", &[("why", &why.to_string())]);
             page.error(StatusCode::SERVICE_UNAVAILABLE, text)
         }
     }))
@@ -142,6 +136,7 @@ async fn send(
     selector: &ObjectSelector,
     created: &NewTokenWithSecret,
 ) -> Result<Result<Page, EmailError>, ServiceError> {
+    let language = visit.language;
     let token = &created.shown.token;
     let account = visit.reading().await?.find(selector)?;
     let link = PasswordResetLinkEmail {
@@ -152,12 +147,10 @@ async fn send(
     };
     let sent = password_reset::post(&visit.web, email, &link).await;
     Ok(sent.map(|()| {
-        let text = visit
-            .language
-            .format("desk-link-sent", &[("address", &link.recipient.address)]);
+        let text = language.format("desk-link-sent", &[("address", &link.recipient.address)]);
         let to = path(selector.kind(), token.account);
-        let page = Page::translated(visit.language, title(created)).with_success(&text);
-        page.link(visit.language.text("desk-back"), to)
+        let page = Page::translated(language, title(created)).with_success(&text);
+        page.link(language.text("desk-back"), to)
     }))
 }
 
@@ -275,7 +268,8 @@ impl OpenLink<'_> {
         headers: &HeaderMap,
         form: &FormValues,
     ) -> Result<Reply, ServiceError> {
-        let (web, language, account) = (self.web, self.language, &self.holder.account);
+        let Self { web, language, .. } = *self;
+        let account = &self.holder.account;
         let password = if form.get("new-password") == form.get("again") {
             new_password::parse(language, form)
         } else {
@@ -346,15 +340,8 @@ impl OpenLink<'_> {
 
     async fn go_to_provider(&self, caller: &Caller, headers: &HeaderMap, name: &str) -> Reply {
         let next = login_forms(self.web, self.language, headers, true).next;
-        match providers::depart(
-            self.web,
-            (caller, headers),
-            name,
-            Intent::Accept(&self.holder),
-            &next,
-        )
-        .await
-        {
+        let intent = Intent::Accept(&self.holder);
+        match providers::depart(self.web, caller, headers, name, intent, &next).await {
             Ok((url, cookies)) => Reply::To(url).with_cookies(cookies),
             Err(error) => Reply::Page(providers::failure(self.language, &error, &self.path())),
         }
@@ -386,11 +373,11 @@ impl OpenLink<'_> {
     /// Creates the link's page. Its one form is that for a password; the script adds the button for
     /// a passkey.
     fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
-        let (service, language, account) = (&self.web.service, self.language, &self.holder.account);
-        let (username_label, full_name) = (
-            language.text("link-login-name"),
-            language.text("link-real-name"),
-        );
+        let service = &self.web.service;
+        let language = self.language;
+        let account = &self.holder.account;
+        let username_label = language.text("link-login-name");
+        let full_name_label = language.text("link-real-name");
         let name_field = |name: &str, label: &str, autocomplete| {
             HtmlFormField::new(name, label, form.get(name))
                 .with_autocomplete(autocomplete)
@@ -409,9 +396,9 @@ impl OpenLink<'_> {
             section = section.fact(username_label, account.username());
         }
         if self.with_names {
-            fields.push(name_field("real_name", full_name, "name"));
+            fields.push(name_field("real_name", full_name_label, "name"));
         } else {
-            section = section.fact(full_name, account.text(REAL_NAME));
+            section = section.fact(full_name_label, account.text(REAL_NAME));
         }
         fields.push(new_password::field(service, language, Some(account)));
         fields.push(HtmlFormField {
@@ -452,7 +439,7 @@ impl OpenLink<'_> {
     /// Adds the buttons of providers. They lead to the issuer's host, because the provider's answer
     /// arrives there.
     fn with_providers(&self, mut page: Page) -> Page {
-        if let Ok(SsoAvailability::Ready(sso)) = self.web.service.sso().availability() {
+        if let Some(sso) = self.web.issuer() {
             let url = |name: &str| format!("{}?{PROVIDER}={name}", sso.issuer.url(&self.path()));
             page.sections
                 .extend(providers::buttons(self.web, self.language, url));
@@ -465,11 +452,9 @@ impl OpenLink<'_> {
         if !self.holder.is_newcomer && !self.with_names {
             return Page::translated(language, "link-new-password");
         }
-        let title = match self.web.service.sso().availability() {
-            Ok(SsoAvailability::Ready(sso)) => {
-                language.format("link-welcome-to", &[("site", sso.organisation())])
-            }
-            Ok(_) | Err(_) => language.text("link-welcome").to_owned(),
+        let title = match self.web.issuer() {
+            Some(sso) => language.format("link-welcome-to", &[("site", sso.organisation())]),
+            None => language.text("link-welcome").to_owned(),
         };
         Page::new(title)
             .language(language)
@@ -513,11 +498,8 @@ fn login_forms<'a>(
     is_first: bool,
 ) -> LoginForms<'a> {
     let console = own::password_set(is_first);
-    LoginForms::of_console(
-        web,
-        language,
-        session::return_path(headers).unwrap_or(&console),
-    )
+    let next = session::return_path(headers).unwrap_or(&console);
+    LoginForms::of_console(web, language, next)
 }
 
 fn login_reply(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {

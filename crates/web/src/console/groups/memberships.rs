@@ -41,9 +41,10 @@ pub(crate) fn groups(
     reading: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
+    let language = visit.language;
     let to = Url::GroupsOf(object.id).to_string();
     let may_manage = object.kind.is_account() && visit.has(Role::UserManager);
-    let mut roles = role_labels(visit.language, object);
+    let mut roles = role_labels(language, object);
     let mut rows = Vec::new();
     let mut groups = reading.memberships(&object.id)?;
     groups.sort_by_cached_key(|group| group.name.to_lowercase());
@@ -51,20 +52,14 @@ pub(crate) fn groups(
         let stored = reading.object(&group.id)?;
         let granted: Vec<_> = stored
             .iter()
-            .flat_map(|group| role_labels(visit.language, group))
+            .flat_map(|group| role_labels(language, group))
             .collect();
         roles.extend(granted.iter().map(|role| {
-            visit
-                .language
-                .format("desk-role-from", &[("role", role), ("group", &group.name)])
+            language.format("desk-role-from", &[("role", role), ("group", &group.name)])
         }));
         let remove = (may_manage && group.is_direct).then(|| {
-            ButtonForm::new(to.clone(), visit.language.text("desk-remove"))
-                .about(
-                    visit
-                        .language
-                        .format("desk-remove-from", &[("group", &group.name)]),
-                )
+            ButtonForm::new(to.clone(), language.text("desk-remove"))
+                .about(language.format("desk-remove-from", &[("group", &group.name)]))
                 .hidden("remove", path(ObjectKind::Group, group.id))
         });
         let membership = if group.is_direct {
@@ -84,15 +79,13 @@ pub(crate) fn groups(
     }
     let sees_all = reading.shows_all_groups() || object.id == visit.visitor.account.id;
     let mut lead = match roles.as_slice() {
-        _ if !sees_all => visit.language.text("desk-shared-groups").to_owned(),
-        [] => visit.language.text("desk-no-roles").to_owned(),
-        roles => visit
-            .language
-            .format("desk-its-roles", &[("roles", &roles.join(", "))]),
+        _ if !sees_all => language.text("desk-shared-groups").to_owned(),
+        [] => language.text("desk-no-roles").to_owned(),
+        roles => language.format("desk-its-roles", &[("roles", &roles.join(", "))]),
     };
     if rows.len() > GROUPS_MAX {
         lead += ". ";
-        lead += &visit.language.plural(
+        lead += &language.plural(
             "desk-first-groups",
             rows.len() as u64,
             &[("shown", &GROUPS_MAX.to_string())],
@@ -100,18 +93,18 @@ pub(crate) fn groups(
     }
     let columns = if may_manage { 4 } else { 3 };
     let head = &[
-        visit.language.text("desk-group"),
-        visit.language.text("desk-membership"),
-        visit.language.text("desk-roles"),
-        visit.language.text("sessions-action"),
+        language.text("desk-group"),
+        language.text("desk-membership"),
+        language.text("desk-roles"),
+        language.text("sessions-action"),
     ][..columns];
     let empty = if sees_all {
-        visit.language.text("desk-no-groups")
+        language.text("desk-no-groups")
     } else {
-        visit.language.text("desk-there-are-none")
+        language.text("desk-there-are-none")
     };
     let table = HtmlTable::new(head, empty, rows.into_iter().take(GROUPS_MAX));
-    let section = PageSection::new(visit.language.text("desk-groups-and-roles"))
+    let section = PageSection::new(language.text("desk-groups-and-roles"))
         .lead(lead)
         .table(table);
     if !may_manage {
@@ -190,32 +183,30 @@ pub(crate) async fn members(
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<Vec<PageSection>, ServiceError> {
+    let language = visit.language;
     let text = visit.query.get("q").trim();
     let table = match text {
         "" => all_members(visit, reading, group, allowed).await?,
         text => search_results(visit, reading, group, allowed, text).await?,
     };
-    let search = PageForm::search(
-        path(group.kind, group.id),
-        visit.language.text("desk-search"),
-    )
-    .field(HtmlFormField::new(
-        "q",
-        visit.language.text("desk-find-members"),
-        text,
-    ))
-    .quiet();
+    let search = PageForm::search(path(group.kind, group.id), language.text("desk-search"))
+        .field(HtmlFormField::new(
+            "q",
+            language.text("desk-find-members"),
+            text,
+        ))
+        .quiet();
     let mut sections = vec![
-        PageSection::new(visit.language.text("desk-members"))
+        PageSection::new(language.text("desk-members"))
             .form(search)
             .table(table),
     ];
     if allowed.members {
-        let help = visit.language.text("desk-add-member-help");
+        let help = language.text("desk-add-member-help");
         let form = add_form(
-            visit.language,
+            language,
             Url::Members(group.id).into(),
-            visit.language.text("desk-add-member"),
+            language.text("desk-add-member"),
             help,
             SuggestionKind::Members,
         );
@@ -230,6 +221,7 @@ async fn all_members(
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<HtmlTable, ServiceError> {
+    let language = visit.language;
     let kind_byte = visit.query.get("kind").parse().ok();
     let kind = kind_byte.and_then(ObjectKind::of_byte);
     let after = kind.zip(visit.query.get("after").parse().ok());
@@ -262,7 +254,7 @@ async fn all_members(
             last.kind.byte(),
             last.member
         );
-        table.more = Some(PageLink::new(visit.language.text("desk-more-members"), to));
+        table.more = Some(PageLink::new(language.text("desk-more-members"), to));
     }
     Ok(table)
 }
@@ -275,6 +267,7 @@ async fn search_results(
     allowed: &AllowedObjectActions,
     text: &str,
 ) -> Result<HtmlTable, ServiceError> {
+    let language = visit.language;
     let mut found = Vec::new();
     let mut is_partial = false;
     for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
@@ -300,9 +293,9 @@ async fn search_results(
     if is_partial {
         let query = encode_query(&[("q", text), ("group", group.name()), ("complete", "yes")]);
         table.unfinished = Some(UnfinishedSearchNotice {
-            text: visit.language.text("desk-members-unfinished"),
+            text: language.text("desk-members-unfinished"),
             link: PageLink::new(
-                visit.language.text("desk-all-members"),
+                language.text("desk-all-members"),
                 Url::Accounts.with_query(query),
             ),
         });

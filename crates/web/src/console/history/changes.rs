@@ -65,15 +65,12 @@ pub(crate) async fn history(
             .into_iter()
             .flatten()
             .collect();
-        page = page.link(
-            "Older changes",
-            if selector.kind() == ObjectKind::Group {
-                Url::GroupHistory(id)
-            } else {
-                Url::AccountHistory(id)
-            }
-            .with_query(query.join("&")),
-        );
+        let url = if selector.kind() == ObjectKind::Group {
+            Url::GroupHistory(id)
+        } else {
+            Url::AccountHistory(id)
+        };
+        page = page.link("Older changes", url.with_query(query.join("&")));
     }
     let lead = if history.older_are_gone {
         "Older changes are no longer kept."
@@ -226,15 +223,11 @@ fn describe_object_change(
             let row = change.schema.by_number(*number);
             let text = |values| format_values(visit, reading, row, values);
             let name = attribute_name(&change.schema, *number);
-            lines.push(if values.before.is_empty() {
-                format!("{name}: {}", text(&values.after)?)
-            } else {
-                format!(
-                    "{name}: {}, before: {}",
-                    text(&values.after)?,
-                    text(&values.before)?
-                )
-            });
+            let mut line = format!("{name}: {}", text(&values.after)?);
+            if !values.before.is_empty() {
+                line += &format!(", before: {}", text(&values.before)?);
+            }
+            lines.push(line);
         }
     }
     match record.password {

@@ -105,16 +105,13 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
         .lead(shortened(group.text(DESCRIPTION), 200));
     page.avatar = Some(avatar(group));
     if !allowed.attributes.is_empty() {
-        page = page.button(
-            visit.language.text("profile-edit"),
-            Url::EditGroup(group.id),
-        );
+        page = page.button(language.text("profile-edit"), Url::EditGroup(group.id));
     }
     if allowed.attributes.contains(&MEMBER_RULE) {
-        page = page.link(visit.language.text("desk-rule"), Url::GroupRule(group.id));
+        page = page.link(language.text("desk-rule"), Url::GroupRule(group.id));
     }
     if allowed.members && Review::for_group(group).is_some() {
-        page = page.link(visit.language.text("owners-title"), Url::Review(group.id));
+        page = page.link(language.text("owners-title"), Url::Review(group.id));
     }
     page.links.extend(reports::link(visit, &page, group));
     if allowed.delete {
@@ -141,6 +138,7 @@ pub(crate) async fn form_page(
     selector: &ObjectSelector,
     submitted: Option<WebFormWithErrors<'_>>,
 ) -> Result<Page, ServiceError> {
+    let language = visit.language;
     let Subject {
         reading,
         object,
@@ -149,12 +147,10 @@ pub(crate) async fn form_page(
     // A rule has its own page, with a preview.
     allowed.attributes.remove(&MEMBER_RULE);
     let back = path(object.kind, object.id);
-    let title = visit
-        .language
-        .format("desk-edit-title", &[("name", object.name())]);
+    let title = language.format("desk-edit-title", &[("name", object.name())]);
     let mut page = Page::new(title)
-        .language(visit.language)
-        .link(visit.language.text("profile-cancel"), back);
+        .language(language)
+        .link(language.text("profile-cancel"), back);
     let fields = fields::fields(
         &reading,
         &visit.zone,
@@ -163,18 +159,18 @@ pub(crate) async fn form_page(
         submitted.as_ref(),
     )?;
     if fields.is_empty() {
-        return Ok(page.lead(visit.language.text("desk-nothing-to-edit")));
+        return Ok(page.lead(language.text("desk-nothing-to-edit")));
     }
     let mut fields = fields::in_sections(reading.schema(), &object, fields);
     labels::translate_for_staff(
-        visit.language,
+        language,
         reading.schema(),
         &visit.zone,
         &mut fields,
         submitted.as_ref(),
     );
     page = page.form(
-        PageForm::new(back, visit.language.text("profile-save"))
+        PageForm::new(back, language.text("profile-save"))
             .hidden("version", object.version.etag())
             .hidden(fields::ZONE_FIELD, visit.zone.name())
             .fields(fields),
@@ -185,7 +181,7 @@ pub(crate) async fn form_page(
         } else {
             Url::DeleteAccount(object.id)
         };
-        page = page.section(delete_section(visit, visit.language, to, &object));
+        page = page.section(delete_section(visit, language, to, &object));
     }
     Ok(page)
 }

@@ -144,7 +144,8 @@ pub(crate) fn facts(
     reading: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let mut section = PageSection::new(visit.language.text("profile-details"));
+    let language = visit.language;
+    let mut section = PageSection::new(language.text("profile-details"));
     // The title, the badge and the sign-in methods show these.
     let shown_elsewhere = [
         LOGIN_NAME,
@@ -156,29 +157,29 @@ pub(crate) fn facts(
     ];
     let holds = object.holds();
     if object.kind == ObjectKind::User && !holds.is_empty() && reading.shows(object, HOLDS) {
-        let holds = holds.iter().map(|hold| hold_label(visit.language, hold));
-        let label = visit.language.text("desk-disabled-by");
+        let holds = holds.iter().map(|hold| hold_label(language, hold));
+        let label = language.text("desk-disabled-by");
         section = section.fact(label, holds.collect::<Vec<_>>().join("\n"));
     }
     for row in reading.schema().rows() {
         let value = if row.number == ROLE {
-            fields::role_labels(visit.language, object).join("\n")
+            fields::role_labels(language, object).join("\n")
         } else {
             fields::readable_values(reading, &visit.zone, row, object)?
         };
         if !value.is_empty() && !shown_elsewhere.contains(&row.number) {
-            section = section.fact(&labels::for_staff(visit.language, row), value);
+            section = section.fact(&labels::for_staff(language, row), value);
         }
     }
     if let Some(login) = reading.last_login(&object.id)? {
-        section = section.fact(visit.language.text("desk-last-login"), day(login));
+        section = section.fact(language.text("desk-last-login"), day(login));
     }
     let created = visit.translated_time(object.created.time);
     let changed = visit.translated_time(object.changed.time);
     Ok(section
-        .fact(visit.language.text("desk-created"), created)
-        .fact(visit.language.text("desk-last-change"), changed)
-        .setting(visit.language.text("desk-id"), object.id))
+        .fact(language.text("desk-created"), created)
+        .fact(language.text("desk-last-change"), changed)
+        .setting(language.text("desk-id"), object.id))
 }
 
 /// Parses the URL path of an account's or group's web console page, without `/console/`.

@@ -36,14 +36,10 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
             let url = sso.issuer.url(&Url::OwnLinks.to_string());
             return Ok(Reply::LoginPage(moving(language, url)));
         }
-        let (name, back) = (visit.form.get("link"), Url::OwnLinks.to_string());
-        let departure = providers::depart(
-            &visit.web,
-            (&visit.caller, headers),
-            name,
-            Intent::Link(&visit.visitor),
-            &back,
-        );
+        let name = visit.form.get("link");
+        let back = Url::OwnLinks.to_string();
+        let intent = Intent::Link(&visit.visitor);
+        let departure = providers::depart(&visit.web, &visit.caller, headers, name, intent, &back);
         return Ok(match departure.await {
             // After a form, the directive `form-action` would block a redirect to the provider.
             Ok((url, cookies)) => Reply::LoginPage(moving(language, url)).with_cookies(cookies),
@@ -75,14 +71,9 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
 
 async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let (providers, language) = (visit.service().providers(), visit.language);
-    let links = providers
-        .links(
-            &visit.caller,
-            &profile::selector(visit),
-            ReadConsistency::Stale,
-        )
-        .await?
-        .value;
+    let selector = profile::selector(visit);
+    let links = providers.links(&visit.caller, &selector, ReadConsistency::Stale);
+    let links = links.await?.value;
     let is_bound = providers
         .sole_login_provider(&visit.visitor.account)?
         .is_some();
@@ -101,13 +92,9 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     };
     let mut rows = Vec::new();
     for link in &links {
-        let text_or_message = |text: &str, id| {
-            if text.is_empty() {
-                language.text(id)
-            } else {
-                text
-            }
-            .to_owned()
+        let text_or_message = |text: &str, id| match text {
+            "" => language.text(id).to_owned(),
+            text => text.to_owned(),
         };
         let mut account = vec![text_or_message(&link.label, "providers-linked")];
         account.extend((!link.is_usable).then(|| language.text("providers-unusable").to_owned()));

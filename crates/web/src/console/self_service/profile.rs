@@ -86,10 +86,11 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 
 /// Message about the action that has led to the visitor's start page or to *My account*.
 pub(crate) fn success_message(visit: &Visit) -> &'static str {
+    let language = visit.language;
     match visit.query.get("done") {
-        "saved" => visit.language.text("profile-saved"),
-        "password" => visit.language.text("profile-password-changed"),
-        "welcome" => visit.language.text("profile-welcome"),
+        "saved" => language.text("profile-saved"),
+        "password" => language.text("profile-password-changed"),
+        "welcome" => language.text("profile-welcome"),
         _ => "",
     }
 }

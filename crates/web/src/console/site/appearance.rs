@@ -115,6 +115,7 @@ fn default_issuer(web: &Web) -> String {
 }
 
 fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
+    let language = visit.language;
     let color = if stored.color.is_empty() {
         DEFAULT_COLOR
     } else {

@@ -43,7 +43,10 @@ pub(super) async fn section(
     let client = visit.client();
     let mut entries = match pin!(client.access(request)).try_next().await {
         Ok(response) => response.unwrap_or_default().entries,
-        Err(error) => return Ok(Some(section.lead(problem::of_plan(&error.into())?.1))),
+        Err(error) => {
+            let (_, text) = problem::of_plan(&error.into())?;
+            return Ok(Some(section.lead(text)));
+        }
     };
     entries.retain(|entry| {
         entry
@@ -67,12 +70,10 @@ pub(super) async fn section(
     let mut by_path = BTreeMap::<Vec<String>, Vec<Node>>::new();
     for entry in entries.into_iter().take(ENTRIES_MAX) {
         let resource = entry.resource.unwrap_or_default();
-        let app = resource
-            .id
-            .parse()
-            .ok()
-            .map(|id| reading.find(&ObjectSelector::AccountId(id)));
-        let app = app.transpose()?.flatten();
+        let app = match resource.id.parse() {
+            Ok(id) => reading.find(&ObjectSelector::AccountId(id))?,
+            Err(_) => None,
+        };
         let node = || match &app {
             Some(app) => Node::new(apps::display_name(app), apps::avatar(visit, app)),
             None => {
@@ -81,12 +82,8 @@ pub(super) async fn section(
             }
         };
         let everybody = entry.paths.is_empty().then(Vec::new);
-        for path in entry
-            .paths
-            .into_iter()
-            .map(|path| path.groups)
-            .chain(everybody)
-        {
+        let paths = entry.paths.into_iter().map(|path| path.groups);
+        for path in paths.chain(everybody) {
             by_path.entry(path).or_default().push(node());
         }
     }
@@ -95,10 +92,8 @@ pub(super) async fn section(
             [] => language.text("frame-all-users").to_owned(),
             groups => groups.join(" \u{2192} "),
         };
-        (
-            Node::new(&name, Avatar::with_icon(&name, Icon::Group)),
-            apps,
-        )
+        let group = Node::new(&name, Avatar::with_icon(&name, Icon::Group));
+        (group, apps)
     });
     let names = ["frame-users", "frame-groups", "frame-applications"].map(|id| language.text(id));
     let user = Node::new(user.name(), subject::avatar(user));

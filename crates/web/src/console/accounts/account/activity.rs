@@ -43,21 +43,21 @@ pub(super) async fn read(
     visit: &Visit,
     subject: &Subject,
 ) -> Result<Activity, ServiceError> {
-    let (account, allowed) = (&subject.object, &subject.allowed);
+    let language = visit.language;
+    let account = &subject.object;
+    let allowed = &subject.allowed;
     let is_user = account.kind == ObjectKind::User;
     let mut activity = Activity::default();
     if is_user && (allowed.logins || !visit.visitor.roles.is_empty()) {
         activity.methods = Some(credentials(visit, account).await?);
-        activity
-            .security
-            .extend(providers::links_section(visit, subject).await?);
+        let links = providers::links_section(visit, subject).await?;
+        activity.security.extend(links);
     }
     if !allowed.logins {
         return Ok(activity);
     }
-    activity
-        .security
-        .insert(0, super::logins::section(page, visit, account).await?);
+    let logins = super::logins::section(page, visit, account).await?;
+    activity.security.insert(0, logins);
     if !is_user {
         return Ok(activity);
     }
@@ -67,41 +67,34 @@ pub(super) async fn read(
     if allowed.sessions {
         page.buttons.push(ButtonForm::new(
             Url::SessionsOf(account.id),
-            visit.language.text("sessions-end-all"),
+            language.text("sessions-end-all"),
         ));
     }
     let rows = sessions.iter().map(|session| session_row(visit, session));
-    let head = &[
-        visit.language.text("sessions-browser"),
-        visit.language.text("sessions-since"),
-        visit.language.text("sessions-last-use"),
-    ];
-    activity.security.push(table_section(
-        visit.language,
-        visit.language.text("sessions-title"),
-        head,
-        visit.language.text("desk-no-sessions"),
+    let head = ["sessions-browser", "sessions-since", "sessions-last-use"];
+    let table = HtmlTable::new(
+        &head.map(|id| language.text(id)),
+        language.text("desk-no-sessions"),
         rows,
-    ));
+    );
+    activity
+        .security
+        .push(table_section(language, "sessions-title", table));
     if apps.is_empty() {
         activity.apps = Some(former_apps(visit, account).await?);
         return Ok(activity);
     }
     let rows = apps.iter().map(|(app, grants)| {
         let latest = grants.iter().map(|grant| grant.token.created.time).max();
+        let latest = latest.map(|time| visit.translated_time(time));
         vec![
             HtmlTableCell::text(&app.registration.name),
-            HtmlTableCell::text(
-                latest.map_or_else(String::new, |time| visit.translated_time(time)),
-            ),
+            HtmlTableCell::text(latest.unwrap_or_default()),
         ]
     });
-    let head = &[
-        visit.language.text("desk-app"),
-        visit.language.text("desk-last-login"),
-    ];
-    let title = visit.language.text("desk-apps");
-    activity.apps = Some(table_section(visit.language, title, head, "", rows));
+    let head = ["desk-app", "desk-last-login"].map(|id| language.text(id));
+    let table = HtmlTable::new(&head, "", rows);
+    activity.apps = Some(table_section(language, "desk-apps", table));
     Ok(activity)
 }
 
@@ -111,60 +104,47 @@ async fn former_apps(
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
+    let language = visit.language;
     let name = AccountName::meant_by(&account.id.to_string());
     let client = visit.client();
+    let section = PageSection::new(language.text("desk-apps"));
     let apps = match logout::connected_apps(&name, &client).await {
         Ok(apps) => apps,
         // The help desk may not read the history.
         Err(error) if error.is_denied() => {
-            let lead = visit.language.text("desk-no-apps-known");
-            return Ok(PageSection::new(visit.language.text("desk-apps")).lead(lead));
+            return Ok(section.lead(language.text("desk-no-apps-known")));
         }
         Err(error) => {
-            return Ok(PageSection::new(visit.language.text("desk-apps"))
-                .lead(problem::of_plan(&error)?.1));
+            let (_, text) = problem::of_plan(&error)?;
+            return Ok(section.lead(text));
         }
     };
     let rows = apps.iter().map(|app| {
+        let status = if app.told {
+            "desk-app-told"
+        } else {
+            "desk-app-not-told"
+        };
         vec![
             HtmlTableCell::text(&app.client_id),
-            HtmlTableCell::text(visit.language.text(if app.told {
-                "desk-app-told"
-            } else {
-                "desk-app-not-told"
-            })),
+            HtmlTableCell::text(language.text(status)),
         ]
     });
-    let head = &[
-        visit.language.text("desk-app"),
-        visit.language.text("desk-access-ended"),
-    ];
-    Ok(table_section(
-        visit.language,
-        visit.language.text("desk-apps"),
-        head,
-        visit.language.text("desk-no-apps"),
-        rows,
-    ))
+    let head = ["desk-app", "desk-access-ended"].map(|id| language.text(id));
+    let table = HtmlTable::new(&head, language.text("desk-no-apps"), rows);
+    Ok(table_section(language, "desk-apps", table))
 }
 
-fn table_section(
-    language: Language,
-    title: &str,
-    head: &[&'static str],
-    empty: &'static str,
-    rows: impl ExactSizeIterator<Item = Vec<HtmlTableCell>>,
-) -> PageSection {
-    let count = rows.len();
-    let section = PageSection::new(title).table(HtmlTable::new(head, empty, rows.take(ROWS_MAX)));
-    if count > ROWS_MAX {
-        return section.lead(language.plural(
-            "desk-first-rows",
-            count as u64,
-            &[("shown", &ROWS_MAX.to_string())],
-        ));
+/// Creates a section with the first rows of a table. `title` is the id of a message.
+fn table_section(language: Language, title: &'static str, mut table: HtmlTable) -> PageSection {
+    let count = table.rows.len();
+    table.rows.truncate(ROWS_MAX);
+    let section = PageSection::new(language.text(title)).table(table);
+    if count <= ROWS_MAX {
+        return section;
     }
-    section
+    let shown = ROWS_MAX.to_string();
+    section.lead(language.plural("desk-first-rows", count as u64, &[("shown", &shown)]))
 }
 
 fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
@@ -185,6 +165,7 @@ async fn credentials(
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
+    let language = visit.language;
     let selector = ObjectSelector::AccountId(account.id);
     let factors = visit.service().factors();
     let listed = factors
@@ -199,14 +180,12 @@ async fn credentials(
     };
     let describe = |kind| {
         let lines = of_kind(kind).map(|factor| {
-            let used =
-                factor
-                    .used
-                    .map_or(visit.language.text("desk-not-used").to_owned(), |time| {
-                        visit
-                            .language
-                            .format("desk-last-used", &[("time", &visit.translated_time(time))])
-                    });
+            let used = match factor.used {
+                Some(time) => {
+                    language.format("desk-last-used", &[("time", &visit.translated_time(time))])
+                }
+                None => language.text("desk-not-used").to_owned(),
+            };
             match factor.label.as_str() {
                 "" => used,
                 label => format!("{label}, {used}"),
@@ -214,54 +193,45 @@ async fn credentials(
         });
         let lines: Vec<_> = lines.collect();
         if lines.is_empty() {
-            visit.language.text("desk-none").to_owned()
+            language.text("desk-none").to_owned()
         } else {
             lines.join("\n")
         }
     };
     let source = visit.service().sources().password_source(account)?;
     let password = match account.password_version {
-        _ if source.is_some() => Tone::Good.badge(visit.language.text("desk-at-source")),
-        Some(_) => Tone::Good.badge(visit.language.text("desk-set")),
-        None => Tone::Plain.badge(visit.language.text("desk-none")),
+        _ if source.is_some() => Tone::Good.badge(language.text("desk-at-source")),
+        Some(_) => Tone::Good.badge(language.text("desk-set")),
+        None => Tone::Plain.badge(language.text("desk-none")),
     };
-    let mut section = PageSection::new(visit.language.text("desk-ways"))
-        .state(visit.language.text("desk-password"), password)
+    let mut section = PageSection::new(language.text("desk-ways"))
+        .state(language.text("desk-password"), password)
         .fact(
-            visit.language.text("factors-passkeys"),
+            language.text("factors-passkeys"),
             describe(SecondFactorKind::Passkey),
         )
         .fact(
-            visit.language.text("factors-app"),
+            language.text("factors-app"),
             describe(SecondFactorKind::Totp),
         );
     if !listed.factors.is_empty() {
-        section = section.fact(
-            visit.language.text("factors-codes"),
-            visit.language.plural(
-                "desk-codes-left",
-                of_kind(SecondFactorKind::RecoveryCode).count() as u64,
-                &[],
-            ),
-        );
+        let count = of_kind(SecondFactorKind::RecoveryCode).count() as u64;
+        let left = language.plural("desk-codes-left", count, &[]);
+        section = section.fact(language.text("factors-codes"), left);
     }
     if let Some(until) = listed.codes_locked_until {
-        section = section.state(
-            visit.language.text("desk-codes"),
-            Tone::Bad.badge(visit.language.format(
-                "desk-codes-locked",
-                &[("time", &visit.translated_time(until))],
-            )),
-        );
+        let time = visit.translated_time(until);
+        let text = language.format("desk-codes-locked", &[("time", &time)]);
+        section = section.state(language.text("desk-codes"), Tone::Bad.badge(text));
     }
     let requirement = match (listed.is_required, listed.factors.is_empty()) {
-        (true, true) => Tone::Warning.badge(visit.language.text("desk-required-missing")),
-        (true, false) => Tone::Good.badge(visit.language.text("desk-required")),
-        (false, _) => Tone::Plain.badge(visit.language.text("desk-optional")),
+        (true, true) => Tone::Warning.badge(language.text("desk-required-missing")),
+        (true, false) => Tone::Good.badge(language.text("desk-required")),
+        (false, _) => Tone::Plain.badge(language.text("desk-optional")),
     };
-    section = section.state(visit.language.text("desk-second-factor"), requirement);
+    section = section.state(language.text("desk-second-factor"), requirement);
     Ok(match invitations::status(visit, account).await? {
-        Some(status) => section.fact(visit.language.text("desk-invitation"), status),
+        Some(status) => section.fact(language.text("desk-invitation"), status),
         None => section,
     })
 }

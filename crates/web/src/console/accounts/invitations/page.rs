@@ -22,25 +22,24 @@ use crate::{
 const ROWS: usize = 25;
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
+    let language = visit.language;
     let stage = InvitationStage::parse_unanswered(visit.query.get("state"));
     let stages = stage.map_or(InvitationStage::UNANSWERED.to_vec(), |stage| vec![stage]);
     let after = visit.query.get("after").parse().ok();
     let list = list(visit, &stages, after, ROWS).await?;
     let counts = list.counts;
-    let mut page = Page::translated(visit.language, "desk-invitations")
-        .lead(visit.language.text("desk-invitations-lead"))
+    let mut page = Page::translated(language, "desk-invitations")
+        .lead(language.text("desk-invitations-lead"))
         .with_success(&result_text(visit));
     page = with_actions(page, visit, counts);
     if visit.web.email().is_none() {
-        page = page.error(StatusCode::OK, no_email_text(visit.language));
+        page = page.error(StatusCode::OK, no_email_text(language));
     } else if let Some(why) = deferral_reason(visit).await? {
-        let text = visit
-            .language
-            .format("desk-some-deferred", &[("why", &why)]);
+        let text = language.format("desk-some-deferred", &[("why", &why)]);
         page = page.error(StatusCode::OK, text);
     }
-    let progress = PageSection::new(visit.language.text("desk-progress"))
-        .table(progress(visit.language, counts));
+    let progress =
+        PageSection::new(language.text("desk-progress")).table(progress(language, counts));
     Ok(page
         .section(progress)
         .section(table(visit, stage, &list))
@@ -72,20 +71,21 @@ async fn deferral_reason(visit: &Visit) -> Result<Option<String>, ServiceError> 
 
 /// Adds the links to the pages that confirm an action on all invitations.
 fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
+    let language = visit.language;
     let can_email = visit.web.email().is_some();
     let attempted = counts.sent + counts.failed;
     let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
     if can_email {
-        page = page.button(visit.language.text("desk-invite-all"), to(Action::Invite));
+        page = page.button(language.text("desk-invite-all"), to(Action::Invite));
     }
     if can_email && attempted > 0 {
         page = page.link(
-            visit.language.text("desk-send-all-again"),
+            language.text("desk-send-all-again"),
             to(Action::InviteAgain),
         );
     }
     if attempted + counts.waiting + counts.deferred > 0 {
-        page = page.link(visit.language.text("desk-cancel-all"), to(Action::Cancel));
+        page = page.link(language.text("desk-cancel-all"), to(Action::Cancel));
     }
     page
 }
@@ -109,35 +109,30 @@ fn progress(language: Language, counts: InvitationCounts) -> HtmlTable {
 }
 
 fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -> PageSection {
+    let language = visit.language;
     let rows = list.page.items.iter().map(|item| row(visit, stage, item));
     let head = [
-        visit.language.text("profile-login-name"),
-        visit.language.text("desk-mail"),
-        visit.language.text("desk-state"),
-        visit.language.text("profile-details"),
-        visit.language.text("desk-again"),
-        visit.language.text("desk-withdraw"),
+        language.text("profile-login-name"),
+        language.text("desk-mail"),
+        language.text("desk-state"),
+        language.text("profile-details"),
+        language.text("desk-again"),
+        language.text("desk-withdraw"),
     ];
     let empty = match stage {
-        Some(_) => visit.language.text("desk-none-in-stage"),
-        None => visit.language.text("desk-none-open"),
+        Some(_) => language.text("desk-none-in-stage"),
+        None => language.text("desk-none-open"),
     };
     let more = |id: ObjectId| {
         PageLink::new(
-            visit.language.text("desk-next-page"),
+            language.text("desk-next-page"),
             url(stage, &[format!("after={id}")]),
         )
     };
-    let title = stage.map_or(
-        visit.language.text("desk-not-answered").to_owned(),
-        |stage| {
-            format!(
-                "{}: {}",
-                visit.language.text("desk-not-answered"),
-                stage_text(visit.language, stage)
-            )
-        },
-    );
+    let mut title = language.text("desk-not-answered").to_owned();
+    if let Some(stage) = stage {
+        title = format!("{title}: {}", stage_text(language, stage));
+    }
     PageSection::new(&title).table(HtmlTable {
         more: list.page.next.map(more),
         ..HtmlTable::new(&head, empty, rows)
@@ -149,7 +144,9 @@ fn row(
     stage_filter: Option<InvitationStage>,
     item: &ShownInvitation,
 ) -> Vec<HtmlTableCell> {
-    let (id, stage) = (item.invitation.account, item.invitation.state.stage());
+    let language = visit.language;
+    let id = item.invitation.account;
+    let stage = item.invitation.state.stage();
     let tone = match stage {
         InvitationStage::Failed => Tone::Bad,
         InvitationStage::Deferred => Tone::Warning,
@@ -162,11 +159,7 @@ fn row(
         && let Some(expires) = item.expires()
     {
         let time = visit.translated_time(expires);
-        details.push(
-            visit
-                .language
-                .format("desk-valid-until", &[("time", &time)]),
-        );
+        details.push(language.format("desk-valid-until", &[("time", &time)]));
     }
     details.extend(Some(item.reason()).filter(|reason| !reason.is_empty()));
     let button = |name, action: Action| {
@@ -176,23 +169,20 @@ fn row(
             .hidden("state", stage_filter.map_or("", |stage| stage.as_str()))
     };
     let state = if item.is_expired {
-        visit.language.text("desk-stage-expired")
+        language.text("desk-stage-expired")
     } else {
-        stage_text(visit.language, stage)
+        stage_text(language, stage)
     };
+    let resend = button(language.text("desk-send-again"), Action::InviteAgain);
+    let withdraw = button(language.text("desk-withdraw"), Action::Cancel);
     let may_resend = visit.web.email().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
         HtmlTableCell::link(&item.login_name, path(ObjectKind::User, id)),
         HtmlTableCell::text(&item.invitation.address),
         HtmlTableCell::badge(tone.badge(state)),
         HtmlTableCell::lines(details),
-        HtmlTableCell::button(
-            may_resend.then(|| button(visit.language.text("desk-send-again"), Action::InviteAgain)),
-        ),
-        HtmlTableCell::button(Some(button(
-            visit.language.text("desk-withdraw"),
-            Action::Cancel,
-        ))),
+        HtmlTableCell::button(may_resend.then_some(resend)),
+        HtmlTableCell::button(Some(withdraw)),
     ]
 }
 
@@ -227,7 +217,8 @@ pub(super) fn result(action: Action, tally: &Tally, state: &str) -> Reply {
 
 /// Describes the [`result`] in the page's URL; empty if it has none.
 fn result_text(visit: &Visit) -> String {
-    let (number, language) = (|name| visit.query.get(name).parse().ok(), visit.language);
+    let language = visit.language;
+    let number = |name| visit.query.get(name).parse().ok();
     let done = [
         (Action::Invite, "desk-invited"),
         (Action::Cancel, "desk-cancelled"),

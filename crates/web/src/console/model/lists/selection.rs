@@ -74,11 +74,12 @@ impl SelectionAction {
 
 /// Creates the form below a list. The checkboxes in the list's rows belong to it.
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
+    let language = visit.language;
     let can_invite = query.kind == ListKind::Users && visit.web.email().is_some();
     let actions = SelectionAction::iter()
         .filter(|action| *action != SelectionAction::Invite || can_invite)
-        .map(|action| (action.into(), visit.language.text(action.words().0)));
-    let language = visit.language;
+        .map(|action| (action.into(), language.text(action.words().0)));
+
     let scope = HtmlFormField::new("scope", language.text("desk-apply-to"), "").with_choices([
         ("selected", language.text("desk-selected")),
         ("all", language.text("desk-all-matching")),
