@@ -97,11 +97,9 @@ impl Language {
     /// Formats a date in digits, such as `2026-12-31` or `31.12.2026`.
     #[must_use]
     pub fn date(self, year: i16, month: i8, day: i8) -> String {
-        let (year, month, day) = (
-            format!("{year:04}"),
-            format!("{month:02}"),
-            format!("{day:02}"),
-        );
+        let year = format!("{year:04}");
+        let month = format!("{month:02}");
+        let day = format!("{day:02}");
         self.format(
             "time-date",
             &[("year", &year), ("month", &month), ("day", &day)],

@@ -282,7 +282,7 @@ fn path_and_route(parts: &Parts) -> (&str, Option<(Path, &str)>) {
 
 async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    let (_, found) = path_and_route(&parts);
+    let (path, found) = path_and_route(&parts);
     let route = found.map(|(route, _)| route);
     if route == Some(Path::Style) {
         return assets::style();
@@ -324,7 +324,8 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
             };
         }
         Ok((caller, _)) => {
-            respond_unauthenticated(web, caller, language, &parts, &query, form).await
+            respond_unauthenticated(web, caller, language, &parts, (route, path), &query, form)
+                .await
         }
         Err(error) => Err(error),
     };
@@ -409,12 +410,11 @@ async fn respond_unauthenticated(
     caller: Caller,
     language: Language,
     parts: &Parts,
-
+    (route, path): (Option<Path>, &str),
     query: &FormValues,
     form: Option<FormValues>,
 ) -> Result<Reply, ServiceError> {
-    let (path, route) = path_and_route(parts);
-    match (route.map(|(route, _)| route), form) {
+    match (route, form) {
         (Some(route), form) if routes::is_password_link(route) => {
             links::follow(web, caller, parts, (path, query), form).await
         }

@@ -226,7 +226,8 @@ impl<'a> LoginForms<'a> {
             caller.freshness = Freshness::Committed;
         }
         let caller = &caller;
-        let (name, verified) = (form.get("name"), form.get("verified"));
+        let name = form.get("name");
+        let verified = form.get("verified");
         let browser = BrowserStateAtLogin {
             remembers_device: form.find("remember").is_some(),
             stays: form.find(STAY).is_some(),
@@ -290,7 +291,8 @@ impl<'a> LoginForms<'a> {
         form: &FormValues,
         edits: Vec<AttributeEdit>,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
-        let (factors, browser) = (self.web.service.factors(), self.browser(headers));
+        let factors = self.web.service.factors();
+        let browser = self.browser(headers);
         let response = (form.get("challenge"), form.get("passkey"));
         let session = factors
             .add_first_passkey(caller, link, response, edits, &browser)

@@ -104,7 +104,6 @@ fn area(
 ) -> Option<Area> {
     let allowed = pages.iter().filter(|(.., is_allowed)| *is_allowed);
     let pages: Vec<_> = allowed.map(|(name, url, _)| (*name, *url)).collect();
-
     (!pages.is_empty()).then_some(Area { name, icon, pages })
 }
 

@@ -144,7 +144,6 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(role) = Role::parse(visit.form.get("role")) else {
         return reject("Choose a role.".to_owned()).await;
     };
-
     if let Ok(id) = visit.form.get("remove").parse() {
         if role == Role::Operator
             && only_admin_group(visit, &visit.reading().await?).await? == Some(id)

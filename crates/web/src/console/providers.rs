@@ -13,11 +13,7 @@ use strum::{Display, EnumString};
 
 use self::form::Draft;
 use super::{
-    Reply,
-    authentication::confirmation,
-    model::subject::{self, Subject},
-    not_found_page,
-    visit::Visit,
+    Reply, authentication::confirmation, model::subject::Subject, not_found_page, visit::Visit,
 };
 use crate::{
     html::{

@@ -319,7 +319,6 @@ fn action_table(status: &Status) -> HtmlTable {
         ),
     };
     let is_paused = matches!(status.state, State::Paused(_));
-
     let button = |name, action: Action| {
         HtmlTableCell::button(Some(
             ButtonForm::new(Url::Targets(app), name)

@@ -43,7 +43,6 @@ pub(super) fn report(
     };
     let reason = format!("{} has no access to {target}", account.username());
     request.audit_denial("issue_token", &app.registration.client_id, &reason);
-
     let failure = match refusal {
         LoginRefusal::App(why) => why.into(),
         LoginRefusal::Api(_) => LoginFailure::NoApiAccess,

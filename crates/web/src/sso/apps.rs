@@ -200,7 +200,8 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantEr
     const ACTION: &str = "introspect_token";
     let params = TokenSubmission::parse(request.authorization(), request.parameters());
     let params = params.map_err(|error| malformed(request, ACTION, error))?;
-    let (service, client_id) = (request.service(), &params.client.client_id);
+    let service = request.service();
+    let client_id = &params.client.client_id;
     let keys = &keys_for_check(request).await?;
     let client = authenticate(request, keys, &params.client).await;
     let client = client.inspect_err(|error| audit(request, ACTION, client_id, error))?;

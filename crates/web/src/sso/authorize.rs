@@ -321,7 +321,8 @@ fn unmet_requirement(
     app: &SsoApp,
     visitor: &LoggedInBrowserUser,
 ) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
-    let (service, user) = (request.service(), &visitor.user);
+    let service = request.service();
+    let user = &visitor.user;
     // Do not ask a user without access for a stronger login. They are denied later.
     let Ok(apis) = service
         .sso()
@@ -535,7 +536,8 @@ async fn grant(
     visitor: &LoggedInBrowserUser,
     apis: Vec<LoginApi>,
 ) -> Result<BrowserReply, ServiceError> {
-    let (sso, user) = (request.service().sso(), &visitor.user);
+    let sso = request.service().sso();
+    let user = &visitor.user;
     let level = sso.met_level(app, pending, user);
     if !pending.request.levels.is_empty() && level.is_none() {
         return Ok(unmet_level(request, pending, app));

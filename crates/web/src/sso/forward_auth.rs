@@ -54,7 +54,8 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let redirect_uris = &app.registration.redirect_uris;
     target.restore_host(&request.sso.issuer.url("/"), redirect_uris);
     let Some(callback) = target.callback(redirect_uris) else {
-        let (name, callback) = (&app.login_name, target.root_callback());
+        let name = &app.login_name;
+        let callback = target.root_callback();
         return Ok(forbidden(&format!(
             "Register this host first: quorid modify {name} --add redirect_uri={callback}"
         )));

@@ -75,7 +75,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         audit();
         return Ok(logged_out_response(page, next, app.as_ref()));
     }
-    let (service, caller) = (request.service(), &request.caller);
+    let service = request.service();
+    let caller = &request.caller;
     request.barrier().await?;
     let user = cookie.map(|(cookie, _)| service.sessions().visitor_by_own_state(&cookie));
     let user = user.transpose()?.flatten();

@@ -211,7 +211,8 @@ pub(super) async fn respond(
     user: &SessionUser,
     level: Option<&str>,
 ) -> Result<BrowserReply, ServiceError> {
-    let (sso, authorization) = (request.service().sso(), &pending.request);
+    let sso = request.service().sso();
+    let authorization = &pending.request;
     let keys = request.keys().await?;
     let login = (authorization, saml);
     let assertion = sso.issue_assertion(&request.caller, keys, app, login, user, level);

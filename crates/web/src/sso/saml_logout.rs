@@ -78,7 +78,8 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
         Ok(signature) => signature,
         Err(why) => return reject("", &why),
     };
-    let (service, keys) = (request.service(), request.keys().await?);
+    let service = request.service();
+    let keys = request.keys().await?;
     let Some(app) = service.sso().saml_app(&logout_request.issuer)? else {
         return reject(
             "",
@@ -89,7 +90,8 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     if relay_state.len() > STATE_BYTES_MAX {
         return reject(&app.login_name, &"its RelayState is too long");
     }
-    let (sso, caller) = (service.sso(), &request.caller);
+    let sso = service.sso();
+    let caller = &request.caller;
     let url = keys.issuer.url(request.uri.path());
     let verified_sessions =
         match sso.sessions_to_end(keys, &url, &app, &logout_request, signature.as_ref())? {
@@ -144,7 +146,8 @@ pub(super) async fn proceed(
     request: &SsoHttpRequest,
     mut logout: SamlLogout,
 ) -> Result<BrowserReply, ServiceError> {
-    let (sso, keys) = (request.service().sso(), request.keys().await?);
+    let sso = request.service().sso();
+    let keys = request.keys().await?;
     let (message, cookie) = match sso
         .next_logout_request(&request.caller, keys, &mut logout)
         .await?

@@ -67,11 +67,15 @@ const RETENTION: Duration = Duration::from_secs(30 * 60);
 #[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
 #[strum(serialize_all = "lowercase")]
 enum Action {
+    /// Starts the import after its preview.
     Bring,
+    /// Submits the column mapping.
     Map,
     Encoding,
     Invite,
+    /// Returns to the column mapping.
     Columns,
+    /// Discards the upload.
     Forget,
 }
 
@@ -236,9 +240,9 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
     let reject = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
     let name = upload.name.clone();
     let (parsed, columns) = upload.read_in_pool(&visit.web).await?;
-    let mut state = match parsed
-        .map_err(|why| format!("The file cannot be read: {}.", file::for_console(&why)))
-    {
+    let parsed =
+        parsed.map_err(|why| format!("The file cannot be read: {}.", file::for_console(&why)));
+    let mut state = match parsed {
         Ok((state, lines)) => {
             let client = visit.client().dry_run();
             let state = Mutex::new(state);
@@ -341,7 +345,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn finished_import_is_kept_for_half_an_hour() {
-        let (imports, visitor) = (Imports::default(), ObjectId::from_bytes([1; 16]));
+        let imports = Imports::default();
+        let visitor = ObjectId::from_bytes([1; 16]);
         let import = WebConsoleImportJob {
             file: String::new(),
             state: Mutex::new(WebConsoleImportProgress::new()),

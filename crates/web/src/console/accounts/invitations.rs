@@ -125,7 +125,14 @@ pub(crate) async fn after_creation(
     if visit.form.find(FIELD).is_none() || visit.web.email().is_none() {
         return Ok(());
     }
-    let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
+    let (status, why) = match apply(
+        visit,
+        &visit.caller,
+        Action::Invite,
+        &subject::account_selectors([id]),
+    )
+    .await
+    {
         Err(error) => (problem::status(&error), problem::text(&error)),
         Ok(tally) if tally.skipped.contains_key(&InvitationObstacle::NoAddress) => {
             (StatusCode::OK, "The user has no email address.".to_owned())
@@ -291,10 +298,6 @@ async fn apply(
     Ok(tally)
 }
 
-pub(crate) fn by_id(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelector> {
-    ids.into_iter().map(ObjectSelector::AccountId).collect()
-}
-
 /// Finds all accounts that match both `filter` and `accepts`. Only their ids are kept, so there
 /// may be any number.
 pub(crate) async fn matching(
@@ -309,7 +312,7 @@ pub(crate) async fn matching(
         let accepted = found.iter().filter(|account| accepts(account));
         ids.extend(accepted.map(|account| account.id));
     }
-    Ok(by_id(ids))
+    Ok(subject::account_selectors(ids))
 }
 
 async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
@@ -332,7 +335,7 @@ async fn pending_invitees(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceE
         let page = listed.await?.value.page;
         ids.extend(page.items.iter().map(|item| item.invitation.account));
         if page.next.is_none() {
-            return Ok(by_id(ids));
+            return Ok(subject::account_selectors(ids));
         }
         tokio::task::yield_now().await;
     }

@@ -29,7 +29,8 @@ const FORM: FileForm = FileForm {
 };
 
 fn app_id(visit: &Visit) -> Option<ObjectId> {
-    visit.route.as_ref()?.1.parse().ok()
+    let (_, id) = visit.route.as_ref()?;
+    id.parse().ok()
 }
 
 pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {

@@ -206,7 +206,8 @@ async fn form_page(
             input.help = Some("The app's URL, such as https://app.example.org.".to_owned());
         }
         input.error = errors.get(&row.number).cloned();
-        input.is_required |= row.number == form.required.0;
+        let (required, _) = form.required;
+        input.is_required |= row.number == required;
         Some(input)
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
@@ -231,7 +232,6 @@ async fn form_page(
     let [field, label, help] = form.groups;
     form_fields.push(HtmlFormField {
         help: Some(help.to_owned()),
-
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
         error: errors.get(&OPENS_APP).cloned(),
         ..HtmlFormField::lines(field, label, visit.form.get(field))
@@ -325,7 +325,8 @@ pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceEr
         Err(CreateError::Other(status, text)) => (FormFieldErrors::new(), status, text),
         Err(CreateError::Service(error)) if problem::is_session_ended(&error) => return Err(error),
         Err(CreateError::Service(error)) => {
-            let (status, text) = (problem::status(&error), problem::text(&error));
+            let status = problem::status(&error);
+            let text = problem::text(&error);
             (FormFieldErrors::new(), status, text)
         }
     };

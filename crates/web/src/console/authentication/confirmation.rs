@@ -25,7 +25,8 @@ pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
 /// Returns the caller for a form that needs confirmation. It is authenticated by the password in
 /// the form, or by a recent login if the visitor has no password.
 pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
-    let (service, user) = (visit.service(), &visit.visitor);
+    let service = visit.service();
+    let user = &visit.visitor;
     if !visit.has_password() {
         check_factor_change(&user.account, (user.logged_in, user.login), service.time())
             .map_err(|why| ServiceError::rejected(why, service.revision()))?;

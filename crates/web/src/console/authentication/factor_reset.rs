@@ -34,7 +34,8 @@ pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSect
 pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reset = visit.web.reset_factors(&visit.caller, named.clone(), None);
     let (reset, email) = reset.await?;
-    let (reset, language) = (reset.value, visit.language);
+    let reset = reset.value;
+    let language = visit.language;
     let text = match email {
         FactorResetEmailOutcome::NotNeeded => language.text("desk-reset-not-needed").to_owned(),
         FactorResetEmailOutcome::Sent => {

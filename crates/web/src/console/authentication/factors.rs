@@ -49,7 +49,8 @@ fn next(visit: &Visit) -> &str {
 }
 
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
-    let (service, caller) = (visit.service(), &visit.caller);
+    let service = visit.service();
+    let caller = &visit.caller;
     let changes_factors = !matches!(route, FactorPage::Overview | FactorPage::ForgetDevice);
     // An enrollment form was opened while the login was recent enough, and the service allows extra
     // time to submit it.

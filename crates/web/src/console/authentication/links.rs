@@ -490,7 +490,7 @@ async fn log_in_after_link(
 }
 
 /// Creates the login after a link. It leads to the app from which the user came, or else to the
-/// console.
+/// console, which welcomes the user if `is_first`.
 fn login_forms<'a>(
     web: &'a Web,
     language: Language,

@@ -92,7 +92,7 @@ impl Scope {
             Self::App(app) => ("app", app.name()),
         };
         let fields = [
-            ("needs", names(requirement).0),
+            ("needs", field_value(requirement)),
             ("scope", scope),
             ("name", name),
         ];
@@ -143,17 +143,24 @@ pub(crate) fn members_of(groups: &[DirectoryObject]) -> SearchFilter {
     ])
 }
 
-/// Value of the field `needs`, and the label.
-fn names(requirement: LoginRequirement) -> (&'static str, &'static str) {
+/// Value of the field `needs`.
+fn field_value(requirement: LoginRequirement) -> &'static str {
     match requirement {
-        LoginRequirement::SecondFactor => ("second-factor", "MFA"),
-        LoginRequirement::FreshLogin => ("fresh-login", "re-authentication"),
+        LoginRequirement::SecondFactor => "second-factor",
+        LoginRequirement::FreshLogin => "fresh-login",
+    }
+}
+
+fn label(requirement: LoginRequirement) -> &'static str {
+    match requirement {
+        LoginRequirement::SecondFactor => "MFA",
+        LoginRequirement::FreshLogin => "re-authentication",
     }
 }
 
 fn requirement(values: &FormValues) -> LoginRequirement {
     let mut all = LoginRequirement::ALL.into_iter();
-    let named = all.find(|requirement| names(*requirement).0 == values.get("needs"));
+    let named = all.find(|requirement| field_value(*requirement) == values.get("needs"));
     named.unwrap_or(LoginRequirement::SecondFactor)
 }
 
@@ -238,12 +245,14 @@ fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
     remove.hidden = scope.fields(requirement);
     vec![
         HtmlTableCell::link(scope.description(), to),
-        HtmlTableCell::text(names(requirement).1),
+        HtmlTableCell::text(label(requirement)),
         HtmlTableCell::button(Some(remove.hidden("waive", "yes"))),
     ]
 }
 
 fn form(values: &FormValues) -> PageForm {
+    let requirements =
+        LoginRequirement::ALL.map(|requirement| (field_value(requirement), label(requirement)));
     let field = |name, label| HtmlFormField::new(name, label, values.get(name));
     let scopes = [
         ("roles", "everybody with a role"),
@@ -252,7 +261,7 @@ fn form(values: &FormValues) -> PageForm {
         ("app", "logins to an app"),
     ];
     PageForm::query(Url::Requirements, "Show affected users")
-        .field(field("needs", "Require").with_choices(LoginRequirement::ALL.map(names)))
+        .field(field("needs", "Require").with_choices(requirements))
         .field(field("scope", "For").with_choices(scopes))
         .field(
             field("name", "Group or app")
@@ -329,7 +338,7 @@ async fn preview(
     }
     let title = format!(
         "Require {} for {}?",
-        names(requirement).1,
+        label(requirement),
         scope.description()
     );
     Ok(Page::new(title)
@@ -347,7 +356,8 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         Ok(_) if is_required && !visit.has_sso()? => Err(ScopeError::WithoutSso),
         parsed => parsed,
     };
-    let (service, caller) = (visit.service(), &visit.caller);
+    let service = visit.service();
+    let caller = &visit.caller;
     let scope = match scope {
         Ok(scope) => scope,
         Err(why) => {

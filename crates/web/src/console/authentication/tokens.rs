@@ -36,7 +36,6 @@ pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Rep
 async fn page(visit: &Visit, selector: &ObjectSelector) -> Result<Page, ServiceError> {
     let to = page_url(selector);
     let table = table(visit, selector, TokenPurpose::Program, &to).await?;
-
     let reading = visit.reading().await?;
     let account = reading.find(selector)?;
     let may_create = match &account {

@@ -134,7 +134,9 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             visit.query.get(name).trim()
         }
     };
-    let (name, replaced, votes) = (text("name"), text("replace"), text("votes"));
+    let name = text("name");
+    let replaced = text("replace");
+    let votes = text("votes");
     let mut name_field = HtmlFormField::new("name", "Name of the new server", name)
         .with_help("Lower-case letters, digits and hyphens, for example s4.")
         .required();

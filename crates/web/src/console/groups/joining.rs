@@ -22,45 +22,40 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     if !visit.is_form() {
         return page(visit).map(Reply::Page);
     }
-    let choice = visit.form.get("choice").split_once(' ');
-    let choice = choice
-        .and_then(|(group, minutes)| Some((group.parse().ok()?, minutes.parse::<u32>().ok()?)));
-    let reason = parse_reason(visit.form.get("reason")).ok();
-    // Zero minutes means leaving the group, which needs no reason.
-    let Some(((group, minutes), reason)) = choice
-        .zip(reason)
-        .filter(|((_, minutes), reason)| *minutes == 0 || !reason.is_empty())
-    else {
+    let Some(joining) = parse_form(visit) else {
         let why = visit.language.text("access-reason-needed");
         return Ok(page(visit)?.invalid_input(why).into());
     };
-    if minutes > 0
-        && visit
-            .service()
-            .groups()
-            .join_obstacle(&visit.visitor)?
-            .is_some()
-    {
+    let groups = visit.service().groups();
+    if joining.duration_ms > 0 && groups.join_obstacle(&visit.visitor)?.is_some() {
         return Ok(Reply::Page(Page {
             status: StatusCode::FORBIDDEN,
             ..page(visit)?
         }));
     }
-    let joining = Joining {
-        group,
-        duration_ms: u64::from(minutes) * MINUTE_MS,
-        reason,
-    };
-    visit
-        .service()
-        .groups()
-        .join(&visit.caller, joining)
-        .await?;
+    groups.join(&visit.caller, joining).await?;
     Ok(Reply::To(Url::Access.done("saved")))
 }
 
+/// Reads the field `choice`, which has a group's id and a number of minutes, and the reason.
+fn parse_form(visit: &Visit) -> Option<Joining> {
+    let (group, minutes) = visit.form.get("choice").split_once(' ')?;
+    let minutes: u32 = minutes.parse().ok()?;
+    let reason = parse_reason(visit.form.get("reason")).ok()?;
+    // Zero minutes means leaving the group, which needs no reason.
+    if minutes > 0 && reason.is_empty() {
+        return None;
+    }
+    Some(Joining {
+        group: group.parse().ok()?,
+        duration_ms: u64::from(minutes) * MINUTE_MS,
+        reason,
+    })
+}
+
 fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let (language, service) = (visit.language, visit.service());
+    let language = visit.language;
+    let service = visit.service();
     let groups = service.groups().joinable_groups(&visit.visitor)?;
     let page = Page::translated(language, "access-title")
         .lead(language.text("access-lead"))

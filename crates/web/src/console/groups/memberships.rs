@@ -233,15 +233,9 @@ async fn all_members(
     let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
     let mut rows = Vec::new();
     for membership in &memberships {
-        let GroupMembership { kind, member, .. } = membership;
-        let direct = describe(
-            visit,
-            reading,
-            &group.id,
-            *kind,
-            member,
-            language.text("desk-yes"),
-        )?;
+        let member = &membership.member;
+        let yes = language.text("desk-yes");
+        let direct = describe(visit, reading, &group.id, membership.kind, member, yes)?;
         if let Some(object) = reading.object(member)? {
             rows.push(row(language, group, allowed, &object, Some(&direct), ""));
         }

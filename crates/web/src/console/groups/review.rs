@@ -11,8 +11,8 @@ use quorid_service::{
 
 use crate::{
     console::{
-        Reply, accounts::invitations, groups::memberships::edit_members, not_found_page,
-        self_service::profile, visit::Visit,
+        Reply, groups::memberships::edit_members, model::subject::account_selectors,
+        not_found_page, self_service::profile, visit::Visit,
     },
     html::{
         forms::ACTION,
@@ -100,7 +100,7 @@ async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceErro
     if let Ok(name) = Username::parse(visit.form.get("member").trim()) {
         let reading = visit.reading().await?;
         let account = reading.find(&ObjectSelector::Username(name))?;
-        return Ok(invitations::by_id(account.map(|account| account.id)));
+        return Ok(account_selectors(account.map(|account| account.id)));
     }
     let selected = visit.form.all("id").filter_map(parse_member);
     Ok(selected

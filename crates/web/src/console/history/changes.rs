@@ -42,7 +42,8 @@ pub(crate) async fn history(
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     let number = |name| visit.query.get(name).parse().ok().map(Revision);
-    let (own, mention) = (number("own"), number("mention"));
+    let own = number("own");
+    let mention = number("mention");
     let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
     let service = visit.service();
     let history =
@@ -181,7 +182,8 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
             .about(format!("the change of revision {}", change.revision))
             .hidden("revision", change.revision);
         let undo = revertible.contains(&change.revision).then_some(undo);
-        let (when, who) = (HtmlTableCell::lines(when), HtmlTableCell::text(who));
+        let when = HtmlTableCell::lines(when);
+        let who = HtmlTableCell::text(who);
         Ok(vec![
             when,
             who,

@@ -400,7 +400,8 @@ pub(crate) fn edits(
     kind: ObjectKind,
     form: &FormValues,
 ) -> Result<Result<Vec<AttributeEdit>, FormFieldErrors>, ServiceError> {
-    let (mut edits, mut errors) = (Vec::new(), FormFieldErrors::new());
+    let mut edits = Vec::new();
+    let mut errors = FormFieldErrors::new();
     let zone = VisitorTimeZone::first_of([form.get(ZONE_FIELD)]);
     let rows = reading.schema().rows().iter();
     for row in rows.filter(|row| row.kinds.contains(&kind)) {
@@ -456,7 +457,8 @@ pub(crate) fn edits(
 /// outside of a block.
 fn keys(text: &str) -> Vec<&str> {
     let mut keys = Vec::new();
-    let (mut start, mut end) = (0, 0);
+    let mut start = 0;
+    let mut end = 0;
     let mut in_block = false;
     for line in text.split_inclusive('\n') {
         end += line.len();

@@ -425,7 +425,6 @@ async fn new_page(
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
             help: Some("Optional. One name per line.".to_owned()),
-
             suggestions: Some(SuggestionKind::Groups),
             ..HtmlFormField::lines("groups", "Groups", visit.form.get("groups"))
         });

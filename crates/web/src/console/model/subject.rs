@@ -192,6 +192,10 @@ pub(crate) fn selector(path: &str) -> Option<ObjectSelector> {
     }
 }
 
+pub(crate) fn account_selectors(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelector> {
+    ids.into_iter().map(ObjectSelector::AccountId).collect()
+}
+
 /// Finds the group with a name that a visitor typed.
 pub(crate) fn find_group(
     reading: &Reader,

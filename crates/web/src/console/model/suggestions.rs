@@ -17,7 +17,8 @@ const DEPARTMENT_HOLDERS_MAX: usize = 512;
 
 /// Responds with one suggestion per line: the value, a tab, and a description.
 pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
-    let (reading, typed) = (visit.reading().await?, visit.query.get("q").trim());
+    let reading = visit.reading().await?;
+    let typed = visit.query.get("q").trim();
     let is_requested = |kind: SuggestionKind| visit.query.get("kind") == kind.as_str();
     let mut lines = Vec::new();
     if is_requested(SuggestionKind::Departments) {

@@ -184,7 +184,8 @@ async fn try_control(
     app: &ObjectSelector,
     protocol: Protocol,
 ) -> Result<&'static str, Error> {
-    let (service, caller) = (visit.service(), &visit.caller);
+    let service = visit.service();
+    let caller = &visit.caller;
     let number = || {
         let number = visit.form.get("number").trim().parse();
         number.map_err(|_| Error::Invalid("the revision must be a number".to_owned()))

@@ -29,8 +29,11 @@ const WAIT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
 #[strum(serialize_all = "lowercase")]
 enum Action {
+    /// Checks the apps again.
     Ask,
+    /// Marks a task as done.
     Tick,
+    /// Reopens a task.
     Undo,
 }
 

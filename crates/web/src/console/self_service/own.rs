@@ -105,7 +105,8 @@ pub(crate) async fn change_password(
     if has_password_at_source(visit)? {
         return password_page(visit).map(Reply::Page);
     }
-    let (form, language) = (&visit.form, visit.language);
+    let form = &visit.form;
+    let language = visit.language;
     let new = match new_password::parse(language, form) {
         Ok(new) => new,
         Err(why) => return Ok(password_page(visit)?.invalid_input(why.to_string()).into()),
@@ -124,6 +125,7 @@ pub(crate) async fn change_password(
     let changed = if !visit.has_password() {
         visit.modify(change).await
     } else if change.current_password.is_some() {
+        // The current password authorizes the change, in place of the session.
         let objects = visit.service().objects();
         objects.modify(&visit.with(None), change).await.map(drop)
     } else {

@@ -23,7 +23,9 @@ use crate::{
 pub(crate) const APPS_MAX: usize = 500;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
-    let (service, caller, language) = (visit.service(), &visit.caller, visit.language);
+    let service = visit.service();
+    let caller = &visit.caller;
+    let language = visit.language;
     let account = &visit.visitor.account;
     let assigned_apps = service
         .sso()
@@ -87,7 +89,8 @@ fn first_name(account: &DirectoryObject) -> &str {
 
 /// Creates the section with a tile for each app, or with what the visitor can do without apps.
 fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
-    let (language, mut section) = (visit.language, PageSection::default());
+    let language = visit.language;
+    let mut section = PageSection::default();
     if apps.is_empty() && visit.has(Role::Operator) {
         return section.lead(language.text("home-no-apps-for-operator"));
     }
@@ -129,7 +132,8 @@ fn row(
     app: &SsoApp,
     grants: &[Arc<ActiveGrant>],
 ) -> Result<Vec<HtmlTableCell>, ServiceError> {
-    let (name, language) = (&app.registration.name, visit.language);
+    let name = &app.registration.name;
+    let language = visit.language;
     let scopes: Vec<_> = grants
         .iter()
         .map(|grant| grant.grant.scopes.as_str())
@@ -178,7 +182,8 @@ fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, Servi
 
 /// Revokes the access of an app to the visitor's data.
 pub(crate) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
-    let (service, caller) = (visit.service(), &visit.caller);
+    let service = visit.service();
+    let caller = &visit.caller;
     let app = visit.form.get("app").parse::<ObjectId>().ok();
     let connected = service.sso().connected_apps(caller).await?.into_iter();
     for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {

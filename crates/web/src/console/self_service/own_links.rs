@@ -14,7 +14,8 @@ use crate::{
 };
 
 pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
-    let (service, language) = (visit.service(), visit.language);
+    let service = visit.service();
+    let language = visit.language;
     if !visit.is_form() {
         return page(visit).await.map(Reply::Page);
     }
@@ -70,7 +71,8 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
 }
 
 async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let (providers, language) = (visit.service().providers(), visit.language);
+    let providers = visit.service().providers();
+    let language = visit.language;
     let selector = profile::selector(visit);
     let links = providers.links(&visit.caller, &selector, ReadConsistency::Stale);
     let links = links.await?.value;

@@ -104,7 +104,8 @@ pub(crate) async fn form_page(
         object,
         mut allowed,
     } = Subject::read(visit, &selector(visit)).await?;
-    let (language, schema) = (visit.language, reading.schema());
+    let language = visit.language;
+    let schema = reading.schema();
     let is_own = |row: &SchemaAttribute| row.changed_by == WriteAccess::Owner;
     allowed
         .attributes

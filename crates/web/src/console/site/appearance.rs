@@ -48,7 +48,8 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if let (SsoAvailability::Off, false, Some(leader)) =
         (&sso, cluster.leads(), cluster.leader_member())
     {
-        let (name, address) = (&leader.server.name, &leader.server.client_address);
+        let name = &leader.server.name;
+        let address = &leader.server.client_address;
         let lead = "Appearance settings require single sign-on, which is not set up yet. You can \
             set it up only on the leader.";
         let to = Url::Appearance.at(address);
@@ -115,7 +116,6 @@ fn default_issuer(web: &Web) -> String {
 }
 
 fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
-    let language = visit.language;
     let color = if stored.color.is_empty() {
         DEFAULT_COLOR
     } else {

@@ -30,7 +30,8 @@ impl Target {
                 ..Self::parse(&url)?
             });
         }
-        let (scheme, host) = (text("x-forwarded-proto")?, text("x-forwarded-host")?);
+        let scheme = text("x-forwarded-proto")?;
+        let host = text("x-forwarded-host")?;
         Self::new(&scheme, &host, &text("x-forwarded-uri")?)
     }
 

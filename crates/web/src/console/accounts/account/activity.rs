@@ -61,7 +61,8 @@ pub(super) async fn read(
     if !is_user {
         return Ok(activity);
     }
-    let (service, caller) = (visit.service(), &visit.caller);
+    let service = visit.service();
+    let caller = &visit.caller;
     let sessions = service.sessions().list(caller, &account.id).await?;
     let apps = service.sso().connected_apps_of(caller, &account.id).await?;
     if allowed.sessions {

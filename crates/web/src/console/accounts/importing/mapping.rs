@@ -189,7 +189,8 @@ fn help(column: &ImportColumn) -> String {
 
 /// Converts the choices in a form to the values of `--map` and of `--ignore`.
 pub(super) fn options(columns: &[ImportColumn], form: &FormValues) -> (Vec<String>, Vec<String>) {
-    let (mut maps, mut ignored) = (Vec::new(), Vec::new());
+    let mut maps = Vec::new();
+    let mut ignored = Vec::new();
     for (index, column) in columns.iter().enumerate() {
         match form.get(&field_name(index)) {
             "" | AUTOMATIC => {}

@@ -93,11 +93,13 @@ impl ListColumn {
 
     /// Value of the parameter `sort`.
     pub(super) fn as_str(self) -> &'static str {
-        self.names().0
+        let (parameter, _) = self.names();
+        parameter
     }
 
     pub(super) fn heading(self, language: Language) -> &'static str {
-        language.text(self.names().1)
+        let (_, message_id) = self.names();
+        language.text(message_id)
     }
 
     fn names(self) -> (&'static str, &'static str) {

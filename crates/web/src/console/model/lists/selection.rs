@@ -21,7 +21,10 @@ use crate::{
         accounts::invitations,
         apps::reports,
         groups::{memberships, review},
-        model::{fields, subject::find_group},
+        model::{
+            fields,
+            subject::{account_selectors, find_group},
+        },
         visit::Visit,
     },
     html::{
@@ -59,15 +62,26 @@ impl SelectionAction {
         matches!(self, Self::Disable | Self::Delete)
     }
 
-    /// The message id of the label, and the past tense for the result message.
-    fn words(self) -> (&'static str, &'static str) {
+    /// Id of the message for the button.
+    fn label(self) -> &'static str {
         match self {
-            Self::Export => ("desk-export", "exported"),
-            Self::AddToGroup => ("desk-add-to-group", "added to the group"),
-            Self::Disable => ("desk-disable", "disabled"),
-            Self::Enable => ("desk-enable", "enabled"),
-            Self::Delete => ("desk-delete", "deleted"),
-            Self::Invite => ("desk-send-invitation", "invited"),
+            Self::Export => "desk-export",
+            Self::AddToGroup => "desk-add-to-group",
+            Self::Disable => "desk-disable",
+            Self::Enable => "desk-enable",
+            Self::Delete => "desk-delete",
+            Self::Invite => "desk-send-invitation",
+        }
+    }
+
+    fn past_tense(self) -> &'static str {
+        match self {
+            Self::Export => "exported",
+            Self::AddToGroup => "added to the group",
+            Self::Disable => "disabled",
+            Self::Enable => "enabled",
+            Self::Delete => "deleted",
+            Self::Invite => "invited",
         }
     }
 }
@@ -78,8 +92,7 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     let can_invite = query.kind == ListKind::Users && visit.web.email().is_some();
     let actions = SelectionAction::iter()
         .filter(|action| *action != SelectionAction::Invite || can_invite)
-        .map(|action| (action.into(), language.text(action.words().0)));
-
+        .map(|action| (action.into(), language.text(action.label())));
     let scope = HtmlFormField::new("scope", language.text("desk-apply-to"), "").with_choices([
         ("selected", language.text("desk-selected")),
         ("all", language.text("desk-all-matching")),
@@ -145,7 +158,6 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         return Ok(Reply::csv("accounts.csv", records));
     }
     drop(reading);
-
     if (is_all || action.is_destructive()) && form.find("confirmed").is_none() {
         let (own, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()
@@ -186,10 +198,11 @@ fn is_skipped(visit: &Visit, action: SelectionAction, account: &DirectoryObject)
 
 /// Invites the selected accounts at once, or all that match after a confirmation.
 async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError> {
-    let (reading, action) = (visit.reading().await?, invitations::Action::Invite);
+    let reading = visit.reading().await?;
+    let action = invitations::Action::Invite;
     if visit.form.get("scope") != "all" {
         let accounts = selected(&reading, query.kind, &visit.form)?;
-        let accounts = invitations::by_id(accounts.iter().map(|account| account.id));
+        let accounts = account_selectors(accounts.iter().map(|account| account.id));
         drop(reading);
         return invitations::execute(visit, action, &accounts).await;
     }
@@ -256,7 +269,8 @@ fn confirmation(
     action: SelectionAction,
     accounts: &[DirectoryObject],
 ) -> PageSection {
-    let (label, done) = action.words();
+    let label = action.label();
+    let done = action.past_tense();
     let names: Vec<_> = accounts
         .iter()
         .take(PAGE)
@@ -322,7 +336,7 @@ async fn add_to_group(
     accounts: &[DirectoryObject],
 ) -> Result<(), ServiceError> {
     let members = GroupMemberEdits {
-        add: invitations::by_id(accounts.iter().map(|account| account.id)),
+        add: account_selectors(accounts.iter().map(|account| account.id)),
         remove: Vec::new(),
     };
     memberships::edit_members(visit, ObjectSelector::GroupId(group.id), members).await
@@ -378,7 +392,11 @@ async fn change(
 }
 
 fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
-    let text = format!("{} {}.", count(selected - failures.len()), action.words().1);
+    let text = format!(
+        "{} {}.",
+        count(selected - failures.len()),
+        action.past_tense()
+    );
     if failures.is_empty() {
         return page.with_success(&text);
     }
@@ -386,7 +404,6 @@ fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[St
         .iter()
         .take(PAGE)
         .map(|cells| cells.iter().map(HtmlTableCell::text).collect());
-
     let section = PageSection::new("Failures")
         .lead(truncation_notice(failures.len(), PAGE))
         .table(HtmlTable::new(&["Username", "Reason"], "", rows));
