@@ -60,7 +60,7 @@ use crate::{
     html::{
         assets, cookies,
         forms::{self, FormValues},
-        page::{Page, TAB, moving},
+        page::{Page, TAB, forwarding_page},
         prefix::ProxyPathPrefix,
         problem,
     },
@@ -165,7 +165,7 @@ impl LoginFormOutcome {
                 let response = if next.starts_with(CONSOLE) {
                     Reply::To(next)
                 } else {
-                    Reply::LoginPage(moving(language, next))
+                    Reply::LoginPage(forwarding_page(language, next))
                 };
                 response.with_cookies(session::login_cookies(&session))
             }
@@ -313,7 +313,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
             visit.language = web.choose_language(&ui_locales, account, &parts.headers);
             visit.query = query;
             visit.form = form.unwrap_or_default();
-            return if live::is_asked(&parts) {
+            return if live::wants_events(&parts) {
                 live::follow(visit, parts).await
             } else {
                 let response = respond_authenticated(&visit, &parts).await;
@@ -423,12 +423,12 @@ async fn respond_unauthenticated(
             Ok(password_reset::answer(web, caller, language, &form))
         }
         (Some(Path::ConsoleLogin), Some(form)) => {
-            let forms = LoginForms::of_parameters(web, language, &form);
+            let forms = LoginForms::from_parameters(web, language, &form);
             let outcome = forms.submit(&caller, &parts.headers, &form).await;
             Ok(outcome.console_response(language, form.get("next")))
         }
         (Some(Path::ConsoleLogin), None) => {
-            let forms = LoginForms::of_parameters(web, language, query);
+            let forms = LoginForms::from_parameters(web, language, query);
             Ok(Reply::LoginPage(forms.first_page("")))
         }
         // Log out even if the session has timed out: the user may still be logged in to its apps.
@@ -441,7 +441,7 @@ async fn respond_unauthenticated(
             Ok(Reply::To(login::path(next, false)))
         }
         (_, Some(_)) => {
-            let page = LoginForms::of_console(web, language, CONSOLE).first_page("");
+            let page = LoginForms::for_console(web, language, CONSOLE).first_page("");
             Ok(page.forbidden("problem-session-ended").into())
         }
     }
@@ -542,7 +542,7 @@ fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>
         Reply::WithCookies(inner, cookies) => {
             cookies::with_cookies(render(*inner, visit, prefix), cookies)
         }
-        Reply::LoggedOut => redirect(Url::ConsoleLogin, [session::no_cookie()]),
+        Reply::LoggedOut => redirect(Url::ConsoleLogin, [session::expired_cookie()]),
     }
 }
 

@@ -46,9 +46,9 @@ pub struct Web {
     /// Language for users who ask for none that has a catalogue.
     default_language: Language,
     /// Limit for log messages about apps with a wrong client secret.
-    refused_apps: LineLimit,
+    wrong_secret_logs: LineLimit,
     /// Limit for log messages about providers that fail.
-    failed_providers: LineLimit,
+    provider_failure_logs: LineLimit,
     /// Import files that were uploaded to this server's web console.
     imports: console::Imports,
     /// Counts of open web console pages that receive live updates.
@@ -71,8 +71,8 @@ impl Web {
             console,
             sso,
             default_language,
-            refused_apps: LineLimit::default(),
-            failed_providers: LineLimit::default(),
+            wrong_secret_logs: LineLimit::default(),
+            provider_failure_logs: LineLimit::default(),
             imports: console::Imports::default(),
             live_pages: console::LivePages::default(),
         }

@@ -76,7 +76,7 @@ pub(crate) enum LoginFormOutcome {
 
 impl<'a> LoginForms<'a> {
     /// Creates the login of the web console, after which the browser continues at `next`.
-    pub(crate) fn of_console(web: &'a Web, language: Language, next: &str) -> Self {
+    pub(crate) fn for_console(web: &'a Web, language: Language, next: &str) -> Self {
         Self {
             web,
             language,
@@ -91,8 +91,12 @@ impl<'a> LoginForms<'a> {
     }
 
     /// Creates the login of the web console that a query or a form describes.
-    pub(crate) fn of_parameters(web: &'a Web, language: Language, parameters: &FormValues) -> Self {
-        let mut forms = Self::of_console(web, language, parameters.get("next"));
+    pub(crate) fn from_parameters(
+        web: &'a Web,
+        language: Language,
+        parameters: &FormValues,
+    ) -> Self {
+        let mut forms = Self::for_console(web, language, parameters.get("next"));
         if parameters.find(AGAIN).is_some() {
             forms = forms.again();
         }

@@ -101,7 +101,7 @@ urls! {
         ServiceAccountSelection = "service-accounts/selection",
         /// Invitations of accounts by email.
         Invitations = "invitations",
-        Deliveries = "deliveries",
+        Provisioning = "deliveries",
         NewTarget = "deliveries/new",
         /// The targets of an app.
         Targets(id: ObjectId) = "deliveries/{id}",
@@ -147,7 +147,7 @@ urls! {
         Elections = "elections",
         Invite = "invite",
         /// The deprovisioning status of an account, which may be deleted.
-        Receipt(id: ObjectId) = "accounts/{id}/receipt",
+        Deprovisioning(id: ObjectId) = "accounts/{id}/receipt",
         /// Form that revokes all sessions of an account.
         SessionsOf(id: ObjectId) = "accounts/{id}/sessions",
         SetPassword(id: ObjectId) = "accounts/{id}/password",

@@ -36,7 +36,7 @@ use self::group_picker::GroupPicker;
 use super::{
     Reply,
     authentication::{confirmation, tokens},
-    model::{fields::WebFormWithErrors, subject},
+    model::{fields::RejectedForm, subject},
     self_service::own_apps::APPS_MAX,
     visit::Visit,
 };
@@ -59,18 +59,18 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Applications");
     let is_admin = visit.has(Role::Operator);
     if is_admin && !visit.has_sso()? {
-        return Ok(Reply::Page(page.section(how_to_set_up())));
+        return Ok(Reply::Page(page.section(sso_setup_section())));
     }
     if visit.query.get("done") == "deleted" {
         page = page.with_success("Deleted. You can restore it for a limited time.");
     }
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let mut rows = Vec::new();
-    for (listed, service) in clients(&reading).await? {
+    for (listed, service) in clients(&reader).await? {
         let app = listed.app;
         let parsed = App::parse(&service);
         let kinds = parsed.kinds();
-        let open_to = reading.open_to(&service).await?;
+        let open_to = reader.open_to(&service).await?;
         let names = open_to.groups().iter().map(|group| group.name().to_owned());
         let mut groups: Vec<_> = names.collect();
         if groups.is_empty() && kinds != [Kind::Machine] {
@@ -126,10 +126,10 @@ pub(super) fn link(visit: &Visit, app: &SsoApp) -> HtmlTableCell {
         Url::Account(app.id)
     };
     let name = &app.registration.name;
-    HtmlTableCell::link(name, to).with_avatar(Avatar::of_app(name, visit.web.app_icon(&app.id)))
+    HtmlTableCell::link(name, to).with_avatar(Avatar::for_app(name, visit.web.app_icon(&app.id)))
 }
 
-fn how_to_set_up() -> PageSection {
+fn sso_setup_section() -> PageSection {
     let lead = "With single sign-on, users log in to other web applications with their account \
                 here. To set it up, you need one URL through which browsers can reach any server.";
     PageSection::new("Single sign-on")
@@ -138,34 +138,34 @@ fn how_to_set_up() -> PageSection {
 }
 
 /// Returns the first apps, APIs and M2M applications, each with its service account.
-async fn clients(reading: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObject)>, ServiceError> {
+async fn clients(reader: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObject)>, ServiceError> {
     let mut clients = Vec::new();
-    for listed in reading.clients(APPS_MAX).await? {
-        let service = reading.find(&ObjectSelector::AccountId(listed.app.id))?;
+    for listed in reader.clients(APPS_MAX).await? {
+        let service = reader.find(&ObjectSelector::AccountId(listed.app.id))?;
         clients.extend(service.map(|service| (listed, service)));
     }
     Ok(clients)
 }
 
-fn find(reading: &Reader, selector: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
-    let found = reading.find(selector)?;
+fn find(reader: &Reader, selector: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
+    let found = reader.find(selector)?;
     let found = found.filter(|object| object.kind == ObjectKind::Service);
-    found.ok_or_else(|| subject::missing(reading, selector))
+    found.ok_or_else(|| subject::missing(reader, selector))
 }
 
 fn called_apis(
-    reading: &Reader,
+    reader: &Reader,
     client: &DirectoryObject,
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
     let mut apis = Vec::new();
     for id in quorid_directory::called_apis(client) {
-        apis.extend(reading.find(&ObjectSelector::AccountId(id))?.filter(is_api));
+        apis.extend(reader.find(&ObjectSelector::AccountId(id))?.filter(is_api));
     }
     Ok(apis)
 }
 
 pub(super) fn avatar(visit: &Visit, app: &DirectoryObject) -> Avatar {
-    Avatar::of_app(display_name(app), visit.web.app_icon(&app.id))
+    Avatar::for_app(display_name(app), visit.web.app_icon(&app.id))
 }
 
 pub(crate) fn display_name(app: &DirectoryObject) -> &str {
@@ -182,7 +182,7 @@ fn reference(app: &ObjectId) -> AttributeValue {
 /// Creates a client secret for an app, and shows it only this once, with the app's other settings.
 async fn with_secret(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     // Read first: an error after the secret was created would lose it.
-    let app = find(&visit.reading().await?, selector)?;
+    let app = find(&visit.reader().await?, selector)?;
     match tokens::create(visit, selector, TokenPurpose::ClientSecret).await {
         Ok(created) => secret_page(visit, &app, &created.text).map(Reply::Page),
         Err(error) => {
@@ -215,7 +215,7 @@ fn settings(
     let section = PageSection::new(&format!("Settings for the {}", kinds[0].name()));
     let sso = match visit.service().sso().availability()? {
         SsoAvailability::Ready(sso) => sso,
-        SsoAvailability::Off => return Ok((how_to_set_up(), None)),
+        SsoAvailability::Off => return Ok((sso_setup_section(), None)),
         SsoAvailability::SecretMissing => {
             let lead = "This server is still waiting for the single sign-on keys. Reload the page in a moment.";
             return Ok((section.lead(lead), None));
@@ -260,17 +260,17 @@ fn settings(
 pub(super) async fn page(
     visit: &Visit,
     selector: &ObjectSelector,
-    submitted: Option<WebFormWithErrors<'_>>,
+    submitted: Option<RejectedForm<'_>>,
 ) -> Result<Page, ServiceError> {
-    let reading = visit.reading().await?;
-    let app = find(&reading, selector)?;
+    let reader = visit.reader().await?;
+    let app = find(&reader, selector)?;
     let allowed = visit.allowed_actions(&app).await?;
     let mut page = Page::new(display_name(&app));
     page.avatar = Some(avatar(visit, &app));
     if visit.query.get("done") == "created" {
         page.badges.push(catalog::step(3));
     }
-    if !reading.lets_in(&app) {
+    if !reader.lets_in(&app) {
         page.badges.push(Tone::Bad.badge("disabled"));
     }
     if !app.text(APP_ADDRESS).is_empty() {
@@ -298,11 +298,11 @@ pub(super) async fn page(
     let parsed = App::parse(&app);
     let mut assignments = Vec::new();
     if parsed.kinds() == [Kind::Machine] {
-        assignments.push(apis(&reading, &app)?);
+        assignments.push(apis(&reader, &app)?);
     } else {
-        let picker = GroupPicker::read(visit, &reading).await?;
-        let (groups, allow_all) = access::groups(&reading, &app, &picker).await?;
-        let (scopes, roles) = grants::sections(visit, &reading, &app, &picker).await?;
+        let picker = GroupPicker::read(visit, &reader).await?;
+        let (groups, allow_all) = access::groups(&reader, &app, &picker).await?;
+        let (scopes, roles) = grants::sections(visit, &reader, &app, &picker).await?;
         assignments.push(groups);
         assignments.extend(scopes.into_iter().chain(roles).chain(allow_all));
     }
@@ -312,12 +312,12 @@ pub(super) async fn page(
         let secrets = secrets(visit, selector, &app).await?;
         page.add_tab("credentials", "Credentials", [secrets]);
     }
-    let level = reading.level()?;
-    let mut claims = vec![preview::section(visit, &reading, &app).await?];
+    let level = reader.level()?;
+    let mut claims = vec![preview::section(visit, &reader, &app).await?];
     claims.extend(is_oauth.then(|| access::flows(&app, level)));
     page.add_tab("claims", "Claims", claims);
     let editable = &allowed.attributes;
-    let details = details::section(visit, &reading, &app, editable, submitted.as_ref())?;
+    let details = details::section(visit, &reader, &app, editable, submitted.as_ref())?;
     page.add_tab("options", "Options", [details]);
     page.tabs
         .push(PageLink::new("Provisioning", Url::Targets(app.id)));
@@ -333,8 +333,8 @@ pub(super) async fn page(
 }
 
 /// Creates the page section with the APIs that an M2M application calls.
-fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, ServiceError> {
-    let rows = called_apis(reading, machine)?.into_iter().map(|api| {
+fn apis(reader: &Reader, machine: &DirectoryObject) -> Result<PageSection, ServiceError> {
+    let rows = called_apis(reader, machine)?.into_iter().map(|api| {
         vec![
             HtmlTableCell::link(display_name(&api), path(&api.id)),
             HtmlTableCell::text(api.text(API_ADDRESS)),

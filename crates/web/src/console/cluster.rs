@@ -42,7 +42,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         web.name
     );
     let hour = PageSection {
-        charts: chart::of_last_hour(&minutes),
+        charts: chart::last_hour_charts(&minutes),
         ..PageSection::new("The last hour").lead(lead)
     };
     page = page.section(hour);
@@ -60,8 +60,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     Ok(page.live().into())
 }
 
-fn success_message(what: &str) -> &'static str {
-    match what {
+fn success_message(keyword: &str) -> &'static str {
+    match keyword {
         "leads" => "Another server is now the leader.",
         "removed" => "The server was removed from the cluster.",
         _ => "",
@@ -354,18 +354,18 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     let before = periods.iter().skip(1).map(Some).chain([None]);
     let rows = periods.iter().zip(before).map(|(period, before)| {
         let leaderless = before.filter(|previous| previous.leader.is_none());
-        let mut what = vec![match &period.leader {
+        let mut events = vec![match &period.leader {
             Some(leader) => format!("{leader} is the leader"),
             None => "no leader: changes on hold".to_owned(),
         }];
-        what.extend(leaderless.map(|previous| {
+        events.extend(leaderless.map(|previous| {
             let ms = period.since.0.saturating_sub(previous.since.0);
             format!("after {ms} ms without a leader")
         }));
         vec![
             HtmlTableCell::text(to_the_millisecond(period)),
             HtmlTableCell::text(period.term.to_string()),
-            HtmlTableCell::lines(what),
+            HtmlTableCell::lines(events),
         ]
     });
     let lead = format!(

@@ -46,7 +46,7 @@ pub(crate) struct LivePages(Arc<Mutex<BTreeMap<ObjectId, usize>>>);
 
 /// Guard that counts an open web console page with live updates towards the limits, until it is
 /// dropped.
-struct OpenLivePageCountGuard {
+struct LivePageGuard {
     all: LivePages,
     account_id: ObjectId,
 }
@@ -59,7 +59,7 @@ impl LivePages {
 
     /// Counts a live page that a browser opens. `None` if the account or the server has too many
     /// open live pages.
-    fn begin(&self, account_id: ObjectId) -> Option<OpenLivePageCountGuard> {
+    fn begin(&self, account_id: ObjectId) -> Option<LivePageGuard> {
         let mut pages = self.0.lock();
         let own = pages.get(&account_id).copied().unwrap_or_default();
         if own >= PER_ACCOUNT_MAX || pages.values().sum::<usize>() >= TOTAL_MAX {
@@ -67,11 +67,11 @@ impl LivePages {
         }
         pages.insert(account_id, own + 1);
         let all = self.clone();
-        Some(OpenLivePageCountGuard { all, account_id })
+        Some(LivePageGuard { all, account_id })
     }
 }
 
-impl Drop for OpenLivePageCountGuard {
+impl Drop for LivePageGuard {
     fn drop(&mut self) {
         let mut pages = self.all.0.lock();
         match pages.get_mut(&self.account_id) {
@@ -82,23 +82,23 @@ impl Drop for OpenLivePageCountGuard {
 }
 
 /// State of the event stream that updates a live page of the web console.
-struct LivePageEventStream {
+struct EventStream {
     visit: Visit,
     headers: HeaderMap,
     cluster: ClusterWatch,
     phase: watch::Receiver<ShutdownPhase>,
-    until: Instant,
+    deadline: Instant,
     /// HTML of the live page that was sent last.
-    sent: String,
+    last_html: String,
     sent_at: Instant,
     /// Revision of the directory at which the page was computed last. `None` if the page depends on
     /// more than that.
     revision: Option<Revision>,
-    _guard: OpenLivePageCountGuard,
+    _guard: LivePageGuard,
 }
 
 /// Whether the browser requests the server-sent events of a live page.
-pub(super) fn is_asked(parts: &Parts) -> bool {
+pub(super) fn wants_events(parts: &Parts) -> bool {
     let accepts = parts.headers.get(header::ACCEPT);
     parts.method == Method::GET
         && accepts.is_some_and(|value| value.as_bytes() == EVENT_STREAM.as_bytes())
@@ -124,13 +124,13 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     };
     visit.caller = visit.caller.after_request();
     let now = Instant::now();
-    let follower = LivePageEventStream {
+    let follower = EventStream {
         cluster: visit.service().cluster().watch(),
         phase: visit.web.phase.clone(),
         visit,
         headers: parts.headers,
-        until: now + STREAM_LIFETIME,
-        sent: String::new(),
+        deadline: now + STREAM_LIFETIME,
+        last_html: String::new(),
         sent_at: now,
         revision: None,
         _guard: guard,
@@ -145,27 +145,27 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     ([(header::CONTENT_TYPE, EVENT_STREAM), unbuffered], body).into_response()
 }
 
-impl LivePageEventStream {
+impl EventStream {
     /// Returns the next event of a live page, after the page has changed. `None` ends the event
     /// stream.
     async fn next(&mut self) -> Option<String> {
         loop {
-            if !self.sent.is_empty() {
+            if !self.last_html.is_empty() {
                 tokio::select! {
                     _ = self.cluster.changed() => {}
                     () = sleep(POLL_INTERVAL) => {}
                     () = ShutdownPhase::Closing.reached(&mut self.phase) => return None,
                 }
             }
-            if Instant::now() >= self.until || !self.refresh_session() {
+            if Instant::now() >= self.deadline || !self.refresh_session() {
                 return None;
             }
             if self.revision != Some(self.visit.service().revision()) {
                 let html = self.compute().await?;
-                if html != self.sent {
+                if html != self.last_html {
                     self.sent_at = Instant::now();
                     let event = event(&html);
-                    self.sent = html;
+                    self.last_html = html;
                     return Some(event);
                 }
             }

@@ -31,15 +31,15 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
     let is_admitted = !visit.visitor.must_add_factor;
     let mut frame = NavigationBar {
         name: account.username().to_owned(),
-        avatar: Avatar::of_account(account.username(), account.text(REAL_NAME)),
+        avatar: Avatar::for_account(account.username(), account.text(REAL_NAME)),
         is_staff: is_admitted && visit.is_staff(),
         entries: Vec::new(),
-        own: Vec::new(),
+        user_menu: Vec::new(),
         tabs: Vec::new(),
         breadcrumb: Vec::new(),
         search: String::new(),
         language: visit.language,
-        seal: visit.seal.clone(),
+        csrf_token: visit.csrf_token.clone(),
     };
     if visit.path == "search" {
         visit.query.get("q").clone_into(&mut frame.search);
@@ -50,7 +50,7 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
     let mut areas = own_areas(visit);
     if frame.is_staff {
         let own = areas.drain(..);
-        frame.own = own.map(|area| area.link(visit)).collect();
+        frame.user_menu = own.map(|area| area.link(visit)).collect();
     }
     areas.extend(shared_areas(visit));
     let parent = parent(visit);
@@ -151,7 +151,7 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
     ];
     let apps = [
         ("All applications", Url::AllApps, is_auditor),
-        ("Provisioning", Url::Deliveries, is_admin),
+        ("Provisioning", Url::Provisioning, is_admin),
     ];
     let logs = [
         ("Logins", Url::Logins, is_auditor),

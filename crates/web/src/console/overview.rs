@@ -61,15 +61,15 @@ async fn figures(visit: &Visit, language: Language) -> Result<PageSection, Servi
         value: value.to_string(),
         to,
     };
-    let reading = visit.reading().await?;
-    let users = reading.count_users(None).await?;
+    let reader = visit.reader().await?;
+    let users = reader.count_users(None).await?;
     let groups = visit.service().cluster().status()?.groups;
     let mut figures = vec![
         figure("frame-users", &users, Url::Accounts.into()),
         figure("frame-groups", &groups, Url::Groups.into()),
     ];
     if visit.has(Role::Auditor) {
-        let count = reading.clients(APPS_MAX + 1).await?.len();
+        let count = reader.clients(APPS_MAX + 1).await?.len();
         let apps = if count > APPS_MAX {
             format!("{APPS_MAX}+")
         } else {
@@ -77,7 +77,7 @@ async fn figures(visit: &Visit, language: Language) -> Result<PageSection, Servi
         };
         figures.push(figure("frame-applications", &apps, Url::AllApps.into()));
     }
-    let percent = reading.count_users(Some(SECOND_FACTORS)).await? * 100 / users.max(1);
+    let percent = reader.count_users(Some(SECOND_FACTORS)).await? * 100 / users.max(1);
     let by_mfa = Url::Accounts.with_query("sort=mfa");
     figures.push(figure("desk-mfa-coverage", &format!("{percent}%"), by_mfa));
     Ok(PageSection {
@@ -105,6 +105,6 @@ async fn logins(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
             hourly.missing_servers.join(", ")
         ));
     }
-    section.charts = vec![chart::of_logins(&hourly.hours, &visit.zone)];
+    section.charts = vec![chart::login_chart(&hourly.hours, &visit.zone)];
     Ok(Some(section))
 }

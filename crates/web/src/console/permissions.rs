@@ -50,13 +50,13 @@ fn description(role: Role) -> &'static str {
 
 /// Returns the groups that grant one of these roles.
 pub(super) async fn groups(
-    reading: &Reader,
+    reader: &Reader,
     roles: &[Role],
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
     let each = roles
         .iter()
         .map(|role| SearchFilter::equal(ROLE, value(*role)));
-    reading
+    reader
         .groups_by_name(SearchFilter::Or(each.collect()))
         .await
 }
@@ -66,10 +66,10 @@ pub(super) async fn groups(
 /// it.
 async fn only_admin_group(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
 ) -> Result<Option<ObjectId>, ServiceError> {
-    let own = reading.memberships(&visit.visitor.account.id)?;
-    let mut groups = groups(reading, &[Role::Operator]).await?;
+    let own = reader.memberships(&visit.visitor.account.id)?;
+    let mut groups = groups(reader, &[Role::Operator]).await?;
     groups.retain(|group| own.iter().any(|own_group| own_group.id == group.id));
     Ok(match groups.as_slice() {
         [only] => Some(only.id),
@@ -82,7 +82,7 @@ fn value(role: Role) -> AttributeValue {
 }
 
 pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let mut page = Page::new("Roles").lead(
         "Users inherit roles from all their groups. To give a user a role, add them to a \
             group that grants it.",
@@ -90,9 +90,9 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }
-    let protected_group = only_admin_group(visit, &reading).await?;
+    let protected_group = only_admin_group(visit, &reader).await?;
     for role in Role::ALL.into_iter().rev() {
-        let groups = groups(&reading, &[role]).await?;
+        let groups = groups(&reader, &[role]).await?;
         let rows = groups.iter().take(GROUPS_MAX).map(|group| {
             let remove = ButtonForm::new(Url::Roles, "Remove role")
                 .about(format!("from {}", group.name()))
@@ -146,7 +146,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     if let Ok(id) = visit.form.get("remove").parse() {
         if role == Role::Operator
-            && only_admin_group(visit, &visit.reading().await?).await? == Some(id)
+            && only_admin_group(visit, &visit.reader().await?).await? == Some(id)
         {
             return reject("Nothing was changed: you would no longer be an admin.".to_owned())
                 .await;
@@ -161,7 +161,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         Err(why) => return reject(problem::sentence(&why.to_string())).await,
     };
     let action = EditAction::Add(vec![value(role)]);
-    let found = find_group(&visit.reading().await?, name.as_str())?;
+    let found = find_group(&visit.reader().await?, name.as_str())?;
     let id = match found {
         Some(group) => {
             let target = ObjectSelector::GroupId(group.id);

@@ -37,7 +37,7 @@ enum Action {
 }
 
 /// Shows an error of a provider as a page.
-pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceError> {
+pub(super) fn or_error_page(answer: Result<Reply, Error>) -> Result<Reply, ServiceError> {
     match answer {
         Ok(reply) => Ok(reply),
         Err(Error::Service(error)) => Err(error),
@@ -166,7 +166,7 @@ async fn save(visit: &Visit, draft: Draft) -> Result<Reply, Error> {
     ))
 }
 
-pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
+pub(super) async fn show(visit: &Visit, name: &str) -> Result<Reply, Error> {
     let providers = visit.service().providers();
     let caller = &visit.caller;
     let Some(status) = providers.list(caller, Some(name)).await?.value.pop() else {

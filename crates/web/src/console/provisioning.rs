@@ -189,7 +189,7 @@ fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
         &mut options.token_address,
     )
     .help("Needed only if the app gives you a client ID and a client secret instead of a token.")
-    .first_of("OAuth");
+    .legend("OAuth");
     form.optional("client_id", "Client ID", &mut options.client_id);
     form.words("scope", "Scopes", &mut options.scope);
 }
@@ -209,15 +209,15 @@ fn token_field() -> HtmlFormField {
 }
 
 pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {
-    let named = ObjectSelector::AccountId(app);
+    let selector = ObjectSelector::AccountId(app);
     let targets = visit
         .service()
         .deliveries()
-        .list(&visit.caller, Some(&named))
+        .list(&visit.caller, Some(&selector))
         .await?
         .value;
     let name = visit
-        .reading()
+        .reader()
         .await?
         .name_of(ObjectKind::Service, &app)?
         .unwrap_or_default();
@@ -311,9 +311,9 @@ fn action_table(status: &Status) -> HtmlTable {
     let protocol = status.id.protocol;
     let deactivations = status.progress.held;
     let creations = status.progress.held_creations;
-    let held = deactivations + creations;
+    let pending = deactivations + creations;
     let approval = match creations {
-        0 => format!("Deactivates {held} users in the app. The dry run lists them."),
+        0 => format!("Deactivates {pending} users in the app. The dry run lists them."),
         _ => format!(
             "Creates {creations} and deactivates {deactivations} users in the app. The dry run lists them."
         ),
@@ -325,13 +325,13 @@ fn action_table(status: &Status) -> HtmlTable {
                 .about(label(protocol))
                 .hidden("protocol", protocol)
                 .hidden(ACTION, action)
-                .hidden("number", held),
+                .hidden("number", pending),
         ))
     };
     let link = |name, url| HtmlTableCell::link(name, protocol_url(url, protocol));
     let mut rows = Vec::new();
     let mut add = |action, effect: &str| rows.push(vec![action, HtmlTableCell::text(effect)]);
-    if held > 0 {
+    if pending > 0 {
         add(button("Approve", Action::Approve), &approval);
     }
     if is_paused {

@@ -17,7 +17,7 @@ use super::{
     },
     cluster::{
         self,
-        members::{self, WebConsoleClusterAction},
+        members::{self, ClusterAction},
     },
     for_admins_only,
     groups::{joining, memberships, requests, review, rule},
@@ -65,14 +65,14 @@ struct RouteRequest<'a> {
     name: &'a str,
     /// The id that matches `{id}`, or else the visitor's account id.
     id: ObjectId,
-    named: &'a ObjectSelector,
+    selector: &'a ObjectSelector,
 }
 
 /// Declares `ROUTES`. Its first line names the fields of [`RouteRequest`], which each handler may
 /// use.
 macro_rules! routes {
     (
-        $asked:pat =>
+        $request:pat =>
         $($path:ident for $visitors:ident { $($($method:ident)|+: $answer:expr),+ $(,)? })*
     ) => {
         /// Browsers read pages by `GET`, and send forms by `POST`.
@@ -82,7 +82,7 @@ macro_rules! routes {
                 (stringify!($method), Route {
                     path: Path::$path,
                     visitors: Visitors::$visitors,
-                    answer: |$asked| Box::pin(async move { Ok(Reply::from($answer)) }),
+                    answer: |$request| Box::pin(async move { Ok(Reply::from($answer)) }),
                 }),
             )+)+]),
         )*]);
@@ -91,7 +91,7 @@ macro_rules! routes {
 
 // Order matters: a path with a literal segment must precede one with `{id}` in that position.
 routes! {
-    RouteRequest { visit, headers, name, id, named } =>
+    RouteRequest { visit, headers, name, id, selector } =>
 
     // `respond` answers these before it asks for a session.
     Style for Admitted { GET: not_found_page(visit) }
@@ -105,7 +105,7 @@ routes! {
     Console for Admitted { GET: home(visit).await? }
     ConsoleLogin for Admitted { GET | POST: Reply::To(login::safe_next_path(visit.query.get("next")).to_owned()) }
     ConsoleLogout for All { POST: own::log_out(&visit.web, &visit.caller, headers, false).await? }
-    Profile for Admitted { GET: profile::page(visit).await?, POST: objects::change(visit, named).await? }
+    Profile for Admitted { GET: profile::page(visit).await?, POST: objects::change(visit, selector).await? }
     EditProfile for Admitted { GET: profile::form_page(visit, None).await? }
     OwnPassword for Admitted { GET: own::password_page(visit)?, POST: own::change_password(visit, headers).await? }
     Sessions for Admitted { GET: own::sessions(visit, headers).await?, POST: own::end_sessions(visit, headers).await? }
@@ -130,44 +130,44 @@ routes! {
     Selection for Admitted { POST: lists::selection::act(visit, ListKind::Users).await? }
     ServiceAccounts for Admitted { GET: lists::search(visit, ListKind::ServiceAccounts).await? }
     ServiceAccountSelection for Admitted { POST: lists::selection::act(visit, ListKind::ServiceAccounts).await? }
-    Account for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
-    EditAccount for Admitted { GET: objects::form_page(visit, named, None).await? }
-    AccountHistory for Admitted { GET: changes::history(visit, named).await? }
+    Account for Admitted { GET: objects::show(visit, selector).await?, POST: objects::change(visit, selector).await? }
+    EditAccount for Admitted { GET: objects::form_page(visit, selector, None).await? }
+    AccountHistory for Admitted { GET: changes::history(visit, selector).await? }
     DeleteAccount for Admitted {
-        GET: objects::deletion_page(visit, named, Url::DeleteAccount(id)).await?,
-        POST: objects::delete(visit, named).await?,
+        GET: objects::deletion_page(visit, selector, Url::DeleteAccount(id)).await?,
+        POST: objects::delete(visit, selector).await?,
     }
-    DisableAccount for Admitted { GET: account::disable_page(visit, named).await? }
-    GroupsOf for Admitted { POST: objects::after_form(visit, named, memberships::change_groups(visit, named).await?).await? }
+    DisableAccount for Admitted { GET: account::disable_page(visit, selector).await? }
+    GroupsOf for Admitted { POST: objects::after_form(visit, selector, memberships::change_groups(visit, selector).await?).await? }
     SetPassword for Admitted {
-        GET: account::password_page(visit, named).await?,
-        POST: objects::set_password(visit, named).await?,
+        GET: account::password_page(visit, selector).await?,
+        POST: objects::set_password(visit, selector).await?,
     }
-    PasswordLink for Admitted { POST: links::create(visit, named).await? }
-    Tokens for Admitted { GET: tokens::show(visit, named).await?, POST: tokens::change(visit, named).await? }
+    PasswordLink for Admitted { POST: links::create(visit, selector).await? }
+    Tokens for Admitted { GET: tokens::show(visit, selector).await?, POST: tokens::change(visit, selector).await? }
     ResetFactors for Admitted {
-        GET: account::reset_page(visit, named).await?,
-        POST: factor_reset::reset(visit, named).await?,
+        GET: account::reset_page(visit, selector).await?,
+        POST: factor_reset::reset(visit, selector).await?,
     }
-    Receipt for Admitted { GET | POST: provisioning::receipt::page(visit, id).await? }
-    SessionsOf for Admitted { POST: account::end_sessions(visit, named).await? }
-    Invitation for Admitted { POST: objects::after_form(visit, named, invitations::change(visit, named).await?).await? }
-    LinksOf for Admitted { POST: providers::unlink(visit, named).await? }
+    Deprovisioning for Admitted { GET | POST: provisioning::receipt::page(visit, id).await? }
+    SessionsOf for Admitted { POST: account::end_sessions(visit, selector).await? }
+    Invitation for Admitted { POST: objects::after_form(visit, selector, invitations::change(visit, selector).await?).await? }
+    LinksOf for Admitted { POST: providers::unlink(visit, selector).await? }
 
     Groups for Admitted { GET: lists::search(visit, ListKind::Groups).await? }
     NewGroup for Admitted {
         GET: objects::new(visit, ObjectKind::Group).await?,
         POST: objects::create(visit, ObjectKind::Group).await?,
     }
-    Group for Admitted { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
-    EditGroup for Admitted { GET: objects::form_page(visit, named, None).await? }
-    GroupHistory for Admitted { GET: changes::history(visit, named).await? }
+    Group for Admitted { GET: objects::show(visit, selector).await?, POST: objects::change(visit, selector).await? }
+    EditGroup for Admitted { GET: objects::form_page(visit, selector, None).await? }
+    GroupHistory for Admitted { GET: changes::history(visit, selector).await? }
     GroupRule for Admitted { GET | POST: rule::answer(visit, id).await? }
     DeleteGroup for Admitted {
-        GET: objects::deletion_page(visit, named, Url::DeleteGroup(id)).await?,
-        POST: objects::delete(visit, named).await?,
+        GET: objects::deletion_page(visit, selector, Url::DeleteGroup(id)).await?,
+        POST: objects::delete(visit, selector).await?,
     }
-    Members for Admitted { POST: objects::after_form(visit, named, memberships::change_members(visit, named).await?).await? }
+    Members for Admitted { POST: objects::after_form(visit, selector, memberships::change_members(visit, selector).await?).await? }
 
     Search for Admitted { GET: search::page(visit).await? }
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
@@ -189,19 +189,19 @@ routes! {
         GET: apps::new::show(visit, Kind::Machine).await?,
         POST: apps::new::create(visit, Kind::Machine).await?,
     }
-    App for Admins { GET: objects::show(visit, named).await?, POST: objects::change(visit, named).await? }
-    Secrets for Admins { POST: apps::change_secrets(visit, named).await? }
-    AppGroups for Admins { POST: apps::access::change(visit, named).await? }
-    RedirectUris for Admins { POST: apps::tried::change(visit, named).await? }
-    Grants for Admins { POST: apps::grants::change(visit, named).await? }
-    Preview for Admins { POST: apps::preview::show(visit, named).await? }
+    App for Admins { GET: objects::show(visit, selector).await?, POST: objects::change(visit, selector).await? }
+    Secrets for Admins { POST: apps::change_secrets(visit, selector).await? }
+    AppGroups for Admins { POST: apps::access::change(visit, selector).await? }
+    RedirectUris for Admins { POST: apps::tried::change(visit, selector).await? }
+    Grants for Admins { POST: apps::grants::change(visit, selector).await? }
+    Preview for Admins { POST: apps::preview::show(visit, selector).await? }
     SetIcon for Admins { GET | POST: apps::icon::show(visit)? }
     DeleteApp for Admins {
-        GET: objects::deletion_page(visit, named, Url::DeleteApp(id)).await?,
-        POST: objects::delete(visit, named).await?,
+        GET: objects::deletion_page(visit, selector, Url::DeleteApp(id)).await?,
+        POST: objects::delete(visit, selector).await?,
     }
 
-    Deliveries for Admins { GET: provisioning::list(visit).await? }
+    Provisioning for Admins { GET: provisioning::list(visit).await? }
     NewTarget for Admins { GET | POST: provisioning::actions::add(visit).await? }
     Targets for Admins {
         GET: provisioning::app_page(visit, id).await?,
@@ -211,9 +211,9 @@ routes! {
     TargetHeader for Admins { GET | POST: provisioning::actions::replace_header(visit, id).await? }
     TargetPlan for Admins { GET: provisioning::actions::plan(visit, id).await? }
 
-    Providers for Admins { GET: providers::or_refusal(providers::list(visit).await)? }
-    NewProvider for Admins { GET | POST: providers::or_refusal(providers::new(visit).await)? }
-    Provider for Admins { GET | POST: providers::or_refusal(providers::one(visit, name).await)? }
+    Providers for Admins { GET: providers::or_error_page(providers::list(visit).await)? }
+    NewProvider for Admins { GET | POST: providers::or_error_page(providers::new(visit).await)? }
+    Provider for Admins { GET | POST: providers::or_error_page(providers::show(visit, name).await)? }
 
     Sources for Admins { GET: sources::list(visit).await? }
     NewSource for Admins { GET | POST: sources::form::add(visit).await? }
@@ -235,8 +235,8 @@ routes! {
     Elections for Admitted { GET: cluster::elections(visit) }
     Server for Admitted { GET: cluster::server(visit, name).await? }
     Invite for Admins { GET | POST: members::invite(visit)? }
-    LeadServer for Admins { GET | POST: members::change(visit, name, WebConsoleClusterAction::Lead).await? }
-    RemoveServer for Admins { GET | POST: members::change(visit, name, WebConsoleClusterAction::Remove).await? }
+    LeadServer for Admins { GET | POST: members::change(visit, name, ClusterAction::Lead).await? }
+    RemoveServer for Admins { GET | POST: members::change(visit, name, ClusterAction::Remove).await? }
 }
 
 async fn home(visit: &Visit) -> Result<Reply, ServiceError> {
@@ -271,7 +271,7 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
     if visit.visitor.must_add_factor && route.visitors != Visitors::All {
         return Ok(Reply::To(enrolment::path(CONSOLE)));
     }
-    if let Some(login) = confirmation::login_first(visit, route.path) {
+    if let Some(login) = confirmation::reauthentication_url(visit, route.path) {
         return Ok(Reply::To(login));
     }
     if route.visitors == Visitors::Admins && !visit.has(Role::Operator) {
@@ -289,7 +289,7 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
         Ok(id) => id,
         Err(_) => return Ok(not_found_page(visit).into()),
     };
-    let named = if pattern.starts_with(Path::Group.pattern()) {
+    let selector = if pattern.starts_with(Path::Group.pattern()) {
         ObjectSelector::GroupId(id)
     } else {
         ObjectSelector::AccountId(id)
@@ -299,7 +299,7 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
         headers,
         name,
         id,
-        named: &named,
+        selector: &selector,
     })
     .await
 }

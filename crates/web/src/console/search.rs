@@ -30,7 +30,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if text.is_empty() {
         return Ok(page.lead(language.text("frame-search")));
     }
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let query = encode_query(&[("q", text)]);
     let mut add = |title, head: &[&'static str], rows: Vec<_>, all: String| {
         if !rows.is_empty() {
@@ -43,7 +43,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         }
     };
 
-    let users = by_text(&reading, ObjectKind::USERS, text, RESULTS_MAX + 1).await?;
+    let users = by_text(&reader, ObjectKind::USERS, text, RESULTS_MAX + 1).await?;
     let rows = users.iter().map(|user| {
         let [name, email] =
             [REAL_NAME, MAIL].map(|attribute| HtmlTableCell::text(user.text(attribute)));
@@ -53,7 +53,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let all = Url::Accounts.with_query(&query);
     add("frame-users", &head, rows.collect(), all);
 
-    let groups = by_text(&reading, ObjectKind::GROUPS, text, RESULTS_MAX + 1).await?;
+    let groups = by_text(&reader, ObjectKind::GROUPS, text, RESULTS_MAX + 1).await?;
     let rows = groups.iter().map(|group| {
         let description = shortened(group.text(DESCRIPTION), DESCRIPTION_CHARS_MAX);
         vec![link(group), HtmlTableCell::text(description)]
@@ -64,7 +64,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 
     if visit.has(Role::Auditor) {
         let words = WildcardTextPattern::search_words(text);
-        let clients = reading.clients(APPS_MAX).await?;
+        let clients = reader.clients(APPS_MAX).await?;
         let found = clients.iter().map(|listed| &listed.app).filter(|app| {
             let names = [&app.registration.name, &app.registration.client_id];
             words

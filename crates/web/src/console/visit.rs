@@ -54,7 +54,7 @@ pub(super) struct Visit {
     pub(super) prefix: Option<ProxyPathPrefix>,
     /// CSRF token, which is derived from the session and part of every form. Pages of other web
     /// sites cannot read the token.
-    pub(super) seal: String,
+    pub(super) csrf_token: String,
     /// Number of access requests that the visitor may answer, for the navigation.
     pub(super) waiting_requests: OnceLock<usize>,
 }
@@ -71,7 +71,7 @@ impl Visit {
     ) -> Self {
         let browser_zone = cookies::get(headers, ZONE_COOKIE);
         Self {
-            zone: VisitorTimeZone::first_of(
+            zone: VisitorTimeZone::first_known(
                 [visitor.account.text(ZONE)].into_iter().chain(browser_zone),
             ),
             language: web.language_of(&visitor.account, headers),
@@ -84,7 +84,7 @@ impl Visit {
             form: FormValues::default(),
             prefix: ProxyPathPrefix::from_headers(headers),
             waiting_requests: OnceLock::new(),
-            seal: forms::form_token(session),
+            csrf_token: forms::csrf_token(session),
             receipt: session::receipt(headers).to_owned(),
         }
     }
@@ -98,7 +98,7 @@ impl Visit {
     /// Whether the form contains the CSRF token of the visitor's session.
     pub(super) fn has_csrf_token(&self) -> bool {
         let sent = self.form.get("seal").as_bytes();
-        sent.ct_eq(self.seal.as_bytes()).into()
+        sent.ct_eq(self.csrf_token.as_bytes()).into()
     }
 
     /// Value of a form field, or else of the query parameter with this name. Empty if both are
@@ -138,7 +138,7 @@ impl Visit {
 
     /// Returns a reader of the directory for the visitor. A local read is up to date here, because
     /// the session check has already waited for all changes acknowledged before the request.
-    pub(super) async fn reading(&self) -> Result<Reader, ServiceError> {
+    pub(super) async fn reader(&self) -> Result<Reader, ServiceError> {
         let objects = self.service().objects();
         objects.reading(&self.caller, ReadConsistency::Stale).await
     }
@@ -203,7 +203,7 @@ impl Visit {
 
     /// Returns the client of this web console request with another login of the same visitor, such
     /// as a password that was entered again.
-    pub(super) fn with(&self, login: Option<LoginCredentials>) -> Caller {
+    pub(super) fn caller_with_login(&self, login: Option<LoginCredentials>) -> Caller {
         self.caller.clone().with_login(login)
     }
 

@@ -17,7 +17,7 @@ const DAYS: usize = 7;
 pub(crate) struct BarChart {
     pub(crate) name: &'static str,
     /// Text summary of the chart, also for screen readers.
-    pub(crate) said: String,
+    pub(crate) summary: String,
     /// SVG path data of the bars.
     pub(crate) bars: String,
     /// SVG path data of the parts of the bars that count failures.
@@ -39,7 +39,7 @@ impl BarChart {
             .rev()
             .position(|value| *value >= max)
             .unwrap_or(0);
-        let when = match minutes_ago {
+        let maximum = match minutes_ago {
             _ if max <= 0.0 => "; none in the last hour".to_owned(),
             0 => ", the maximum in the last hour".to_owned(),
             1 => format!("; maximum {}, a minute ago", rounded(max)),
@@ -48,7 +48,7 @@ impl BarChart {
         let top = top_of_scale(max);
         Self {
             name,
-            said: format!("{} {unit}{when}", rounded(now)),
+            summary: format!("{} {unit}{maximum}", rounded(now)),
             bars: bars(values, MINUTES + 1, top),
             failures: String::new(),
             scale: scale(top),
@@ -88,7 +88,7 @@ fn bars(values: &[f64], slots: usize, top: f64) -> String {
 
 /// Creates the chart of today's logins and those of the six days before, on one scale with the
 /// failed ones.
-pub(crate) fn of_logins(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarChart {
+pub(crate) fn login_chart(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarChart {
     let weekday = |hour: &LoginCounts| zone.weekday(hour.start);
     let days: Vec<_> = hours
         .chunk_by(|one, other| weekday(one) == weekday(other))
@@ -105,7 +105,7 @@ pub(crate) fn of_logins(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarCha
     let failures: f64 = failed.iter().sum();
     BarChart {
         name: "Last 7 days",
-        said: format!(
+        summary: format!(
             "{} successful, {failures} failed",
             all.iter().sum::<f64>() - failures
         ),
@@ -122,7 +122,7 @@ pub(crate) fn size() -> String {
 }
 
 /// Creates the charts of this server's metrics in the last hour.
-pub(crate) fn of_last_hour(minutes: &[OneMinuteServerStatistics]) -> Vec<BarChart> {
+pub(crate) fn last_hour_charts(minutes: &[OneMinuteServerStatistics]) -> Vec<BarChart> {
     let values = |value: fn(&OneMinuteServerStatistics) -> f64| {
         minutes.iter().map(value).collect::<Vec<_>>()
     };
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn chart_text_has_current_value_and_maximum() {
-        for (values, said) in [
+        for (values, summary) in [
             (&[][..], "0 per second; none in the last hour"),
             (&[0.0, 0.0], "0 per second; none in the last hour"),
             (&[1.0, 2.5], "2.5 per second, the maximum in the last hour"),
@@ -166,7 +166,7 @@ mod tests {
             ),
         ] {
             let chart = BarChart::new("Changes", "per second", values);
-            assert_eq!(chart.said, said);
+            assert_eq!(chart.summary, summary);
             let bars = values.iter().filter(|value| **value > 0.0).count();
             assert_eq!(chart.bars.matches('M').count(), bars, "{}", chart.bars);
         }
@@ -182,8 +182,8 @@ mod tests {
                 failed: u64::from(hour == 170 || hour == 12),
             })
             .collect();
-        let chart = of_logins(&hours, &VisitorTimeZone::UTC);
-        assert_eq!(chart.said, "5 successful, 1 failed");
+        let chart = login_chart(&hours, &VisitorTimeZone::UTC);
+        assert_eq!(chart.summary, "5 successful, 1 failed");
         assert_eq!(
             chart.labels,
             ["Fri", "Sat", "Sun", "Mon", "Tue", "Wed", "Thu"]

@@ -57,7 +57,7 @@ pub(crate) fn fingerprint(purpose: &[u8], text: &str) -> String {
 }
 
 /// Returns the CSRF token that each form of a session contains.
-pub(crate) fn form_token(session: &str) -> String {
+pub(crate) fn csrf_token(session: &str) -> String {
     fingerprint(b"quorid console form", session)
 }
 

@@ -12,7 +12,7 @@ impl VisitorTimeZone {
     pub(crate) const UTC: Self = Self(TimeZone::UTC);
 
     /// The first of these time zones that exists, such as `Europe/Lisbon`; UTC if none does.
-    pub(crate) fn first_of<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+    pub(crate) fn first_known<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut zones = names
             .into_iter()
             .filter_map(|name| TimeZone::get(name).ok());
@@ -82,14 +82,14 @@ impl VisitorTimeZone {
     }
 
     /// Converts the value of a picker to a time. `None` if it is empty or invalid.
-    pub(crate) fn time_of_picker(&self, text: &str) -> Option<Time> {
-        let timestamp: Timestamp = self.of_picker(text).parse().ok()?;
+    pub(crate) fn picker_to_time(&self, text: &str) -> Option<Time> {
+        let timestamp: Timestamp = self.picker_to_value(text).parse().ok()?;
         Some(Time(timestamp.as_millisecond().try_into().unwrap_or(0)))
     }
 
     /// Converts the value of a picker to that of an attribute. A text with an offset of its own
     /// stays as it is.
-    pub(crate) fn of_picker(&self, text: &str) -> String {
+    pub(crate) fn picker_to_value(&self, text: &str) -> String {
         if text.parse::<Timestamp>().is_ok() {
             return text.to_owned();
         }
@@ -105,21 +105,22 @@ mod tests {
 
     #[test]
     fn pickers_follow_the_offset_of_their_own_date() {
-        let berlin = VisitorTimeZone::first_of(["", "Mars/Olympus", "Europe/Berlin", "Asia/Tokyo"]);
+        let berlin =
+            VisitorTimeZone::first_known(["", "Mars/Olympus", "Europe/Berlin", "Asia/Tokyo"]);
         for (stored, picked) in [
             ("2026-12-31T18:00:00Z", "2026-12-31T19:00"),
             ("2027-07-01T18:00:30Z", "2027-07-01T20:00:30"),
             ("", ""),
         ] {
             assert_eq!(berlin.to_picker(stored), picked);
-            assert_eq!(berlin.of_picker(picked), stored);
+            assert_eq!(berlin.picker_to_value(picked), stored);
         }
         assert_eq!(
             berlin.to_picker("9999-12-31T23:59:59Z"),
             "9999-12-31T23:59:59"
         );
         for own in ["2026-12-31T18:00:00Z", "2026-12-31T18:00:00+09:00", "soon"] {
-            assert_eq!(berlin.of_picker(own), own);
+            assert_eq!(berlin.picker_to_value(own), own);
         }
     }
 
@@ -127,11 +128,11 @@ mod tests {
     fn times_name_their_zone() {
         let time = Time(1_798_740_000_999);
         assert_eq!(
-            VisitorTimeZone::first_of(["x"]).format(time),
+            VisitorTimeZone::first_known(["x"]).format(time),
             "2026-12-31 18:00:00 UTC"
         );
         assert_eq!(
-            VisitorTimeZone::first_of(["Asia/Tokyo"]).format(time),
+            VisitorTimeZone::first_known(["Asia/Tokyo"]).format(time),
             "2027-01-01 03:00:00 JST"
         );
         let german = Language::find("de").unwrap();

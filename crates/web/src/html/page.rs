@@ -22,7 +22,7 @@ use quorid_service::{Fault, ServiceError};
 pub(crate) use self::{
     access_map::{AccessMap, Node},
     binding::BoundFields,
-    branding::WebPageBranding,
+    branding::Branding,
     form::{ButtonForm, FormInputType, HtmlFormField, PageForm, PasskeyFormAction, SuggestionKind},
     frame::{NavigationBar, NavigationEntry},
     table::{HtmlTable, HtmlTableCell, UnfinishedSearchNotice},
@@ -52,7 +52,7 @@ pub(crate) struct Page {
     /// Sentence below the title of a web console page.
     pub(crate) lead: Option<String>,
     /// Message on a web console page about the result of an action, or about an error.
-    pub(crate) notice: Option<WebPageNotice>,
+    pub(crate) notice: Option<Notice>,
     /// Problems of the page's object, each with a link to its details.
     pub(crate) problems: Vec<(String, PageLink)>,
     pub(crate) tabs: Vec<PageLink>,
@@ -70,7 +70,7 @@ pub(crate) struct Page {
     /// URL to which the page redirects the browser automatically. `None` for no redirect.
     pub(crate) next: Option<String>,
     /// Organisation whose name, logo and colour the page shows.
-    pub(crate) brand: WebPageBranding,
+    pub(crate) brand: Branding,
     /// Whether the cluster is a restore drill.
     pub(crate) is_drill: bool,
     pub(crate) status: StatusCode,
@@ -79,7 +79,7 @@ pub(crate) struct Page {
 
 /// Message at the top of a web console page, such as an error.
 #[derive(Debug)]
-pub(crate) struct WebPageNotice {
+pub(crate) struct Notice {
     pub(crate) text: String,
     pub(crate) is_error: bool,
 }
@@ -97,7 +97,7 @@ pub(crate) struct PageSection {
     pub(crate) lead: Option<String>,
     /// Short texts that the page section shows as a list.
     pub(crate) items: Vec<String>,
-    pub(crate) facts: Vec<LabeledWebPageValue>,
+    pub(crate) facts: Vec<Fact>,
     pub(crate) tiles: Vec<AppLinkTile>,
     /// Links that look like buttons of equal rank.
     pub(crate) choices: Vec<PageLink>,
@@ -124,7 +124,7 @@ pub(crate) struct PageAction {
 
 /// Label and value that are shown as one line of a web console page.
 #[derive(Debug)]
-pub(crate) struct LabeledWebPageValue {
+pub(crate) struct Fact {
     pub(crate) name: String,
     pub(crate) value: String,
     /// Whether the page shows a button that copies the value to the clipboard.
@@ -151,7 +151,7 @@ impl AppLinkTile {
     fn avatar(&self) -> Avatar {
         match self.symbol {
             Some(symbol) => Avatar::with_icon(&self.name, symbol),
-            None => Avatar::of_app(&self.name, self.icon.clone()),
+            None => Avatar::for_app(&self.name, self.icon.clone()),
         }
     }
 
@@ -183,8 +183,8 @@ impl PageSection {
         }
     }
 
-    fn push_fact(&mut self, name: &str, value: String) -> &mut LabeledWebPageValue {
-        self.facts.push_mut(LabeledWebPageValue {
+    fn push_fact(&mut self, name: &str, value: String) -> &mut Fact {
+        self.facts.push_mut(Fact {
             name: name.to_owned(),
             value,
             is_copied: false,
@@ -312,7 +312,7 @@ impl Page {
     pub(crate) fn with_branding(mut self, web: &Web) -> Self {
         self.is_drill = web.service.cluster().is_drill();
         if let Some(sso) = web.issuer() {
-            self.brand = WebPageBranding::new(&sso.appearance, self.language);
+            self.brand = Branding::new(&sso.appearance, self.language);
         }
         self
     }
@@ -360,7 +360,7 @@ impl Page {
 
     pub(crate) fn error(mut self, status: StatusCode, text: impl Into<String>) -> Self {
         self.status = status;
-        self.notice = Some(WebPageNotice {
+        self.notice = Some(Notice {
             text: text.into(),
             is_error: true,
         });
@@ -369,7 +369,7 @@ impl Page {
 
     pub(crate) fn with_success(mut self, text: &str) -> Self {
         if !text.is_empty() {
-            self.notice = Some(WebPageNotice {
+            self.notice = Some(Notice {
                 text: text.to_owned(),
                 is_error: false,
             });
@@ -383,18 +383,18 @@ impl Page {
         frame: Option<NavigationBar>,
         prefix: Option<&ProxyPathPrefix>,
     ) -> Result<String, ServiceError> {
-        let whole = WebConsolePageTemplate {
+        let template = PageTemplate {
             page: self,
             frame,
             prefix,
         };
-        let html = whole.render();
+        let html = template.render();
         Ok(html.map_err(|error| Fault::new("writing a page", error))?)
     }
 }
 
 /// Creates a page that forwards the browser to `address` automatically.
-pub(crate) fn moving(language: Language, address: String) -> Page {
+pub(crate) fn forwarding_page(language: Language, address: String) -> Page {
     Page {
         next: Some(address.clone()),
         ..Page::translated(language, "login-moment").link(language.text("login-continue"), address)
@@ -436,13 +436,13 @@ pub(crate) fn shortened(text: &str, chars_max: usize) -> String {
 
 #[derive(Template)]
 #[template(path = "console.html")]
-struct WebConsolePageTemplate<'a> {
+struct PageTemplate<'a> {
     page: &'a Page,
     frame: Option<NavigationBar>,
     prefix: Option<&'a ProxyPathPrefix>,
 }
 
-impl WebConsolePageTemplate<'_> {
+impl PageTemplate<'_> {
     /// Returns a URL as the browser must request it. Every URL in the templates passes through
     /// here.
     fn url(&self, url: impl Display) -> String {
@@ -499,8 +499,8 @@ impl WebConsolePageTemplate<'_> {
     }
 
     /// CSRF token of the web console session. `None` before the login.
-    fn seal(&self) -> Option<&str> {
-        self.frame.as_ref().map(|frame| frame.seal.as_str())
+    fn csrf_token(&self) -> Option<&str> {
+        self.frame.as_ref().map(|frame| frame.csrf_token.as_str())
     }
 }
 
@@ -541,10 +541,10 @@ mod tests {
                 ],
                 ..PageForm::default()
             });
-        let node = || Node::new(hostile, Avatar::of_user(hostile));
+        let node = || Node::new(hostile, Avatar::for_user(hostile));
         let map = AccessMap::new(["A", "B", "C"], node(), vec![(node(), vec![node()])]);
         let mut page = Page::new(hostile).link(hostile, hostile);
-        page.avatar = Some(Avatar::of_app(hostile, Some(hostile.to_owned())));
+        page.avatar = Some(Avatar::for_app(hostile, Some(hostile.to_owned())));
         page.add_tab(
             "one",
             hostile,

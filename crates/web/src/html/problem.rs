@@ -148,8 +148,8 @@ pub(crate) fn text(error: &ServiceError) -> String {
     if is_conflict(error) {
         return Language::ENGLISH.text("problem-conflict").to_owned();
     }
-    let what = sentence(&error.to_string());
-    let next = match error {
+    let message = sentence(&error.to_string());
+    let advice = match error {
         ServiceError::Rejected {
             rejection: Rejection::NotPermitted { .. },
             ..
@@ -175,21 +175,24 @@ pub(crate) fn text(error: &ServiceError) -> String {
         | ServiceError::SourceUnavailable
         | ServiceError::NoChange { .. } => "",
     };
-    format!("{what} {next}").trim_end().to_owned()
+    format!("{message} {advice}").trim_end().to_owned()
 }
 
 /// Returns the status and the text for the error of a plan. Fails if the visitor's session has
 /// ended.
-pub(crate) fn of_plan(error: &quorid_plans::Error) -> Result<(StatusCode, String), ServiceError> {
+pub(crate) fn plan_failure(
+    error: &quorid_plans::Error,
+) -> Result<(StatusCode, String), ServiceError> {
     let status = match &error.kind {
         ErrorKind::Request(request) => match &**request {
             quorid_api::Error::Rejected(rejected) => api_error_status(rejected)?,
             connection_error @ (quorid_api::Error::Unavailable(_)
             | quorid_api::Error::Tls(_)
             | quorid_api::Error::InvalidServer(_)) => {
-                let what = sentence(&connection_error.problem());
-                let text =
-                    format!("{what} Try again in a moment. Changes that were saved are not lost.");
+                let message = sentence(&connection_error.problem());
+                let text = format!(
+                    "{message} Try again in a moment. Changes that were saved are not lost."
+                );
                 return Ok((StatusCode::SERVICE_UNAVAILABLE, text));
             }
         },
@@ -264,7 +267,7 @@ impl Page {
 
     /// Shows the error of a plan, with its status. Fails if the visitor's session has ended.
     pub(crate) fn plan_error(self, error: &quorid_plans::Error) -> Result<Self, ServiceError> {
-        let (status, text) = of_plan(error)?;
+        let (status, text) = plan_failure(error)?;
         Ok(self.error(status, text))
     }
 

@@ -26,7 +26,7 @@ pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
 
 /// Tells a user how to get a confirmed second factor. After an emailed link, the browser continues
 /// at `next`.
-pub(crate) fn how_to_confirm(
+pub(crate) fn confirmation_advice(
     web: &Web,
     language: Language,
     user: &SessionUser,

@@ -114,8 +114,8 @@ pub(crate) fn set_cookies(
         .collect();
     // Browsers send older cookies first.
     let earlier: Vec<_> = cookie_names_with_prefix(COOKIE, headers).collect();
-    let kept = if new.is_empty() { EARLIER_MAX } else { 0 };
-    let mut to_delete: Vec<_> = earlier.into_iter().rev().skip(kept).collect();
+    let keep_count = if new.is_empty() { EARLIER_MAX } else { 0 };
+    let mut to_delete: Vec<_> = earlier.into_iter().rev().skip(keep_count).collect();
     if !new.is_empty() {
         to_delete.extend(
             cookie_names_with_prefix(NEXT_COOKIE, headers)
@@ -192,7 +192,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
     web.service
         .audit()
         .client_refused(caller, "provider_login", provider, error);
-    if is_fault && let Some(suppressed) = web.failed_providers.admit(Instant::now()) {
+    if is_fault && let Some(suppressed) = web.provider_failure_logs.admit(Instant::now()) {
         tracing::warn!(event = "provider_failed", provider, %error, "login via identity provider \
             {provider} failed: {error}{suppressed}");
     }

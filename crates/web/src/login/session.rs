@@ -52,7 +52,7 @@ pub(crate) fn logout_cookie(sealed: &str) -> String {
     cookies::set_for(LOGOUT_COOKIE, sealed, LOGOUT_COOKIE_MS)
 }
 
-pub(crate) fn no_logout_cookie() -> String {
+pub(crate) fn expired_logout_cookie() -> String {
     cookies::delete(LOGOUT_COOKIE)
 }
 
@@ -101,6 +101,6 @@ pub(crate) fn login_cookies(session: &NewBrowserSession) -> Vec<String> {
 }
 
 /// Returns the `Set-Cookie` value that deletes the session cookie.
-pub(crate) fn no_cookie() -> String {
+pub(crate) fn expired_cookie() -> String {
     cookies::delete(COOKIE)
 }

@@ -134,7 +134,7 @@ pub(super) async fn push(request: &SsoHttpRequest) -> Result<Json, GrantError> {
 
 fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
     if let GrantError::WrongSecret { app } = error
-        && let Some(suppressed) = request.web.refused_apps.admit(Instant::now())
+        && let Some(suppressed) = request.web.wrong_secret_logs.admit(Instant::now())
     {
         tracing::info!(
             event = "app_refused",

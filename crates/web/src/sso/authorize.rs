@@ -16,7 +16,7 @@ use quorid_service::{CurrentIssuer, GrantError, LoginApi, LoginFailure, ServiceE
 use super::{
     SsoHttpRequest, admission, apps, consent,
     errors::oauth_error,
-    login::{self, LoggedInBrowserUser},
+    login::{self, Visitor},
     pages::BrowserReply,
     saml,
 };
@@ -177,7 +177,7 @@ pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, Se
         Err(page) => return Ok(page),
     };
     let visitor = match accepted_visitor(request, &pending, &app).await? {
-        Ok(visitor) if login::has_sent_form(request, &visitor.form_token) => visitor,
+        Ok(visitor) if login::has_valid_csrf_token(request, &visitor.csrf_token) => visitor,
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
     let reply = if request.parameter("answer") == "allow" {
@@ -268,11 +268,10 @@ pub(super) async fn accepted_visitor(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
-) -> Result<Result<LoggedInBrowserUser, BrowserReply>, ServiceError> {
+) -> Result<Result<Visitor, BrowserReply>, ServiceError> {
     let login_required = |text| failure(request, pending, OauthErrorCode::LoginRequired, text);
-    let is_recent_enough = |visitor: &LoggedInBrowserUser| {
-        pending.accepts_login(visitor.logged_in_ms(), request.now_ms())
-    };
+    let is_recent_enough =
+        |visitor: &Visitor| pending.accepts_login(visitor.logged_in_ms(), request.now_ms());
     let visitor = login::visitor(request).await?.filter(is_recent_enough);
     // After a silent login, the login page must ask the provider to re-authenticate the user.
     let was_silent = visitor
@@ -319,7 +318,7 @@ fn unmet_requirement(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
     let service = request.service();
     let user = &visitor.user;
@@ -354,7 +353,7 @@ fn needs_fresh_login(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> Result<bool, ServiceError> {
     let service = request.service();
     let user = &visitor.user;
@@ -385,7 +384,7 @@ fn needs_fresh_login(
 fn satisfies_mfa(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> Result<bool, ServiceError> {
     let user = &visitor.user;
     if user.login.is_trusted() {
@@ -399,7 +398,7 @@ fn satisfies_mfa(
 fn may_enroll(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> Result<bool, ServiceError> {
     let service = request.service();
     let account = &visitor.user.account;
@@ -420,7 +419,7 @@ fn second_factor_needed(
     pending: &PendingAuthorization,
     app: &SsoApp,
     required_by: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> Result<BrowserReply, ServiceError> {
     let next = resume_path(request, pending);
     let language = visitor.language(request);
@@ -433,7 +432,7 @@ fn second_factor_needed(
         "refusal-unconfirmed-factor",
         &[("app", &app.registration.name)],
     );
-    let advice = enrolment::how_to_confirm(&request.web, language, &visitor.user, &next);
+    let advice = enrolment::confirmation_advice(&request.web, language, &visitor.user, &next);
     let page = Page::translated(language, "refusal-factor")
         .error(StatusCode::FORBIDDEN, text)
         .section(advice);
@@ -451,7 +450,7 @@ fn is_expected_user(
     keys: &CurrentIssuer,
     pending: &PendingAuthorization,
     app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> bool {
     let account = &visitor.user.account;
     if let Some(login) = &pending.request.saml
@@ -533,7 +532,7 @@ async fn grant(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     app: &SsoApp,
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
     apis: Vec<LoginApi>,
 ) -> Result<BrowserReply, ServiceError> {
     let sso = request.service().sso();
@@ -638,7 +637,7 @@ pub(super) async fn refused_with_advice(
             .await?;
     }
     let visitor = login::visitor(request).await?;
-    let is_admin = visitor.as_ref().is_some_and(LoggedInBrowserUser::is_admin);
+    let is_admin = visitor.as_ref().is_some_and(Visitor::is_admin);
     let language = if is_admin {
         Language::ENGLISH
     } else {
@@ -664,7 +663,7 @@ pub(super) async fn refused_with_advice(
             {
                 section = section.form(
                     PageForm::new(Url::RedirectUris(app.id), "Allow this URL")
-                        .hidden("seal", visitor.form_token)
+                        .hidden("seal", visitor.csrf_token)
                         .hidden("add", sent),
                 );
             }

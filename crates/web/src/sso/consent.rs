@@ -4,7 +4,7 @@ use quorid_languages::Language;
 use quorid_oidc::PendingAuthorization;
 use quorid_service::{LoginApi, SsoApp};
 
-use super::{SsoHttpRequest, authorize::host, login::LoggedInBrowserUser, pages::BrowserReply};
+use super::{SsoHttpRequest, authorize::host, login::Visitor, pages::BrowserReply};
 use crate::{
     html::{
         page::{Page, PageForm, PageSection},
@@ -18,7 +18,7 @@ pub(super) fn page(
     pending: &PendingAuthorization,
     app: &SsoApp,
     apis: &[LoginApi],
-    visitor: &LoggedInBrowserUser,
+    visitor: &Visitor,
 ) -> BrowserReply {
     let language = visitor.language(request);
     let values = [("app", app.registration.name.as_str())];
@@ -39,7 +39,7 @@ pub(super) fn page(
     }
     let form = |answer: &str, submit| PageForm {
         hidden: vec![
-            ("seal", visitor.form_token.clone()),
+            ("seal", visitor.csrf_token.clone()),
             ("answer", answer.to_owned()),
             ("request", request.seal(pending)),
         ],

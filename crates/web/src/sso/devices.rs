@@ -104,7 +104,10 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     }
     let values = [("app", device.app.registration.name.as_str())];
     let answer = request.parameter("answer");
-    if request.is_post && !answer.is_empty() && login::has_sent_form(request, &visitor.form_token) {
+    if request.is_post
+        && !answer.is_empty()
+        && login::has_valid_csrf_token(request, &visitor.csrf_token)
+    {
         let allow = answer == "allow";
         service
             .sso()
@@ -126,13 +129,13 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     }
     let form = |answer: &str, submit| PageForm {
         hidden: vec![
-            ("seal", visitor.form_token.clone()),
+            ("seal", visitor.csrf_token.clone()),
             ("user_code", code.to_string()),
             ("answer", answer.to_owned()),
         ],
         ..PageForm::new(Url::Device, language.text(submit))
     };
-    let zone = VisitorTimeZone::first_of([visitor.user.account.text(ZONE)]);
+    let zone = VisitorTimeZone::first_known([visitor.user.account.text(ZONE)]);
     let mut section = PageSection::default()
         .lead(language.text("device-caution"))
         .fact(language.text("login-code"), &code)

@@ -17,16 +17,16 @@ use crate::{
 };
 
 /// User who is logged in at this browser.
-pub(super) struct LoggedInBrowserUser {
+pub(super) struct Visitor {
     pub(super) user: SessionUser,
     /// Client of the request, authenticated by the browser's session.
     pub(super) caller: Caller,
     /// CSRF token, which every form of the session contains. Pages of other web sites cannot read
     /// it.
-    pub(super) form_token: String,
+    pub(super) csrf_token: String,
 }
 
-impl LoggedInBrowserUser {
+impl Visitor {
     pub(super) fn logged_in_ms(&self) -> u64 {
         self.user.logged_in.0
     }
@@ -41,26 +41,24 @@ impl LoggedInBrowserUser {
 }
 
 /// CSRF check: whether the submitted form has the session's token and comes from the same origin.
-pub(super) fn has_sent_form(request: &SsoHttpRequest, form_token: &str) -> bool {
+pub(super) fn has_valid_csrf_token(request: &SsoHttpRequest, csrf_token: &str) -> bool {
     let sent = request.parameter("seal");
-    let has_form_token: bool = sent.as_bytes().ct_eq(form_token.as_bytes()).into();
+    let has_form_token: bool = sent.as_bytes().ct_eq(csrf_token.as_bytes()).into();
     has_form_token && forms::is_same_origin(&request.headers, &request.uri)
 }
 
 /// Finds the user who is logged in at this browser.
-pub(super) async fn visitor(
-    request: &SsoHttpRequest,
-) -> Result<Option<LoggedInBrowserUser>, ServiceError> {
+pub(super) async fn visitor(request: &SsoHttpRequest) -> Result<Option<Visitor>, ServiceError> {
     let Some((token, text)) = session::token(&request.headers) else {
         return Ok(None);
     };
     let service = request.service();
     let (_, caller) = request.barrier().await?;
     let visitor = service.sessions().visitor(caller, token).await?;
-    Ok(visitor.map(|(caller, user)| LoggedInBrowserUser {
+    Ok(visitor.map(|(caller, user)| Visitor {
         user,
         caller,
-        form_token: forms::form_token(text),
+        csrf_token: forms::csrf_token(text),
     }))
 }
 
@@ -94,7 +92,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     if next.starts_with(DEVICE_PAGE_PATH) || next.starts_with(&Url::Resume.to_string()) {
         let forms = LoginForms {
             to: Url::Login,
-            ..LoginForms::of_parameters(&request.web, language, &parameters)
+            ..LoginForms::from_parameters(&request.web, language, &parameters)
         };
         if may_skip && visitor(request).await?.is_some() {
             return Ok(BrowserReply::To(forms.next));
@@ -131,7 +129,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         hidden,
         next,
         lead: language.format("login-for-app", &[("app", &app.registration.name)]),
-        app: Some(Avatar::of_app(
+        app: Some(Avatar::for_app(
             &app.registration.name,
             request.web.app_icon(&app.id),
         )),

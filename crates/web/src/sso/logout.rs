@@ -85,8 +85,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     logout.next = next.as_ref().ok().cloned().flatten();
     let browser_session = session::stored(service, &request.headers)?;
     if let Some(((_, text), session)) = cookie.zip(browser_session.as_ref()) {
-        let form_token = forms::form_token(text);
-        if hinted_session_id != Some(session.id) && !login::has_sent_form(request, &form_token) {
+        let csrf_token = forms::csrf_token(text);
+        if hinted_session_id != Some(session.id)
+            && !login::has_valid_csrf_token(request, &csrf_token)
+        {
             let lead = match (&app, &user) {
                 (Some(app), _) => {
                     language.format("logout-by-app", &[("app", &app.registration.name)])
@@ -97,7 +99,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
                 (None, None) => language.text("logout-apps-remain").to_owned(),
             };
             let target = (Url::Logout, &FORWARDED_PARAMETERS[..]);
-            let page = confirmation_page(request, target, language, lead, form_token);
+            let page = confirmation_page(request, target, language, lead, csrf_token);
             return Ok(BrowserReply::Page(page));
         }
     }
@@ -173,9 +175,9 @@ pub(super) fn confirmation_page(
     (to, parameters): (Url<'_>, &[&'static str]),
     language: Language,
     lead: String,
-    form_token: String,
+    csrf_token: String,
 ) -> Page {
-    let mut form = PageForm::new(to, language.text("logout-submit")).hidden("seal", form_token);
+    let mut form = PageForm::new(to, language.text("logout-submit")).hidden("seal", csrf_token);
     let values = parameters
         .iter()
         .map(|name| (*name, request.parameter(name)));

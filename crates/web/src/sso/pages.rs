@@ -14,7 +14,7 @@ use crate::{
     Web,
     html::{
         cookies,
-        page::{Page, PageForm, PageSection, moving},
+        page::{Page, PageForm, PageSection, forwarding_page},
     },
     login::session,
 };
@@ -85,12 +85,12 @@ impl BrowserReply {
 
     pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {
         let web = &request.web;
-        let moving = |url| moving(request.language(None), url);
+        let forward_to = |url| forwarding_page(request.language(None), url);
         match self {
             Self::Page(page) => render(page, web, OWN_FORMS),
             Self::PageWithAppForm(page) => render(page, web, ""),
             Self::To(url) => redirect(&url),
-            Self::Next(url) => render(moving(url), web, OWN_FORMS),
+            Self::Next(url) => render(forward_to(url), web, OWN_FORMS),
             Self::AppForm { action, fields } => {
                 let language = request.language(None);
                 let form = PageForm {
@@ -108,15 +108,15 @@ impl BrowserReply {
                 )
             }
             Self::LoggedIn { session, next } => {
-                let response = render(moving(next), web, OWN_FORMS);
+                let response = render(forward_to(next), web, OWN_FORMS);
                 cookies::with_cookies(response, session::login_cookies(&session))
             }
             Self::WithCookies(inner, values) => {
                 cookies::with_cookies(inner.into_response(request), values)
             }
             Self::LoggedOut { next, page } => {
-                let page = next.map_or(page, moving);
-                cookies::with_cookies(render(page, web, OWN_FORMS), [session::no_cookie()])
+                let page = next.map_or(page, forward_to);
+                cookies::with_cookies(render(page, web, OWN_FORMS), [session::expired_cookie()])
             }
         }
     }

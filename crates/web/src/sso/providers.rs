@@ -98,7 +98,7 @@ async fn finish(
 ) -> Result<BrowserReply, Error> {
     let web = &*request.web;
     let (_, caller) = request.barrier().await?;
-    let mut forms = LoginForms::of_console(web, language, &attempt.next);
+    let mut forms = LoginForms::for_console(web, language, &attempt.next);
     if !forms.next.starts_with(CONSOLE) {
         forms.to = Url::Login;
     }

@@ -109,8 +109,8 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
             .iter()
             .all(|session| session.id != browser_session.id)
     {
-        let form_token = forms::form_token(text);
-        if !login::has_sent_form(request, &form_token) {
+        let csrf_token = forms::csrf_token(text);
+        if !login::has_valid_csrf_token(request, &csrf_token) {
             // The confirmation is not signed, so the verified sessions end now.
             sso.log_out(caller, None, &verified_sessions, &mut logout)
                 .await?;
@@ -118,7 +118,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
             let language = request.language(user.as_ref().map(|user| &user.account));
             let lead = language.format("logout-by-app", &[("app", &app.registration.name)]);
             let target = (Url::SamlLogout, &FORWARDED_PARAMETERS[..]);
-            let page = confirmation_page(request, target, language, lead, form_token);
+            let page = confirmation_page(request, target, language, lead, csrf_token);
             return Ok(BrowserReply::Page(page));
         }
     }
@@ -159,7 +159,7 @@ pub(super) async fn proceed(
         None => (
             sso.logout_response(&request.caller, keys, &mut logout)
                 .await?,
-            session::no_logout_cookie(),
+            session::expired_logout_cookie(),
         ),
     };
     let language = request.language(None);
@@ -187,6 +187,6 @@ pub(super) async fn proceed(
     Ok(reply.with_cookies(
         [cookie]
             .into_iter()
-            .chain(has_ended.then(session::no_cookie)),
+            .chain(has_ended.then(session::expired_cookie)),
     ))
 }

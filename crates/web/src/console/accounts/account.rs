@@ -42,7 +42,7 @@ pub(crate) fn apps_url(account: ObjectId) -> String {
 
 pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
     let Subject {
-        reading,
+        reader,
         object: account,
         allowed,
     } = subject;
@@ -58,7 +58,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         .language(language)
         .lead(summary.join(" \u{b7} "));
     page.avatar = Some(subject::avatar(account));
-    let state = AccountState::for_account(reading, account);
+    let state = AccountState::for_account(reader, account);
     page.badges.extend(state.map(|state| state.badge(language)));
     page = with_links(page, visit, account, allowed);
     if invitations::may_invite(visit, account).await? {
@@ -69,7 +69,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     }
     if account.id != visit.visitor.account.id {
         page.buttons
-            .extend(state_buttons(language, reading, account, allowed));
+            .extend(state_buttons(language, reader, account, allowed));
         if allowed.attributes.contains(&DISABLED) && !account.is_set(DISABLED) {
             page = page.danger(
                 language.text("desk-disable"),
@@ -81,15 +81,15 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         }
     }
     let activity = activity::read(&mut page, visit, subject).await?;
-    let details = subject::facts(visit, reading, account)?;
+    let details = subject::facts(visit, reader, account)?;
     let profile = match activity.methods {
         Some(methods) => vec![details.half(), methods.half()],
         None => vec![details],
     };
     page.add_tab("profile", language.text("desk-profile"), profile);
-    let groups = memberships::groups(visit, reading, account)?;
+    let groups = memberships::groups(visit, reader, account)?;
     page.add_tab("groups", language.text("frame-groups"), [groups]);
-    let tasks = provisioning::receipt::read_for(&mut page, visit, account).await?;
+    let tasks = provisioning::receipt::account_section(&mut page, visit, account).await?;
     let has_tasks = tasks.is_some();
     let map = access::section(visit, account).await?;
     let apps = tasks.into_iter().chain(map).chain(activity.apps);
@@ -161,12 +161,12 @@ fn with_links(
 /// *Edit*.
 fn state_buttons(
     language: Language,
-    reading: &Reader,
+    reader: &Reader,
     account: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Vec<ButtonForm> {
     let may_change = |name| {
-        let row = reading.schema().by_usual_name(name);
+        let row = reader.schema().by_usual_name(name);
         row.is_some_and(|row| allowed.attributes.contains(&row.number))
     };
     let button = |name, field, value: &str| {
@@ -175,7 +175,7 @@ fn state_buttons(
             .hidden(field, value)
     };
     let mut buttons = Vec::new();
-    if may_change("locked_until") && account.is_locked(reading.now()) {
+    if may_change("locked_until") && account.is_locked(reader.now()) {
         buttons.push(button(language.text("desk-unlock"), "a-locked_until", ""));
     }
     if may_change("disabled") && account.is_set(DISABLED) {
@@ -183,7 +183,7 @@ fn state_buttons(
     }
     // Without a manual hold, the user is enabled as soon as the source lifts its own.
     let holds = account.holds();
-    let has_field = may_change("holds") && reading.schema().name(HOLDS).name == "holds";
+    let has_field = may_change("holds") && reader.schema().name(HOLDS).name == "holds";
     if has_field && !holds.is_empty() && holds.iter().all(Hold::comes_back) {
         let lines = holds.iter().chain([&Hold::Manual]).map(Hold::to_string);
         let lines = lines.collect::<Vec<_>>().join("\n");

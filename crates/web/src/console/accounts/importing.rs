@@ -81,18 +81,18 @@ enum Action {
 
 /// Imports that were uploaded to this server's web console, by the account that uploaded the file.
 #[derive(Default)]
-pub(crate) struct Imports(Mutex<BTreeMap<ObjectId, Arc<WebConsoleImportJob>>>);
+pub(crate) struct Imports(Mutex<BTreeMap<ObjectId, Arc<ImportJob>>>);
 
 /// Import of one file that was uploaded to the web console.
-struct WebConsoleImportJob {
+struct ImportJob {
     file: String,
-    state: Mutex<WebConsoleImportProgress>,
+    state: Mutex<ImportProgress>,
 }
 
-struct WebConsoleImportProgress {
-    phase: WebConsoleImportPhase,
+struct ImportProgress {
+    phase: ImportPhase,
     /// Time at which the current phase of the import began.
-    since: Instant,
+    phase_start: Instant,
     created: usize,
     /// Created accounts, which the visitor can invite.
     to_invite: Vec<ObjectSelector>,
@@ -115,7 +115,7 @@ struct WebConsoleImportProgress {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum WebConsoleImportPhase {
+enum ImportPhase {
     /// The visitor maps columns to fields. The string says why the last mapping was rejected, or is
     /// empty.
     Mapping(String),
@@ -128,23 +128,23 @@ enum WebConsoleImportPhase {
 }
 
 impl Imports {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<WebConsoleImportJob>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<ImportJob>>> {
         let mut all = self.0.lock();
         all.retain(|_, import| import.state.lock().should_retain());
         all
     }
 
-    fn get(&self, visitor: &ObjectId) -> Option<Arc<WebConsoleImportJob>> {
+    fn get(&self, visitor: &ObjectId) -> Option<Arc<ImportJob>> {
         self.lock().get(visitor).cloned()
     }
 
     /// Stores an import and replaces the previous import of the same account. Returns false if the
     /// previous import is running, or if too many accounts have an import.
-    fn try_insert(&self, visitor: ObjectId, import: WebConsoleImportJob) -> bool {
+    fn try_insert(&self, visitor: ObjectId, import: ImportJob) -> bool {
         let mut all = self.lock();
         let previous = all.get(&visitor);
         let has_room = match previous {
-            Some(previous) => previous.state.lock().phase != WebConsoleImportPhase::Running,
+            Some(previous) => previous.state.lock().phase != ImportPhase::Running,
             None => all.len() < IMPORTS_MAX,
         };
         if has_room {
@@ -154,11 +154,11 @@ impl Imports {
     }
 }
 
-impl WebConsoleImportProgress {
+impl ImportProgress {
     fn new() -> Self {
         Self {
-            phase: WebConsoleImportPhase::Planned,
-            since: Instant::now(),
+            phase: ImportPhase::Planned,
+            phase_start: Instant::now(),
             created: 0,
             to_invite: Vec::new(),
             unchanged: 0,
@@ -173,9 +173,9 @@ impl WebConsoleImportProgress {
         }
     }
 
-    fn enter(&mut self, phase: WebConsoleImportPhase) {
+    fn enter(&mut self, phase: ImportPhase) {
         self.phase = phase;
-        self.since = Instant::now();
+        self.phase_start = Instant::now();
     }
 
     fn remark(&mut self, line: u64, name: &str, text: &str) {
@@ -203,7 +203,7 @@ impl WebConsoleImportProgress {
     }
 
     fn should_retain(&self) -> bool {
-        self.phase == WebConsoleImportPhase::Running || self.since.elapsed() < RETENTION
+        self.phase == ImportPhase::Running || self.phase_start.elapsed() < RETENTION
     }
 }
 
@@ -223,7 +223,7 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, &why);
     };
     let upload = UploadedImportFile {
-        takes_seeds: visit.has(Role::Operator),
+        may_import_seeds: visit.has(Role::Operator),
         name,
         content,
         maps,
@@ -247,21 +247,21 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
             let client = visit.client().dry_run();
             let state = Mutex::new(state);
             if let Err(error) = run::import(lines, client, true, &state).await {
-                let (status, why) = problem::of_plan(&error)?;
+                let (status, why) = problem::plan_failure(&error)?;
                 return reject(status, &format!("Nothing was changed. {why}"));
             }
             state.into_inner()
         }
         Err(why) if columns.is_empty() => return reject(StatusCode::UNPROCESSABLE_ENTITY, &why),
-        Err(why) => WebConsoleImportProgress {
-            phase: WebConsoleImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
-            ..WebConsoleImportProgress::new()
+        Err(why) => ImportProgress {
+            phase: ImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
+            ..ImportProgress::new()
         },
     };
-    let is_planned = state.phase == WebConsoleImportPhase::Planned;
+    let is_planned = state.phase == ImportPhase::Planned;
     state.upload = Some(upload);
     state.columns = columns;
-    let import = WebConsoleImportJob {
+    let import = ImportJob {
         file: name,
         state: Mutex::new(state),
     };
@@ -315,11 +315,11 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         Action::Columns => {
             let mut state = import.state.lock();
             if state.csv().is_some() {
-                state.enter(WebConsoleImportPhase::Mapping(String::new()));
+                state.enter(ImportPhase::Mapping(String::new()));
             }
         }
         Action::Forget => {
-            if import.state.lock().phase != WebConsoleImportPhase::Running {
+            if import.state.lock().phase != ImportPhase::Running {
                 imports.lock().remove(visitor);
             }
         }
@@ -347,15 +347,15 @@ mod tests {
     async fn finished_import_is_kept_for_half_an_hour() {
         let imports = Imports::default();
         let visitor = ObjectId::from_bytes([1; 16]);
-        let import = WebConsoleImportJob {
+        let import = ImportJob {
             file: String::new(),
-            state: Mutex::new(WebConsoleImportProgress::new()),
+            state: Mutex::new(ImportProgress::new()),
         };
         assert!(imports.try_insert(visitor, import));
         let import = imports.get(&visitor).expect("kept");
-        import.state.lock().enter(WebConsoleImportPhase::Running);
+        import.state.lock().enter(ImportPhase::Running);
         advance(RETENTION * 2).await;
-        import.state.lock().enter(WebConsoleImportPhase::Done);
+        import.state.lock().enter(ImportPhase::Done);
         assert!(imports.get(&visitor).is_some());
         advance(RETENTION).await;
         assert!(imports.get(&visitor).is_none());

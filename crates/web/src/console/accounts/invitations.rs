@@ -159,7 +159,7 @@ pub(crate) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
 /// Invites one account, or cancels its invitation. The browser returns to the page of the form.
 pub(crate) async fn change(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<FormOutcome, ServiceError> {
     let action = visit
         .form
@@ -169,12 +169,12 @@ pub(crate) async fn change(
     if let Some(reply) = no_smtp_error(visit, action) {
         return Ok(Ok(reply));
     }
-    let tally = apply(visit, &visit.caller, action, std::slice::from_ref(named)).await?;
+    let tally = apply(visit, &visit.caller, action, std::slice::from_ref(selector)).await?;
     if let Some(state) = visit.form.find("state") {
         return Ok(Ok(page::result(action, &tally, state)));
     }
     let Some(obstacle) = tally.skipped.keys().next() else {
-        return Ok(Ok(Reply::To(subject::path_of(named).into())));
+        return Ok(Ok(Reply::To(subject::path_of(selector).into())));
     };
     let status = if *obstacle == InvitationObstacle::NotPermitted {
         StatusCode::FORBIDDEN
@@ -301,14 +301,14 @@ async fn apply(
 /// Finds all accounts that match both `filter` and `accepts`. Only their ids are kept, so there
 /// may be any number.
 pub(crate) async fn matching(
-    reading: &Reader,
+    reader: &Reader,
     filter: SearchFilter,
     accepts: impl Fn(&DirectoryObject) -> bool,
 ) -> Result<Vec<ObjectSelector>, ServiceError> {
-    let mut search = reading.search(filter, None).await?;
+    let mut search = reader.search(filter, None).await?;
     let mut ids = Vec::new();
     while !search.has_ended() {
-        let found = reading.next(&mut search, usize::MAX).await?;
+        let found = reader.next(&mut search, usize::MAX).await?;
         let accepted = found.iter().filter(|account| accepts(account));
         ids.extend(accepted.map(|account| account.id));
     }
@@ -316,10 +316,10 @@ pub(crate) async fn matching(
 }
 
 async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let users = &[ObjectKind::User];
     let has_no_password = |account: &DirectoryObject| account.password_version.is_none();
-    matching(&reading, SearchFilter::Kinds(users), has_no_password).await
+    matching(&reader, SearchFilter::Kinds(users), has_no_password).await
 }
 
 async fn pending_invitees(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {

@@ -40,12 +40,12 @@ pub(super) fn flows(app: &DirectoryObject, level: FeatureLevel) -> PageSection {
 
 /// Creates the section with an app's assigned groups, and the section that gives all users access.
 pub(super) async fn groups(
-    reading: &Reader,
+    reader: &Reader,
     app: &DirectoryObject,
     picker: &GroupPicker,
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
     let to = Url::AppGroups(app.id).to_string();
-    let open_to = reading.open_to(app).await?;
+    let open_to = reader.open_to(app).await?;
     let is_app = App::parse(app).kinds().contains(&Kind::App);
     let lead = match (&open_to, open_to.groups().len()) {
         (OpenTo::Everybody, _) if is_app => {
@@ -90,12 +90,12 @@ pub(crate) async fn change(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let app = subject::get(&reading, selector)?;
-    let open_to = reading.open_to(&app).await?;
+    let reader = visit.reader().await?;
+    let app = subject::get(&reader, selector)?;
+    let open_to = reader.open_to(&app).await?;
     let name = visit.form.get("add").trim();
-    let added = find_group(&reading, name)?;
-    drop(reading);
+    let added = find_group(&reader, name)?;
+    drop(reader);
     let edit_group = |group, action| visit.edit(ObjectSelector::GroupId(group), OPENS_APP, action);
     let remove = |group| edit_group(group, EditAction::Remove(vec![reference(&app.id)]));
     if visit.form.get("open") == EVERYBODY {

@@ -12,7 +12,7 @@ use quorid_service::{Reader, ServiceError};
 use super::path;
 use crate::{
     console::{
-        model::fields::{self, WebFormWithErrors},
+        model::fields::{self, RejectedForm},
         visit::Visit,
     },
     html::page::{PageForm, PageSection},
@@ -21,10 +21,10 @@ use crate::{
 /// The form with the options that apply. Other attributes are on the page of the service account.
 pub(super) fn section(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     app: &DirectoryObject,
     editable: &BTreeSet<AttributeNumber>,
-    submitted: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&RejectedForm<'_>>,
 ) -> Result<PageSection, ServiceError> {
     let parsed = App::parse(app);
     let options = OPTIONS.iter().filter(|option| {
@@ -34,11 +34,11 @@ pub(super) fn section(
                 .iter()
                 .any(|kind| option.kinds.contains(kind))
     });
-    let mut inputs = fields::fields(reading, &visit.zone, app, editable, submitted)?;
+    let mut inputs = fields::fields(reader, &visit.zone, app, editable, submitted)?;
     let mut ordered = Vec::new();
     let mut section = None;
     for option in options {
-        let Some(row) = reading.schema().by_number(option.attribute) else {
+        let Some(row) = reader.schema().by_number(option.attribute) else {
             continue;
         };
         let name = fields::name(row);

@@ -28,11 +28,11 @@ struct Grant<'a> {
 /// Creates the section "Scopes" for an API, and "Roles" for an app or an API.
 pub(super) async fn sections(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     app: &DirectoryObject,
     picker: &GroupPicker,
 ) -> Result<(Option<PageSection>, Option<PageSection>), ServiceError> {
-    let groups = reading.groups_that_grant(app.username()).await?;
+    let groups = reader.groups_that_grant(app.username()).await?;
     let prefix = format!("{}:", app.username());
     let mut grants = Vec::new();
     for group in &groups {
@@ -141,10 +141,10 @@ pub(crate) async fn change(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let app = find(&reading, selector)?;
-    let edit = parse_form(visit, &reading, &app)?;
-    drop(reading);
+    let reader = visit.reader().await?;
+    let app = find(&reader, selector)?;
+    let edit = parse_form(visit, &reader, &app)?;
+    drop(reader);
     match edit {
         Ok((group, action)) => {
             let group = ObjectSelector::GroupId(group);
@@ -165,11 +165,11 @@ type GrantEdit = Result<(ObjectId, EditAction), (StatusCode, String)>;
 /// Reads from the form which grant of which group it adds or removes.
 fn parse_form(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     app: &DirectoryObject,
 ) -> Result<GrantEdit, ServiceError> {
     let form = &visit.form;
-    let parse = |text: &str| match fields::parse(reading, GRANTS, text) {
+    let parse = |text: &str| match fields::parse(reader, GRANTS, text) {
         Ok(value) => Ok(vec![value]),
         Err(why) => Err((StatusCode::UNPROCESSABLE_ENTITY, why.to_string())),
     };
@@ -178,7 +178,7 @@ fn parse_form(
     }
     let field = form.find("scope").map_or("role", |_| "scope");
     let name = form.get(&format!("{field}-group")).trim();
-    let Some(group) = subject::find_group(reading, name)? else {
+    let Some(group) = subject::find_group(reader, name)? else {
         let text = format!("There is no group \"{name}\".");
         return Ok(Err((StatusCode::NOT_FOUND, text)));
     };

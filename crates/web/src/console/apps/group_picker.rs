@@ -16,11 +16,11 @@ const LISTED_MAX: usize = 50;
 pub(super) struct GroupPicker(Option<Vec<String>>);
 
 impl GroupPicker {
-    pub(super) async fn read(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
+    pub(super) async fn read(visit: &Visit, reader: &Reader) -> Result<Self, ServiceError> {
         if visit.service().cluster().status()?.groups > LISTED_MAX as u64 {
             return Ok(Self(None));
         }
-        let groups = reading
+        let groups = reader
             .all(SearchFilter::Kinds(ObjectKind::GROUPS), LISTED_MAX)
             .await?;
         let mut names: Vec<_> = groups.iter().map(|group| group.name().to_owned()).collect();

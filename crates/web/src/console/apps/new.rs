@@ -15,9 +15,9 @@ use quorid_presets::{SamlPreset, SsoAppPreset};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError};
 
 use super::{
-    catalog, find, how_to_set_up, page, path,
+    catalog, find, page, path,
     plan::{self, Pasted},
-    presets, saml, secret_page,
+    presets, saml, secret_page, sso_setup_section,
 };
 use crate::{
     console::{
@@ -154,7 +154,7 @@ impl From<ServiceError> for CreateError {
 
 impl From<quorid_plans::Error> for CreateError {
     fn from(error: quorid_plans::Error) -> Self {
-        match problem::of_plan(&error) {
+        match problem::plan_failure(&error) {
             Ok((status, text)) => Self::Other(status, text),
             Err(error) => Self::Service(error),
         }
@@ -167,7 +167,7 @@ pub(crate) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceErro
         || preset_names(visit, kind).is_some()
         || visit.query.find("protocol").is_some();
     let page = if !visit.has_sso()? {
-        Page::new("Add application").section(how_to_set_up())
+        Page::new("Add application").section(sso_setup_section())
     } else if is_chosen {
         form_page(visit, kind, &FormFieldErrors::new()).await?
     } else {
@@ -181,7 +181,7 @@ async fn form_page(
     kind: Kind,
     errors: &FormFieldErrors,
 ) -> Result<Page, ServiceError> {
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let form = Form::for_kind(visit, kind);
     let preset = preset_for(visit, kind);
     let saml_preset = saml_preset_for(visit, kind);
@@ -192,7 +192,7 @@ async fn form_page(
         .filter(|(_, title)| !title.is_empty())
         .unwrap_or_default();
     let attribute_field = |attribute: &&str| {
-        let row = reading.schema().by_usual_name(attribute)?;
+        let row = reader.schema().by_usual_name(attribute)?;
         let mut input = fields::as_app_option(row, fields::field(row));
         let suggested = match *attribute {
             "app_name" => title,
@@ -236,7 +236,7 @@ async fn form_page(
         error: errors.get(&OPENS_APP).cloned(),
         ..HtmlFormField::lines(field, label, visit.form.get(field))
     });
-    let flows = flows_field(visit, &reading, form, errors);
+    let flows = flows_field(visit, &reader, form, errors);
     // A preset's form has no flow checkboxes, so this field gives it the default flows.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
     if preset.is_none() {
@@ -257,7 +257,7 @@ async fn form_page(
         ..PageForm::new(form.url, form.submit)
     };
     let mut page = Page::new(chosen.map_or(form.title.to_owned(), |(_, app)| format!("Add {app}")));
-    page.avatar = chosen.map(|(_, app)| Avatar::of_app(app, None));
+    page.avatar = chosen.map(|(_, app)| Avatar::for_app(app, None));
     page.badges.push(catalog::step(2));
     Ok(page
         .lead(form.lead)
@@ -268,14 +268,14 @@ async fn form_page(
 /// The checkboxes for the flows, unless this kind of app has none.
 fn flows_field(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     form: &Form,
     errors: &FormFieldErrors,
 ) -> Option<HtmlFormField> {
     if form.flows.is_empty() {
         return None;
     }
-    let row = reading.schema().by_number(CLIENT_FLOW)?;
+    let row = reader.schema().by_number(CLIENT_FLOW)?;
     let input = fields::as_app_option(row, fields::field(row));
     let name = fields::name(row);
     let mut selected: Vec<_> = visit.form.all(&name).collect();
@@ -337,7 +337,7 @@ pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceEr
 /// Executes the plan of the form, or only shows it.
 async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     let mut pasted = Pasted::default();
-    let spec = spec(visit, &visit.reading().await?, kind, &mut pasted)?.check(&pasted)?;
+    let spec = spec(visit, &visit.reader().await?, kind, &mut pasted)?.check(&pasted)?;
     let client = visit.client_as(confirmation::caller(visit)?);
     let plan = Plan::single(spec, Mode::Add, &client, &pasted).await?;
     // Reject an existing name. Otherwise a service account would become the app and keep its
@@ -352,9 +352,9 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     }
     let mut groups_to_join = Vec::new();
     if kind == Kind::Machine {
-        let reading = visit.reading().await?;
+        let reader = visit.reader().await?;
         for name in group_lines(visit, kind) {
-            groups_to_join.push(group_id(&reading, name)?);
+            groups_to_join.push(group_id(&reader, name)?);
         }
     }
     if plan::is_dry_run(visit) {
@@ -382,7 +382,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
         }
     }
     let mut page = match app.secret {
-        Some(secret) => secret_page(visit, &find(&visit.reading().await?, &selector)?, &secret)?,
+        Some(secret) => secret_page(visit, &find(&visit.reader().await?, &selector)?, &secret)?,
         None if warnings.is_empty() => {
             let mut to = path(&id).done("created");
             // The SAML preset is not stored, so pass it to the next page, which shows its
@@ -401,12 +401,12 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
 /// Reads the form. Its fields check the syntax of each value, and the spec checks all else.
 fn spec(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     kind: Kind,
     pasted: &mut Pasted,
 ) -> Result<AppSpec, CreateError> {
     let form = Form::for_kind(visit, kind);
-    let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
+    let edits = fields::edits(reader, None, ObjectKind::Service, &visit.form)?;
     let edits = edits.map_err(CreateError::Fields)?;
     let values = |attribute| {
         let edit = edits.iter().find(|edit| edit.attribute == attribute);
@@ -482,8 +482,8 @@ fn scope(line: &str) -> Grant {
     }
 }
 
-fn group_id(reading: &Reader, name: &str) -> Result<ObjectId, CreateError> {
-    let group = subject::find_group(reading, name)?;
+fn group_id(reader: &Reader, name: &str) -> Result<ObjectId, CreateError> {
+    let group = subject::find_group(reader, name)?;
     group.map(|group| group.id).ok_or_else(|| {
         let text = format!("There is no group \"{name}\". Nothing was created.");
         CreateError::Other(StatusCode::NOT_FOUND, text)

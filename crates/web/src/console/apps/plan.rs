@@ -69,7 +69,7 @@ pub(super) fn texts(edit: &AttributeEdit) -> Vec<String> {
 /// Returns `None` if no edit touches an attribute that a spec has a key for, so that an app that
 /// violates a newer rule can still be disabled. Also `None` if the account is not an OAuth client
 /// yet and no edit would make it one. A dry run always gets a plan.
-pub(crate) async fn of_edits(
+pub(crate) async fn check_edits(
     visit: &Visit,
     app: &DirectoryObject,
     edits: &[AttributeEdit],

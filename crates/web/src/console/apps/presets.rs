@@ -46,8 +46,8 @@ pub(super) fn settings(
         authorities: PUBLIC_AUTHORITIES,
     };
     let uris: Vec<_> = app.texts(REDIRECT_URI).map(str::to_owned).collect();
-    let wanted = chosen(visit).map(|preset| preset.name);
-    let presets = SsoAppPreset::fitting(values.name, values.url, &uris, wanted);
+    let preferred = chosen(visit).map(|preset| preset.name);
+    let presets = SsoAppPreset::fitting(values.name, values.url, &uris, preferred);
     Ok(presets
         .into_iter()
         .map(|preset| section(preset, &values))

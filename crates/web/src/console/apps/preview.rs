@@ -22,14 +22,14 @@ use crate::{
 /// Creates the form that asks for a preview.
 pub(super) async fn section(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     app: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let section = PageSection::new("Preview");
     let field = |name, label| HtmlFormField::new(name, label, visit.form.get(name));
     let mut fields = Vec::new();
     if is_api(app) && !is_app(app) {
-        let callers = callers(reading, &app.id).await?;
+        let callers = callers(reader, &app.id).await?;
         if callers.is_empty() {
             return Ok(section.lead("No application calls this API yet."));
         }
@@ -48,7 +48,7 @@ pub(super) async fn section(
             ..field("person", "User")
         });
     }
-    let apis = called_apis(reading, app)?;
+    let apis = called_apis(reader, app)?;
     if !apis.is_empty() && (is_app(app) || !is_api(app)) {
         let apis = apis.iter();
         let apis = apis.map(|api| (api.text(API_ADDRESS), display_name(api)));
@@ -65,9 +65,9 @@ pub(super) async fn section(
 }
 
 /// Returns the id and name of each service that may get tokens for an API.
-async fn callers(reading: &Reader, api: &ObjectId) -> Result<Vec<(String, String)>, ServiceError> {
+async fn callers(reader: &Reader, api: &ObjectId) -> Result<Vec<(String, String)>, ServiceError> {
     let mut callers = Vec::new();
-    for (_, client) in clients(reading).await? {
+    for (_, client) in clients(reader).await? {
         if quorid_directory::called_apis(&client).any(|called| called == *api) {
             callers.push((client.id.to_string(), display_name(&client).to_owned()));
         }
@@ -77,11 +77,11 @@ async fn callers(reading: &Reader, api: &ObjectId) -> Result<Vec<(String, String
 
 /// Answers the form with the preview, and the form again.
 pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let app = find(&reading, selector)?;
-    let form = section(visit, &reading, &app).await?;
-    let request = request(visit, &reading, &app)?;
-    drop(reading);
+    let reader = visit.reader().await?;
+    let app = find(&reader, selector)?;
+    let form = section(visit, &reader, &app).await?;
+    let request = request(visit, &reader, &app)?;
+    drop(reader);
     let name = display_name(&app);
     let page = Page::new(format!("Claims for {name}")).link(name, path(&app.id));
     let page = match request {
@@ -100,7 +100,7 @@ pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Rep
 /// Parses the form. `None` if it names a user who does not exist.
 fn request(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     app: &DirectoryObject,
 ) -> Result<Option<PreviewRequest>, ServiceError> {
     let form = &visit.form;
@@ -110,7 +110,7 @@ fn request(
     };
     let account = match form.get("person").trim() {
         "" => Some(client),
-        typed => find_account(reading, typed)?.map(|account| account.id),
+        input => find_account(reader, input)?.map(|account| account.id),
     };
     Ok(account.map(|account| PreviewRequest {
         app: ObjectSelector::AccountId(client),

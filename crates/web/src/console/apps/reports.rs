@@ -90,7 +90,7 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
     let field = |name| Some(visit.query.get(name).trim()).filter(|text| !text.is_empty());
     let timestamp = |time: Time| (UNIX_EPOCH + Duration::from_millis(time.0)).into();
     let time = |name| {
-        let parsed = field(name).map(|text| visit.zone.time_of_picker(text).map(timestamp));
+        let parsed = field(name).map(|text| visit.zone.picker_to_time(text).map(timestamp));
         parsed
             .map(|time| time.ok_or("Enter a time such as 2026-03-31T23:59."))
             .transpose()

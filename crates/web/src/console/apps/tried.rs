@@ -72,7 +72,10 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
 
 /// Accepts or dismisses a URL. The page that rejects an unregistered redirect URI has such a button
 /// too.
-pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let kind = if visit.form.get("kind") == LOGOUT {
         AddressKind::Logout
     } else {
@@ -80,16 +83,16 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     };
     let dismissed = visit.form.find("dismiss");
     let text = dismissed.unwrap_or(visit.form.get("add"));
-    let parsed = fields::parse(&visit.reading().await?, kind.registered(), text);
+    let parsed = fields::parse(&visit.reader().await?, kind.registered(), text);
     let Ok(address) = parsed else {
         let text = "This is not a valid redirect URI. Nothing was changed.";
-        let page = page(visit, named, None).await?;
+        let page = page(visit, selector, None).await?;
         return Ok(Reply::Page(page.invalid_input(text)));
     };
     let (attribute, action) = match dismissed {
         Some(_) => (kind.listed(), EditAction::Remove(vec![address])),
         None => (kind.registered(), EditAction::Add(vec![address])),
     };
-    visit.edit(named.clone(), attribute, action).await?;
-    Ok(Reply::To(subject::path_here(visit, named).done("saved")))
+    visit.edit(selector.clone(), attribute, action).await?;
+    Ok(Reply::To(subject::path_here(visit, selector).done("saved")))
 }

@@ -35,7 +35,7 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     let username = Username::parse(user.account.username()).ok();
     let password = ClearTextPassword::presented(visit.form.get("password")).ok();
     let (username, password) = username.zip(password).ok_or(AccessDenied::WrongPassword)?;
-    Ok(visit.with(Some(LoginCredentials::new(username, password))))
+    Ok(visit.caller_with_login(Some(LoginCredentials::new(username, password))))
 }
 
 /// Returns the re-authentication URL if the route needs confirmation and the visitor has neither a
@@ -45,7 +45,7 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     clippy::wildcard_enum_match_arm,
     reason = "few routes need a confirmation"
 )]
-pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
+pub(crate) fn reauthentication_url(visit: &Visit, route: Path) -> Option<String> {
     if visit.has_password() || visit.form.find("revoke").is_some() {
         return None;
     }
@@ -66,7 +66,7 @@ pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
         | Path::RemoveServer => path,
         Path::Tokens if visit.is_form() => path,
         Path::NewProvider => Path::Providers.pattern(),
-        Path::NewTarget => Path::Deliveries.pattern(),
+        Path::NewTarget => Path::Provisioning.pattern(),
         Path::Secrets | Path::TargetSecret => path.rsplit_once('/')?.0,
         _ => return None,
     };

@@ -31,8 +31,10 @@ pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSect
         )
 }
 
-pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let reset = visit.web.reset_factors(&visit.caller, named.clone(), None);
+pub(crate) async fn reset(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let reset = visit
+        .web
+        .reset_factors(&visit.caller, selector.clone(), None);
     let (reset, email) = reset.await?;
     let reset = reset.value;
     let language = visit.language;
@@ -48,7 +50,7 @@ pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply
     let mut page = Page::new(reset.owner.login_name)
         .language(language)
         .with_success(&text);
-    let account = visit.reading().await?.find(named)?;
+    let account = visit.reader().await?.find(selector)?;
     if let Some(account) = account.filter(|account| account.password_version.is_none()) {
         let lead = language.text("desk-reset-needs-link");
         page = page.lead(lead).section(links::section(visit, &account));

@@ -23,7 +23,7 @@ use crate::{
     },
     login::{
         self, browsers,
-        enrolment::{how_to_confirm, path, with_next},
+        enrolment::{confirmation_advice, path, with_next},
     },
     url::Url,
 };
@@ -181,7 +181,12 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     }
     if !has_confirmed_factor(&listed.factors) {
         let here = Url::Factors.to_string();
-        page = page.section(how_to_confirm(&visit.web, language, &visit.visitor, &here));
+        page = page.section(confirmation_advice(
+            &visit.web,
+            language,
+            &visit.visitor,
+            &here,
+        ));
     }
     let unused_codes = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new(language.text("factors-codes"))

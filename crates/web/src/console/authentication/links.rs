@@ -138,14 +138,14 @@ async fn send(
 ) -> Result<Result<Page, EmailError>, ServiceError> {
     let language = visit.language;
     let token = &created.shown.token;
-    let account = visit.reading().await?.find(selector)?;
+    let account = visit.reader().await?.find(selector)?;
     let link = PasswordResetLinkEmail {
         recipient: account.as_ref().map(Recipient::new).unwrap_or_default(),
         code: created.text.clone(),
         expires: token.expires.unwrap_or(token.created.time),
         only_confirms: created.only_confirms,
     };
-    let sent = password_reset::post(&visit.web, email, &link).await;
+    let sent = password_reset::send_link(&visit.web, email, &link).await;
     Ok(sent.map(|()| {
         let text = language.format("desk-link-sent", &[("address", &link.recipient.address)]);
         let to = path(selector.kind(), token.account);
@@ -252,7 +252,7 @@ impl OpenLink<'_> {
         };
         let own_methods = Url::Factors.to_string();
         let next = session::return_path(headers).unwrap_or(&own_methods);
-        let forms = LoginForms::of_console(self.web, self.language, next).again();
+        let forms = LoginForms::for_console(self.web, self.language, next).again();
         let page = forms.first_page(self.holder.account.username());
         let cookies = [
             session::receipt_cookie(&receipt),
@@ -497,9 +497,9 @@ fn login_forms<'a>(
     headers: &HeaderMap,
     is_first: bool,
 ) -> LoginForms<'a> {
-    let console = own::password_set(is_first);
+    let console = own::password_set_url(is_first);
     let next = session::return_path(headers).unwrap_or(&console);
-    LoginForms::of_console(web, language, next)
+    LoginForms::for_console(web, language, next)
 }
 
 fn login_reply(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {

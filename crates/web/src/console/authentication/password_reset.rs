@@ -27,7 +27,7 @@ pub(crate) fn answer(
 ) -> Reply {
     let next = login::safe_next_path(form.get("next"));
     let name = form.get("name").trim().to_owned();
-    let login = LoginForms::of_console(web, language, next).first_page("");
+    let login = LoginForms::for_console(web, language, next).first_page("");
     let web = Arc::clone(web);
     tokio::spawn(async move { send(&web, &caller, language, &name).await });
     let page = login.with_success(language.text("reset-sent"));
@@ -68,7 +68,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, name: &str) {
         link.recipient.locale = language.tag().to_owned();
     }
     let mut retry_delays = PAUSES.into_iter();
-    while let Err(why) = post(web, email_client, &link).await {
+    while let Err(why) = send_link(web, email_client, &link).await {
         match retry_delays.next() {
             Some(pause) if why.may_pass() => sleep(pause).await,
             Some(_) | None => return,
@@ -78,7 +78,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, name: &str) {
 
 /// Sends a password link by email and logs the result. There is no metric for such emails, because
 /// metrics are public and would reveal which accounts exist.
-pub(crate) async fn post(
+pub(crate) async fn send_link(
     web: &Web,
     email_client: &EmailClient,
     link: &PasswordResetLinkEmail,

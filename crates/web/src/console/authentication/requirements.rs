@@ -61,7 +61,7 @@ enum ScopeError {
 impl Scope {
     /// Reads the fields `scope` and `name`.
     fn parse(
-        reading: &Reader,
+        reader: &Reader,
         values: &FormValues,
     ) -> Result<Result<Self, ScopeError>, ServiceError> {
         let name = values.get("name").trim();
@@ -72,11 +72,11 @@ impl Scope {
             "everybody" => Ok(Self::Everybody),
             "roles" => Ok(Self::Roles),
             "app" => {
-                let app = find_account(reading, name)?.filter(is_app).map(Self::App);
+                let app = find_account(reader, name)?.filter(is_app).map(Self::App);
                 app.ok_or_else(|| ScopeError::UnknownApp(name.to_owned()))
             }
             _ => {
-                let group = find_group(reading, name)?.map(Self::Group);
+                let group = find_group(reader, name)?.map(Self::Group);
                 group.ok_or_else(|| ScopeError::UnknownGroup(name.to_owned()))
             }
         })
@@ -118,12 +118,12 @@ impl Scope {
         }
     }
 
-    async fn filter(&self, reading: &Reader) -> Result<SearchFilter, ServiceError> {
+    async fn filter(&self, reader: &Reader) -> Result<SearchFilter, ServiceError> {
         Ok(match self {
             Self::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
-            Self::Roles => members_of(&permissions::groups(reading, &Role::ALL).await?),
+            Self::Roles => members_of(&permissions::groups(reader, &Role::ALL).await?),
             Self::Group(group) => members_of(std::slice::from_ref(group)),
-            Self::App(app) => match reading.open_to(app).await? {
+            Self::App(app) => match reader.open_to(app).await? {
                 OpenTo::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
                 OpenTo::Groups(groups) => members_of(&groups),
             },
@@ -167,19 +167,19 @@ fn requirement(values: &FormValues) -> LoginRequirement {
 /// Shows the requirements that are set. With a scope in the query, shows whom a new one would
 /// affect.
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     if visit.query.find("scope").is_none() {
-        return list(visit, &reading).await;
+        return list(visit, &reader).await;
     }
-    match Scope::parse(&reading, &visit.query)? {
-        Ok(scope) => preview(&reading, &scope, requirement(&visit.query)).await,
-        Err(why) => Ok(list(visit, &reading)
+    match Scope::parse(&reader, &visit.query)? {
+        Ok(scope) => preview(&reader, &scope, requirement(&visit.query)).await,
+        Err(why) => Ok(list(visit, &reader)
             .await?
             .error(StatusCode::NOT_FOUND, why.to_string())),
     }
 }
 
-async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
+async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
     let mut page = Page::new("Authentication policies").lead(
         "Users who have a passkey or an authenticator app are always asked to use it. These policies require users \
          to set up MFA, or to log in again before they open an app.",
@@ -205,7 +205,7 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
             }
         }
         let is_set = SearchFilter::equal(requirement.attribute(), yes());
-        for holder in reading.all(is_set, HOLDERS_MAX).await? {
+        for holder in reader.all(is_set, HOLDERS_MAX).await? {
             let is_group = holder.kind == ObjectKind::Group;
             let scope = if is_group {
                 Scope::Group(holder)
@@ -271,19 +271,19 @@ fn form(values: &FormValues) -> PageForm {
 }
 
 async fn preview(
-    reading: &Reader,
+    reader: &Reader,
     scope: &Scope,
     requirement: LoginRequirement,
 ) -> Result<Page, ServiceError> {
     let is_for_app = matches!(scope, Scope::App(_));
-    let mut filter = vec![scope.filter(reading).await?];
+    let mut filter = vec![scope.filter(reader).await?];
     // Users who have MFA are already asked for it at every app, so they are not affected.
     if is_for_app && requirement == LoginRequirement::SecondFactor {
         filter.push(SearchFilter::Not(Box::new(SearchFilter::Present {
             attribute: SECOND_FACTORS,
         })));
     }
-    let found = scan::by_filter(reading, SearchFilter::And(filter), COUNTED_MAX).await?;
+    let found = scan::by_filter(reader, SearchFilter::And(filter), COUNTED_MAX).await?;
     let is_partial = found.is_unfinished || found.objects.len() == COUNTED_MAX;
     let count = |count: usize| {
         if is_partial {
@@ -351,8 +351,8 @@ async fn preview(
 pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let requirement = requirement(&visit.form);
     let is_required = visit.form.find("waive").is_none();
-    let reading = visit.reading().await?;
-    let scope = match Scope::parse(&reading, &visit.form)? {
+    let reader = visit.reader().await?;
+    let scope = match Scope::parse(&reader, &visit.form)? {
         Ok(_) if is_required && !visit.has_sso()? => Err(ScopeError::WithoutSso),
         parsed => parsed,
     };
@@ -361,11 +361,11 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let scope = match scope {
         Ok(scope) => scope,
         Err(why) => {
-            let page = list(visit, &reading).await?;
+            let page = list(visit, &reader).await?;
             return Ok(page.invalid_input(why.to_string()).into());
         }
     };
-    drop(reading);
+    drop(reader);
     if let Some(setting) = scope.setting(requirement) {
         let change = SettingChange::new(setting, Some(is_required.into()));
         let change = change.map_err(|why| Fault::new("setting a requirement", why))?;

@@ -36,8 +36,8 @@ pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Rep
 async fn page(visit: &Visit, selector: &ObjectSelector) -> Result<Page, ServiceError> {
     let to = page_url(selector);
     let table = table(visit, selector, TokenPurpose::Program, &to).await?;
-    let reading = visit.reading().await?;
-    let account = reading.find(selector)?;
+    let reader = visit.reader().await?;
+    let account = reader.find(selector)?;
     let may_create = match &account {
         Some(account) => visit.allowed_actions(account).await?.tokens,
         None => false,

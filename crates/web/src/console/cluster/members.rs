@@ -18,7 +18,7 @@ use crate::{
 
 /// Change of a server in the Raft cluster that an admin can make in the web console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum WebConsoleClusterAction {
+pub(crate) enum ClusterAction {
     /// Make the chosen server the leader of the Raft cluster.
     Lead,
     /// Remove the chosen server from the Raft cluster.
@@ -29,7 +29,7 @@ pub(crate) enum WebConsoleClusterAction {
 pub(crate) async fn change(
     visit: &Visit,
     name: &str,
-    change: WebConsoleClusterAction,
+    change: ClusterAction,
 ) -> Result<Reply, ServiceError> {
     let cluster = visit.service().cluster().watch().borrow().clone();
     let Some(member) = cluster.named(name) else {
@@ -42,11 +42,11 @@ pub(crate) async fn change(
         let caller = confirmation::caller(visit)?;
         let cluster = visit.service().cluster();
         match change {
-            WebConsoleClusterAction::Lead => cluster
+            ClusterAction::Lead => cluster
                 .transfer_leadership(&caller, Some(name))
                 .await
                 .map(|_| "leads"),
-            WebConsoleClusterAction::Remove => cluster
+            ClusterAction::Remove => cluster
                 .remove_server(&caller, name)
                 .await
                 .map(|_| "removed"),
@@ -68,11 +68,11 @@ fn confirmation_page(
     visit: &Visit,
     cluster: &ObservedCluster,
     member: &ClusterMember,
-    change: WebConsoleClusterAction,
+    change: ClusterAction,
 ) -> Page {
     let name = &member.server.name;
     let (title, url, submit, lead) = match change {
-        WebConsoleClusterAction::Lead => {
+        ClusterAction::Lead => {
             let lead = "The leader hands over immediately. Changes are delayed by a few milliseconds, but none are \
                 lost.";
             (
@@ -82,7 +82,7 @@ fn confirmation_page(
                 lead.to_owned(),
             )
         }
-        WebConsoleClusterAction::Remove => {
+        ClusterAction::Remove => {
             let cost = view(cluster).cost_of_removal(name);
             let cost = cost.map_or_else(String::new, |cost| problem::sentence(&cost) + " ");
             let lead = format!(
@@ -117,7 +117,7 @@ fn confirmation_page(
     }
     let form = PageForm {
         fields: confirmation::field(visit).into_iter().collect(),
-        is_danger: change == WebConsoleClusterAction::Remove,
+        is_danger: change == ClusterAction::Remove,
         ..PageForm::new(url, submit)
     };
     page.section(PageSection::default().lead(lead).form(form))
@@ -162,7 +162,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
                 ("", _) => {}
                 (replaced, _) => command += &format!(" --replace {replaced}"),
             }
-            return Ok(Reply::Page(page.section(how_to_invite(name, command))));
+            return Ok(Reply::Page(page.section(invitation_section(name, command))));
         }
     }
     let learner = "no: it only answers reads, for example at a distant site";
@@ -173,7 +173,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     Ok(page.form(form).into())
 }
 
-fn how_to_invite(name: &str, command: String) -> PageSection {
+fn invitation_section(name: &str, command: String) -> PageSection {
     let lead = format!(
         "Run this command on the host that has the cluster's CA key. The servers do not have \
          that key, so a compromised server cannot add other servers. The command prints a join \

@@ -38,7 +38,7 @@ const DURATIONS_HOURS: [u64; 5] = [1, 8, 24, 168, 720];
 /// Creates the page section with the groups of an account or group, and the roles that they grant.
 pub(crate) fn groups(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let language = visit.language;
@@ -46,10 +46,10 @@ pub(crate) fn groups(
     let may_manage = object.kind.is_account() && visit.has(Role::UserManager);
     let mut roles = role_labels(language, object);
     let mut rows = Vec::new();
-    let mut groups = reading.memberships(&object.id)?;
+    let mut groups = reader.memberships(&object.id)?;
     groups.sort_by_cached_key(|group| group.name.to_lowercase());
     for group in groups {
-        let stored = reading.object(&group.id)?;
+        let stored = reader.object(&group.id)?;
         let granted: Vec<_> = stored
             .iter()
             .flat_map(|group| role_labels(language, group))
@@ -64,7 +64,7 @@ pub(crate) fn groups(
         });
         let membership = if group.is_direct {
             let direct = language.text("desk-direct");
-            describe(visit, reading, &group.id, object.kind, &object.id, direct)?
+            describe(visit, reader, &group.id, object.kind, &object.id, direct)?
         } else {
             language.text("desk-indirect").to_owned()
         };
@@ -77,7 +77,7 @@ pub(crate) fn groups(
         row.extend(may_manage.then(|| HtmlTableCell::button(remove)));
         rows.push(row);
     }
-    let sees_all = reading.shows_all_groups() || object.id == visit.visitor.account.id;
+    let sees_all = reader.shows_all_groups() || object.id == visit.visitor.account.id;
     let mut lead = match roles.as_slice() {
         _ if !sees_all => language.text("desk-shared-groups").to_owned(),
         [] => language.text("desk-no-roles").to_owned(),
@@ -118,7 +118,7 @@ pub(crate) fn groups(
 /// expiry.
 fn describe(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     group: &ObjectId,
     kind: ObjectKind,
     member: &ObjectId,
@@ -131,11 +131,11 @@ fn describe(
         Origin::Provider(name) => language.format("desk-origin-provider", &[("name", name)]),
         Origin::Source(name) => language.format("desk-origin-source", &[("name", name)]),
     };
-    let what = match reading.origins(group, kind, member)?.as_slice() {
+    let what = match reader.origins(group, kind, member)?.as_slice() {
         [] | [Origin::Manual] => manual_label.to_owned(),
         origins => origins.iter().map(label).collect::<Vec<_>>().join(", "),
     };
-    Ok(match reading.membership_end(group, member)? {
+    Ok(match reader.membership_end(group, member)? {
         Some(expiry) => {
             let time = visit.translated_time(expiry);
             language.format("desk-until", &[("what", &what), ("time", &time)])
@@ -179,15 +179,15 @@ fn add_form(
 /// accounts and groups that match, whether they are members or not.
 pub(crate) async fn members(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<Vec<PageSection>, ServiceError> {
     let language = visit.language;
     let text = visit.query.get("q").trim();
     let table = match text {
-        "" => all_members(visit, reading, group, allowed).await?,
-        text => search_results(visit, reading, group, allowed, text).await?,
+        "" => all_members(visit, reader, group, allowed).await?,
+        text => search_results(visit, reader, group, allowed, text).await?,
     };
     let search = PageForm::search(path(group.kind, group.id), language.text("desk-search"))
         .field(HtmlFormField::new(
@@ -217,7 +217,7 @@ pub(crate) async fn members(
 
 async fn all_members(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
 ) -> Result<HtmlTable, ServiceError> {
@@ -230,13 +230,13 @@ async fn all_members(
         kind,
         member,
     });
-    let (memberships, has_more) = reading.members_page(&group.id, after, PAGE).await?;
+    let (memberships, has_more) = reader.members_page(&group.id, after, PAGE).await?;
     let mut rows = Vec::new();
     for membership in &memberships {
         let member = &membership.member;
         let yes = language.text("desk-yes");
-        let direct = describe(visit, reading, &group.id, membership.kind, member, yes)?;
-        if let Some(object) = reading.object(member)? {
+        let direct = describe(visit, reader, &group.id, membership.kind, member, yes)?;
+        if let Some(object) = reader.object(member)? {
             rows.push(row(language, group, allowed, &object, Some(&direct), ""));
         }
     }
@@ -256,7 +256,7 @@ async fn all_members(
 /// Creates the table of the accounts and groups that match a text, with the direct members first.
 async fn search_results(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     text: &str,
@@ -265,16 +265,16 @@ async fn search_results(
     let mut found = Vec::new();
     let mut is_partial = false;
     for (kinds, limit) in [(ObjectKind::ACCOUNTS, PAGE), (ObjectKind::GROUPS, PAGE / 4)] {
-        let objects = by_text(reading, kinds, text, limit).await?;
+        let objects = by_text(reader, kinds, text, limit).await?;
         is_partial |= objects.len() == limit;
         for object in objects.into_iter().filter(|object| object.id != group.id) {
-            let memberships = reading.memberships(&object.id)?;
+            let memberships = reader.memberships(&object.id)?;
             let is_member = memberships
                 .iter()
                 .any(|membership| membership.id == group.id && membership.is_direct);
             let yes = language.text("desk-yes");
-            let direct = is_member
-                .then(|| describe(visit, reading, &group.id, object.kind, &object.id, yes));
+            let direct =
+                is_member.then(|| describe(visit, reader, &group.id, object.kind, &object.id, yes));
             found.push((direct.transpose()?, object));
         }
     }
@@ -357,8 +357,8 @@ pub(crate) async fn change_members(
     let mut members = GroupMemberEdits::default();
     members.remove.extend(selector_in_field(visit, "remove"));
     members.add.extend(selector_in_field(visit, "add-object"));
-    if let Some(typed) = visit.form.find("add") {
-        match find_member(&visit.reading().await?, typed)? {
+    if let Some(input) = visit.form.find("add") {
+        match find_member(&visit.reader().await?, input)? {
             Ok(member) => members.add.push(member),
             Err(error) => return Ok(reject(error)),
         }
@@ -379,8 +379,7 @@ pub(crate) async fn change_groups(
         return save(visit, account, group, members).await;
     }
     members.add.push(account.clone());
-    let found =
-        find_changeable_group(visit, &visit.reading().await?, visit.form.get("add")).await?;
+    let found = find_changeable_group(visit, &visit.reader().await?, visit.form.get("add")).await?;
     match found {
         Ok(group) => save(visit, account, group, members).await,
         Err(error) => Ok(reject(error)),
@@ -451,19 +450,19 @@ fn reject((status, why): (StatusCode, String)) -> FormOutcome {
 /// is none.
 pub(crate) async fn find_changeable_group(
     visit: &Visit,
-    reading: &Reader,
-    typed: &str,
+    reader: &Reader,
+    input: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
-    let typed = typed.trim();
+    let input = input.trim();
     let forbidden = (
         StatusCode::FORBIDDEN,
-        format!("You do not have permission to change the members of \"{typed}\"."),
+        format!("You do not have permission to change the members of \"{input}\"."),
     );
-    let Some(group) = find_group(reading, typed)? else {
+    let Some(group) = find_group(reader, input)? else {
         if !visit.has(Role::UserManager) {
             return Ok(Err(forbidden));
         }
-        let text = format!("There is no group named \"{typed}\".");
+        let text = format!("There is no group named \"{input}\".");
         return Ok(Err((StatusCode::NOT_FOUND, text)));
     };
     if !visit.allowed_actions(&group).await?.members {
@@ -478,22 +477,22 @@ pub(crate) async fn find_changeable_group(
 /// An account and a group can have the same name. Guessing could add the wrong one, so the visitor
 /// has to choose.
 pub(crate) fn find_member(
-    reading: &Reader,
-    typed: &str,
+    reader: &Reader,
+    input: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
-    let typed = typed.trim();
-    let (kind, name) = match typed.split_once(':') {
+    let input = input.trim();
+    let (kind, name) = match input.split_once(':') {
         Some((kind @ ("account" | "group"), name)) => (kind, name),
-        Some(_) | None => ("", typed),
+        Some(_) | None => ("", input),
     };
     let account = Username::parse(name).ok().map(ObjectSelector::Username);
     let group = GroupName::parse(name).ok().map(ObjectSelector::GroupName);
     let account = if kind == "group" { None } else { account };
     let group = if kind == "account" { None } else { group };
     let mut found = Vec::new();
-    for named in [account, group].into_iter().flatten() {
-        if reading.find(&named)?.is_some() {
-            found.push(named);
+    for selector in [account, group].into_iter().flatten() {
+        if reader.find(&selector)?.is_some() {
+            found.push(selector);
         }
     }
     Ok(match (found.pop(), found.is_empty()) {
@@ -504,7 +503,7 @@ pub(crate) fn find_member(
         )),
         (None, _) => Err((
             StatusCode::NOT_FOUND,
-            format!("There is no user or group named \"{typed}\"."),
+            format!("There is no user or group named \"{input}\"."),
         )),
     })
 }

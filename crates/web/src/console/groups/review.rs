@@ -98,8 +98,8 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
 /// The account whose name was typed, or else the selected members.
 async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
     if let Ok(name) = Username::parse(visit.form.get("member").trim()) {
-        let reading = visit.reading().await?;
-        let account = reading.find(&ObjectSelector::Username(name))?;
+        let reader = visit.reader().await?;
+        let account = reader.find(&ObjectSelector::Username(name))?;
         return Ok(account_selectors(account.map(|account| account.id)));
     }
     let selected = visit.form.all("id").filter_map(parse_member);

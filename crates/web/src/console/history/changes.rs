@@ -87,7 +87,7 @@ pub(crate) async fn history(
 /// Web console page with the latest changes of the whole directory that match the visitor's
 /// filters.
 pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
-    let filter = Filter::parse(visit, &visit.reading().await?)?;
+    let filter = Filter::parse(visit, &visit.reader().await?)?;
     let search = ChangeSearch {
         until: visit.query.get("until").parse().ok().map(Revision),
         before: filter.before,
@@ -140,18 +140,18 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
         .history()
         .revertible(&visit.caller, &changes)
         .await?;
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();
-        let who = match (&stamp.actor, change.actor.as_str()) {
+        let author = match (&stamp.actor, change.actor.as_str()) {
             _ if stamp.is_by_server() => ChangeMetadata::SERVER_LABEL.to_owned(),
             (ChangeAuthor::Admin(name), _) => format!("admin certificate \"{name}\""),
             (actor, "") => actor.to_string(),
             (_, name) => name.to_owned(),
         };
-        let mut when = vec![visit.time(stamp.time)];
+        let mut time_and_address = vec![visit.time(stamp.time)];
         if change.address {
-            when.push(stamp.client.without_port());
+            time_and_address.push(stamp.client.without_port());
         }
         let (name, lines) = match &change.record {
             HistoryRecord::Object(record) => {
@@ -170,7 +170,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
                         to: to.map(String::from),
                         ..HtmlTableCell::text(name)
                     },
-                    describe_object_change(visit, &reading, &change, record)?,
+                    describe_object_change(visit, &reader, &change, record)?,
                 )
             }
             HistoryRecord::Directory(record) => (
@@ -182,11 +182,11 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
             .about(format!("the change of revision {}", change.revision))
             .hidden("revision", change.revision);
         let undo = revertible.contains(&change.revision).then_some(undo);
-        let when = HtmlTableCell::lines(when);
-        let who = HtmlTableCell::text(who);
+        let time_and_address = HtmlTableCell::lines(time_and_address);
+        let author = HtmlTableCell::text(author);
         Ok(vec![
-            when,
-            who,
+            time_and_address,
+            author,
             name,
             HtmlTableCell::lines(lines),
             HtmlTableCell::button(undo),
@@ -199,11 +199,11 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
 
 fn describe_object_change(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     change: &VisibleChange,
     record: &ChangeRecord,
 ) -> Result<Vec<String>, ServiceError> {
-    let what = match record.done {
+    let verb = match record.done {
         ObjectChangeKind::Created => "created",
         ObjectChangeKind::Changed => "",
         ObjectChangeKind::Deleted => "deleted",
@@ -211,8 +211,8 @@ fn describe_object_change(
         ObjectChangeKind::Purged => "erased",
     };
     let mut lines = Vec::new();
-    if !what.is_empty() {
-        lines.push(what.to_owned());
+    if !verb.is_empty() {
+        lines.push(verb.to_owned());
     }
     if let Some(reverts) = record.reverts {
         lines.push(format!("undid the change of revision {reverts}"));
@@ -223,7 +223,7 @@ fn describe_object_change(
     if !is_deleted {
         for (number, values) in &record.attributes {
             let row = change.schema.by_number(*number);
-            let text = |values| format_values(visit, reading, row, values);
+            let text = |values| format_values(visit, reader, row, values);
             let name = attribute_name(&change.schema, *number);
             let mut line = format!("{name}: {}", text(&values.after)?);
             if !values.before.is_empty() {
@@ -250,7 +250,7 @@ fn describe_object_change(
     }
     if !is_deleted {
         for (group, joined) in record.own_memberships() {
-            let name = reading
+            let name = reader
                 .object(&group)?
                 .map_or_else(|| group.to_string(), |group| group.name().to_owned());
             lines.push(if joined {
@@ -308,7 +308,7 @@ fn describe_object_change(
 /// Formats the values of an attribute on one line, with times in the visitor's time zone.
 fn format_values(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     row: Option<&SchemaAttribute>,
     values: &[AttributeValue],
 ) -> Result<String, ServiceError> {
@@ -318,7 +318,7 @@ fn format_values(
             Some(row) if row.syntax == AttributeSyntax::Time => {
                 visit.zone.format_value(&value.to_string())
             }
-            Some(row) => fields::shown_value(reading, row, value)?,
+            Some(row) => fields::shown_value(reader, row, value)?,
             None => value.to_string(),
         };
         texts.push(shortened(&text, VALUE_CHARS_MAX));

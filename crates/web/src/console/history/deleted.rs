@@ -33,7 +33,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             .hidden("object", path(object.kind, object.id));
         vec![
             if object.kind == ObjectKind::User {
-                HtmlTableCell::link(object.name(), Url::Receipt(object.id))
+                HtmlTableCell::link(object.name(), Url::Deprovisioning(object.id))
             } else {
                 HtmlTableCell::text(object.name())
             },

@@ -28,9 +28,9 @@ pub(crate) const ZONE_FIELD: &str = "zone";
 pub(crate) type FormFieldErrors = BTreeMap<AttributeNumber, String>;
 
 /// Rejected form of the web console. The page shows the entered values again.
-pub(crate) struct WebFormWithErrors<'a> {
+pub(crate) struct RejectedForm<'a> {
     pub(crate) form: &'a FormValues,
-    pub(crate) wrong: FormFieldErrors,
+    pub(crate) errors: FormFieldErrors,
     /// Whether another client changed the object in the meantime. If so, the page shows the current
     /// values next to the entered ones.
     pub(crate) is_conflict: bool,
@@ -59,23 +59,23 @@ pub(crate) fn label_from_name(name: &str) -> String {
 /// Formats the values of an attribute for a web console page, one per line. References to accounts
 /// are shown as usernames.
 pub(crate) fn format_values(
-    reading: &Reader,
+    reader: &Reader,
     row: &SchemaAttribute,
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
     let values = object.values(row.number).iter();
-    let lines = values.map(|value| shown_value(reading, row, value));
+    let lines = values.map(|value| shown_value(reader, row, value));
     Ok(lines.collect::<Result<Vec<_>, _>>()?.join("\n"))
 }
 
 /// Like [`format_values`], with times in the visitor's time zone.
 pub(crate) fn readable_values(
-    reading: &Reader,
+    reader: &Reader,
     zone: &VisitorTimeZone,
     row: &SchemaAttribute,
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
-    let values = format_values(reading, row, object)?;
+    let values = format_values(reader, row, object)?;
     if row.syntax != AttributeSyntax::Time {
         return Ok(values);
     }
@@ -85,7 +85,7 @@ pub(crate) fn readable_values(
 
 /// Like [`format_values`], for one value.
 pub(crate) fn shown_value(
-    reading: &Reader,
+    reader: &Reader,
     row: &SchemaAttribute,
     value: &AttributeValue,
 ) -> Result<String, ServiceError> {
@@ -95,9 +95,9 @@ pub(crate) fn shown_value(
     }
     let name = match text.parse::<ObjectId>().ok() {
         Some(id) if row.syntax == AttributeSyntax::GroupReference => {
-            reading.name_of(ObjectKind::Group, &id)?
+            reader.name_of(ObjectKind::Group, &id)?
         }
-        Some(id) => reading.name_of(ObjectKind::User, &id)?,
+        Some(id) => reader.name_of(ObjectKind::User, &id)?,
         None => None,
     };
     Ok(name.unwrap_or(text))
@@ -105,13 +105,13 @@ pub(crate) fn shown_value(
 
 /// Creates the form fields for the attributes that the visitor of the web console may change.
 pub(crate) fn fields(
-    reading: &Reader,
+    reader: &Reader,
     zone: &VisitorTimeZone,
     object: &DirectoryObject,
     editable: &BTreeSet<AttributeNumber>,
-    submitted: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&RejectedForm<'_>>,
 ) -> Result<Vec<HtmlFormField>, ServiceError> {
-    let rows = reading.schema().rows().iter();
+    let rows = reader.schema().rows().iter();
     let rows = rows.filter(|row| {
         editable.contains(&row.number)
             && row.kinds.contains(&object.kind)
@@ -126,9 +126,9 @@ pub(crate) fn fields(
             field.input = FormInputType::DateTime;
             field.help = Some(format!("Time zone: {}", zone.name()));
         }
-        let current = form_value(reading, zone, row, object)?;
+        let current = form_value(reader, zone, row, object)?;
         field.value.clone_from(&current);
-        field.was = Some(value_fingerprint(&current));
+        field.fingerprint = Some(value_fingerprint(&current));
         let sent =
             submitted.and_then(|submitted| Some((submitted, changed_value(submitted.form, row)?)));
         if let Some((submitted, sent)) = sent {
@@ -140,8 +140,8 @@ pub(crate) fn fields(
                         .format("profile-current-value", &[("value", current)]),
                 });
             }
-            if let Some(wrong) = submitted.wrong.get(&row.number) {
-                field.error = Some(wrong.clone());
+            if let Some(error) = submitted.errors.get(&row.number) {
+                field.error = Some(error.clone());
             }
             field.value = sent;
         }
@@ -152,12 +152,12 @@ pub(crate) fn fields(
 
 /// The text of an attribute in its form field.
 fn form_value(
-    reading: &Reader,
+    reader: &Reader,
     zone: &VisitorTimeZone,
     row: &SchemaAttribute,
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
-    let text = format_values(reading, row, object)?;
+    let text = format_values(reader, row, object)?;
     if let Some(boxes) = boxes(row) {
         // A browser sends the selected boxes in this order.
         let selected = boxes
@@ -347,11 +347,11 @@ fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
 
 /// Parses a value of a built-in attribute. The error is a sentence.
 pub(crate) fn parse(
-    reading: &Reader,
+    reader: &Reader,
     attribute: AttributeNumber,
     text: &str,
 ) -> Result<AttributeValue, InvalidInput> {
-    let Some(row) = reading.schema().by_number(attribute) else {
+    let Some(row) = reader.schema().by_number(attribute) else {
         let text = "The directory's feature level is too low for this setting.";
         return Err(InvalidInput(text.to_owned()));
     };
@@ -395,15 +395,15 @@ fn value_fingerprint(value: &str) -> String {
 /// Creates the edits for the form fields that the visitor changed, or error messages for invalid
 /// values. `object` is `None` for an object that the form creates.
 pub(crate) fn edits(
-    reading: &Reader,
+    reader: &Reader,
     object: Option<&DirectoryObject>,
     kind: ObjectKind,
     form: &FormValues,
 ) -> Result<Result<Vec<AttributeEdit>, FormFieldErrors>, ServiceError> {
     let mut edits = Vec::new();
     let mut errors = FormFieldErrors::new();
-    let zone = VisitorTimeZone::first_of([form.get(ZONE_FIELD)]);
-    let rows = reading.schema().rows().iter();
+    let zone = VisitorTimeZone::first_known([form.get(ZONE_FIELD)]);
+    let rows = reader.schema().rows().iter();
     for row in rows.filter(|row| row.kinds.contains(&kind)) {
         let Some(sent) = changed_value(form, row) else {
             continue;
@@ -414,7 +414,7 @@ pub(crate) fn edits(
             continue;
         }
         let current = match object {
-            Some(object) => form_value(reading, &zone, row, object)?,
+            Some(object) => form_value(reader, &zone, row, object)?,
             None => String::new(),
         };
         if sent == current {
@@ -428,7 +428,7 @@ pub(crate) fn edits(
         let lines = lines.into_iter().filter(|line| !line.trim().is_empty());
         let values = lines.map(|line| {
             if row.syntax == AttributeSyntax::Time {
-                row.syntax.parse(&zone.of_picker(line))
+                row.syntax.parse(&zone.picker_to_value(line))
             } else {
                 row.syntax.parse(line)
             }
@@ -471,10 +471,10 @@ fn keys(text: &str) -> Vec<&str> {
     keys
 }
 
-/// Describes what a requirement means for users. It is set on an app if `is_of_app`, and otherwise
+/// Describes what a requirement means for users. It is set on an app if `is_for_app`, and otherwise
 /// on a group or on roles.
-pub(crate) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'static str {
-    match (requirement, is_of_app) {
+pub(crate) fn consequence(requirement: LoginRequirement, is_for_app: bool) -> &'static str {
+    match (requirement, is_for_app) {
         (LoginRequirement::SecondFactor, false) => {
             "Users without MFA must set it up at their next browser login. LDAP, SCIM and the API reject the \
              passwords of all affected users, who must use tokens instead."

@@ -3,7 +3,7 @@
 use quorid_directory::{AccountType, DirectoryObject, LOCALE, Schema, SchemaAttribute};
 use quorid_languages::Language;
 
-use super::fields::{self, WebFormWithErrors, row_of};
+use super::fields::{self, RejectedForm, row_of};
 use crate::html::{
     local_time::VisitorTimeZone,
     page::{FormInputType, HtmlFormField},
@@ -91,7 +91,7 @@ pub(crate) fn translate_own(
     language: Language,
     schema: &Schema,
     inputs: &mut [HtmlFormField],
-    submitted: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&RejectedForm<'_>>,
 ) {
     for input in inputs {
         if let Some(row) = row_of(schema, input) {
@@ -106,7 +106,7 @@ pub(crate) fn translate_for_staff(
     schema: &Schema,
     zone: &VisitorTimeZone,
     inputs: &mut [HtmlFormField],
-    submitted: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&RejectedForm<'_>>,
 ) {
     if language == Language::ENGLISH {
         return;
@@ -132,7 +132,7 @@ fn translate(
     language: Language,
     row: &SchemaAttribute,
     input: &mut HtmlFormField,
-    submitted: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&RejectedForm<'_>>,
 ) {
     if let Some(label) = for_owner(language, row) {
         input.label = label;
@@ -143,7 +143,7 @@ fn translate(
         _ => (row.values_max > 1).then(|| language.text("profile-lines-help").to_owned()),
     };
     // Validation errors exist only in English.
-    if submitted.is_some_and(|input| input.wrong.contains_key(&row.number))
+    if submitted.is_some_and(|input| input.errors.contains_key(&row.number))
         && language != Language::ENGLISH
     {
         input.error = Some(language.text("profile-invalid").to_owned());

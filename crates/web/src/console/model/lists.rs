@@ -14,7 +14,7 @@ pub(crate) use self::kind::ListKind;
 use self::{
     columns::{AccountState, ListColumn},
     query::{LastLogin, ListQuery},
-    scan::{FoundPage, ListPosition},
+    scan::{ListPage, ListPosition},
 };
 use super::subject::{avatar, link};
 use crate::{
@@ -32,16 +32,16 @@ pub(crate) const PAGE: usize = 40;
 pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let query = ListQuery::parse(&visit.query, kind);
     let language = visit.language;
-    let reading = visit.reading().await?;
-    let columns = ListColumn::visible(visit, &reading, kind)?;
-    let total = total(visit, &reading, kind).await?;
-    let table = match query.filter(&reading)? {
+    let reader = visit.reader().await?;
+    let columns = ListColumn::visible(visit, &reader, kind)?;
+    let total = total(visit, &reader, kind).await?;
+    let table = match query.filter(&reader)? {
         Some(filter) => {
             let key = visit.query.get("from").to_owned();
             let after_id = visit.query.get("after").parse().ok();
             let after = after_id.map(|id| ListPosition { key, id });
-            let found = scan::find(&reading, &query, filter, after.clone(), PAGE).await?;
-            let mut table = table(visit, &reading, &query, &columns, &found.objects)?;
+            let found = scan::find(&reader, &query, filter, after.clone(), PAGE).await?;
+            let mut table = table(visit, &reader, &query, &columns, &found.objects)?;
             let skipped = visit.query.get("skipped").parse::<u32>().unwrap_or(0) as usize;
             let after = after.as_ref();
             add_continuation(language, &mut table, &query, after, skipped, &found);
@@ -71,7 +71,7 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
             ListKind::Groups => page.button(language.text("desk-new-group"), Url::NewGroup),
         };
     }
-    if kind == ListKind::Groups && !reading.shows_all_groups() {
+    if kind == ListKind::Groups && !reader.shows_all_groups() {
         page = page.lead(language.text("desk-own-groups"));
     }
     let section = PageSection::default()
@@ -83,14 +83,14 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
 /// Returns the size of a list. Service accounts have no index by which to count them.
 async fn total(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     kind: ListKind,
 ) -> Result<Option<u64>, ServiceError> {
-    if !reading.shows_all_groups() {
+    if !reader.shows_all_groups() {
         return Ok(None);
     }
     Ok(match kind {
-        ListKind::Users => Some(reading.count_users(None).await? as u64),
+        ListKind::Users => Some(reader.count_users(None).await? as u64),
         ListKind::ServiceAccounts => None,
         ListKind::Groups => Some(visit.service().cluster().status()?.groups),
     })
@@ -106,7 +106,7 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
     let mut fields = vec![HtmlFormField::new("q", label, &query.text)];
     let field = |name, label, value: &str| HtmlFormField::new(name, language.text(label), value);
     let any = ("", language.text("desk-any"));
-    if !query.is_of_groups() {
+    if !query.lists_groups() {
         let group = field("group", "desk-in-group", &query.group);
         fields.push(group.with_suggestions(SuggestionKind::Groups));
     }
@@ -134,14 +134,14 @@ fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageFo
 
 fn table(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     query: &ListQuery,
     columns: &[ListColumn],
     objects: &[DirectoryObject],
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
     let has_selection =
-        !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
+        !query.lists_groups() && visit.has(Role::UserManager) && !objects.is_empty();
     let has_menus = has_selection && query.kind == ListKind::Users;
     let mut rows = Vec::new();
     for object in objects {
@@ -154,7 +154,7 @@ fn table(
         }
         row.push(link(object).with_avatar(avatar(object)));
         for column in &columns[1..] {
-            row.push(column.cell(language, reading, object)?);
+            row.push(column.cell(language, reader, object)?);
         }
         row.extend(has_menus.then(|| menu(visit, object)));
         rows.push(row);
@@ -165,7 +165,7 @@ fn table(
         .chain(columns.iter().map(|column| column.heading(language)))
         .chain(has_menus.then_some(language.text("frame-actions")))
         .collect();
-    let empty = if query.is_of_groups() {
+    let empty = if query.lists_groups() {
         language.text("desk-no-group-found")
     } else {
         language.text("desk-no-account-found")
@@ -213,7 +213,7 @@ fn menu(visit: &Visit, user: &DirectoryObject) -> HtmlTableCell {
 fn range(
     language: Language,
     skipped: usize,
-    found: &FoundPage,
+    found: &ListPage,
     total: Option<u64>,
 ) -> Option<String> {
     let last = skipped + found.objects.len();
@@ -233,7 +233,7 @@ fn add_continuation(
     query: &ListQuery,
     after: Option<&ListPosition>,
     skipped: usize,
-    found: &FoundPage,
+    found: &ListPage,
 ) {
     table.first = after.map(|_| PageLink::new(language.text("desk-first-page"), query.url(&[])));
     let url = |query: &ListQuery, after: Option<&ListPosition>, skipped: usize| match after {

@@ -10,7 +10,7 @@ use quorid_languages::Language;
 use quorid_service::{ChangeRequest, CreateRequest, PasswordChange, ServiceError};
 
 use super::{
-    fields::{self, FormFieldErrors, WebFormWithErrors},
+    fields::{self, FormFieldErrors, RejectedForm},
     labels,
     lists::ListKind,
     subject::{
@@ -43,8 +43,8 @@ pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Rep
 
 /// Message of the web console after a successful action. The URL contains only a keyword, so that a
 /// link cannot make the page show other text.
-fn success_message(language: Language, what: &str) -> &'static str {
-    match what {
+fn success_message(language: Language, keyword: &str) -> &'static str {
+    match keyword {
         "saved" | apps::GRANTED | apps::SECRET_REVOKED => language.text("profile-saved"),
         "disabled" => language.text("desk-was-disabled"),
         "created" => language.text("desk-was-created"),
@@ -59,7 +59,7 @@ fn success_message(language: Language, what: &str) -> &'static str {
 pub(crate) async fn page(
     visit: &Visit,
     selector: &ObjectSelector,
-    submitted: Option<WebFormWithErrors<'_>>,
+    submitted: Option<RejectedForm<'_>>,
 ) -> Result<Page, ServiceError> {
     if is_app_page(visit) {
         return apps::page(visit, selector, submitted).await;
@@ -95,7 +95,7 @@ pub(crate) async fn after_form(
 
 async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
     let Subject {
-        reading,
+        reader,
         object: group,
         allowed,
     } = subject;
@@ -117,11 +117,11 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
     if allowed.delete {
         page = page.danger(language.text("desk-delete"), Url::DeleteGroup(group.id));
     }
-    let members = memberships::members(visit, reading, group, allowed).await?;
+    let members = memberships::members(visit, reader, group, allowed).await?;
     page.add_tab("members", language.text("desk-members"), members);
-    let groups = memberships::groups(visit, reading, group)?;
+    let groups = memberships::groups(visit, reader, group)?;
     page.add_tab("groups", language.text("desk-member-of"), [groups]);
-    let details = facts(visit, reading, group)?;
+    let details = facts(visit, reader, group)?;
     page.add_tab("details", language.text("profile-details"), [details]);
     if allowed.history {
         let history = Url::GroupHistory(group.id);
@@ -136,11 +136,11 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
 pub(crate) async fn form_page(
     visit: &Visit,
     selector: &ObjectSelector,
-    submitted: Option<WebFormWithErrors<'_>>,
+    submitted: Option<RejectedForm<'_>>,
 ) -> Result<Page, ServiceError> {
     let language = visit.language;
     let Subject {
-        reading,
+        reader,
         object,
         mut allowed,
     } = Subject::read(visit, selector).await?;
@@ -152,7 +152,7 @@ pub(crate) async fn form_page(
         .language(language)
         .link(language.text("profile-cancel"), back);
     let fields = fields::fields(
-        &reading,
+        &reader,
         &visit.zone,
         &object,
         &allowed.attributes,
@@ -161,10 +161,10 @@ pub(crate) async fn form_page(
     if fields.is_empty() {
         return Ok(page.lead(language.text("desk-nothing-to-edit")));
     }
-    let mut fields = fields::in_sections(reading.schema(), &object, fields);
+    let mut fields = fields::in_sections(reader.schema(), &object, fields);
     labels::translate_for_staff(
         language,
-        reading.schema(),
+        reader.schema(),
         &visit.zone,
         &mut fields,
         submitted.as_ref(),
@@ -198,18 +198,18 @@ pub(crate) async fn change(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let object = subject::get(&reading, selector)?;
+    let reader = visit.reader().await?;
+    let object = subject::get(&reader, selector)?;
     let language = if is_app_page(visit) {
         Language::ENGLISH
     } else {
         visit.language
     };
-    let edits = fields::edits(&reading, Some(&object), object.kind, &visit.form)?;
-    let submitted = || WebFormWithErrors {
+    let edits = fields::edits(&reader, Some(&object), object.kind, &visit.form)?;
+    let submitted = || RejectedForm {
         language,
         form: &visit.form,
-        wrong: FormFieldErrors::new(),
+        errors: FormFieldErrors::new(),
         is_conflict: false,
     };
     if version(visit) != Some(object.version) {
@@ -219,7 +219,7 @@ pub(crate) async fn change(
         Ok(edits) => edits,
         Err(errors) => {
             let mut submitted = submitted();
-            submitted.wrong = errors;
+            submitted.errors = errors;
             let page = page(visit, selector, Some(submitted)).await?;
             let text = language.text("profile-not-saved");
             return Ok(page.invalid_input(text).into());
@@ -232,7 +232,7 @@ pub(crate) async fn change(
     // The form of a service account can make it an app.
     let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
     if is_app_page(visit) || may_become_app {
-        match apps::plan::of_edits(visit, &object, &edits).await {
+        match apps::plan::check_edits(visit, &object, &edits).await {
             Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
                 let mut page = page(visit, selector, Some(submitted())).await?;
                 apps::plan::show(visit, &plan, &mut page).await;
@@ -240,7 +240,7 @@ pub(crate) async fn change(
             }
             Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
             Err(error) => {
-                let (status, text) = problem::of_plan(&error)?;
+                let (status, text) = problem::plan_failure(&error)?;
                 let page = page(visit, selector, Some(submitted())).await?;
                 return Ok(page.error(status, text).into());
             }
@@ -277,7 +277,7 @@ pub(crate) async fn change(
 async fn conflict_page(
     visit: &Visit,
     selector: &ObjectSelector,
-    mut submitted: WebFormWithErrors<'_>,
+    mut submitted: RejectedForm<'_>,
 ) -> Result<Reply, ServiceError> {
     submitted.is_conflict = true;
     let text = submitted.language.text("profile-conflict");
@@ -348,7 +348,7 @@ pub(crate) async fn delete(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let object = visit.reading().await?.find(selector)?;
+    let object = visit.reader().await?.find(selector)?;
     visit.delete(selector.clone(), version(visit)).await?;
     let list = match object.as_ref().and_then(ListKind::for_object) {
         _ if is_app_page(visit) => Url::AllApps,
@@ -369,7 +369,7 @@ async fn new_page(
     errors: FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let is_group = kind == ObjectKind::Group;
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let is_service = !is_group && visit.parameter("kind") == "service";
     let (title, to, names): (_, _, &[&str]) = if is_group {
         ("New group", Url::NewGroup, &["group_name", "description"])
@@ -388,7 +388,7 @@ async fn new_page(
     };
     let rows = names
         .iter()
-        .filter_map(|name| reading.schema().by_name(name).ok());
+        .filter_map(|name| reader.schema().by_name(name).ok());
     let mut fields: Vec<_> = rows
         .map(|row| {
             let mut field = fields::field(row);
@@ -450,8 +450,8 @@ async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, Serv
         "service" if !is_group => ObjectKind::Service,
         _ => kind,
     };
-    let reading = visit.reading().await?;
-    let edits = match fields::edits(&reading, None, kind, &visit.form)? {
+    let reader = visit.reader().await?;
+    let edits = match fields::edits(&reader, None, kind, &visit.form)? {
         Ok(edits) => edits,
         Err(errors) => {
             let page = new_page(visit, kind, errors).await?;
@@ -464,16 +464,16 @@ async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, Serv
     let names = visit.form.get(if is_group { "members" } else { "groups" });
     for name in names.lines().filter(|name| !name.trim().is_empty()) {
         let found = if is_group {
-            memberships::find_member(&reading, name)?
+            memberships::find_member(&reader, name)?
         } else {
-            memberships::find_changeable_group(visit, &reading, name).await?
+            memberships::find_changeable_group(visit, &reader, name).await?
         };
         match found {
             Ok(selector) => selectors.push(selector),
             Err((status, why)) => return Ok(Err((status, format!("{why} Nothing was created.")))),
         }
     }
-    drop(reading);
+    drop(reader);
     let (members, groups) = if is_group {
         (selectors, Vec::new())
     } else {

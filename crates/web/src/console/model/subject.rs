@@ -26,18 +26,21 @@ pub(crate) type FormOutcome = Result<Reply, (StatusCode, String)>;
 
 /// The account or group that a page is about, as the visitor sees it.
 pub(crate) struct Subject {
-    pub(crate) reading: Reader,
+    pub(crate) reader: Reader,
     pub(crate) object: DirectoryObject,
     pub(crate) allowed: AllowedObjectActions,
 }
 
 impl Subject {
-    pub(crate) async fn read(visit: &Visit, named: &ObjectSelector) -> Result<Self, ServiceError> {
-        let reading = visit.reading().await?;
-        let object = get(&reading, named)?;
+    pub(crate) async fn read(
+        visit: &Visit,
+        selector: &ObjectSelector,
+    ) -> Result<Self, ServiceError> {
+        let reader = visit.reader().await?;
+        let object = get(&reader, selector)?;
         let allowed = visit.allowed_actions(&object).await?;
         Ok(Self {
-            reading,
+            reader,
             object,
             allowed,
         })
@@ -54,7 +57,7 @@ pub(crate) fn path(kind: ObjectKind, id: ObjectId) -> Url<'static> {
 
 pub(crate) fn avatar(object: &DirectoryObject) -> Avatar {
     match object.kind {
-        ObjectKind::User => Avatar::of_account(object.name(), object.text(REAL_NAME)),
+        ObjectKind::User => Avatar::for_account(object.name(), object.text(REAL_NAME)),
         ObjectKind::Service => Avatar::with_icon(object.name(), Icon::Terminal),
         ObjectKind::Group => Avatar::with_icon(object.name(), Icon::Group),
     }
@@ -66,8 +69,8 @@ pub(crate) fn link(object: &DirectoryObject) -> HtmlTableCell {
 }
 
 /// URL path of the page for the object that an id selects, or of the start page for a name.
-pub(crate) fn path_of(named: &ObjectSelector) -> Url<'static> {
-    match named {
+pub(crate) fn path_of(selector: &ObjectSelector) -> Url<'static> {
+    match selector {
         ObjectSelector::AccountId(id) => path(ObjectKind::User, *id),
         ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
         ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => Url::Console,
@@ -76,8 +79,8 @@ pub(crate) fn path_of(named: &ObjectSelector) -> Url<'static> {
 
 /// URL path of the page from which the visitor acted on an object. An app has two pages: its own,
 /// and that of its service account.
-pub(crate) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
-    if let ObjectSelector::AccountId(id) = named
+pub(crate) fn path_here(visit: &Visit, selector: &ObjectSelector) -> Url<'static> {
+    if let ObjectSelector::AccountId(id) = selector
         && is_app_page(visit)
     {
         return Url::App(*id);
@@ -85,7 +88,7 @@ pub(crate) fn path_here(visit: &Visit, named: &ObjectSelector) -> Url<'static> {
     if is_profile(visit) {
         Url::Profile
     } else {
-        path_of(named)
+        path_of(selector)
     }
 }
 
@@ -99,15 +102,17 @@ pub(crate) fn is_app_page(visit: &Visit) -> bool {
 
 /// Reads an object. Fails if it does not exist, or if the visitor may not see it.
 pub(crate) fn get(
-    reading: &Reader,
-    named: &ObjectSelector,
+    reader: &Reader,
+    selector: &ObjectSelector,
 ) -> Result<DirectoryObject, ServiceError> {
-    reading.find(named)?.ok_or_else(|| missing(reading, named))
+    reader
+        .find(selector)?
+        .ok_or_else(|| missing(reader, selector))
 }
 
-pub(crate) fn missing(reading: &Reader, named: &ObjectSelector) -> ServiceError {
-    let object = named.clone();
-    ServiceError::rejected(Rejection::NotFound { object }, reading.revision())
+pub(crate) fn missing(reader: &Reader, selector: &ObjectSelector) -> ServiceError {
+    let object = selector.clone();
+    ServiceError::rejected(Rejection::NotFound { object }, reader.revision())
 }
 
 /// Creates the section *Delete* for the page of an account or group.
@@ -141,7 +146,7 @@ fn hold_label(language: Language, hold: &Hold) -> String {
 /// Creates the page section with the attributes that the visitor can read.
 pub(crate) fn facts(
     visit: &Visit,
-    reading: &Reader,
+    reader: &Reader,
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let language = visit.language;
@@ -156,22 +161,22 @@ pub(crate) fn facts(
         PROVIDER_LINK,
     ];
     let holds = object.holds();
-    if object.kind == ObjectKind::User && !holds.is_empty() && reading.shows(object, HOLDS) {
+    if object.kind == ObjectKind::User && !holds.is_empty() && reader.shows(object, HOLDS) {
         let holds = holds.iter().map(|hold| hold_label(language, hold));
         let label = language.text("desk-disabled-by");
         section = section.fact(label, holds.collect::<Vec<_>>().join("\n"));
     }
-    for row in reading.schema().rows() {
+    for row in reader.schema().rows() {
         let value = if row.number == ROLE {
             fields::role_labels(language, object).join("\n")
         } else {
-            fields::readable_values(reading, &visit.zone, row, object)?
+            fields::readable_values(reader, &visit.zone, row, object)?
         };
         if !value.is_empty() && !shown_elsewhere.contains(&row.number) {
             section = section.fact(&labels::for_staff(language, row), value);
         }
     }
-    if let Some(login) = reading.last_login(&object.id)? {
+    if let Some(login) = reader.last_login(&object.id)? {
         section = section.fact(language.text("desk-last-login"), day(login));
     }
     let created = visit.translated_time(object.created.time);
@@ -198,22 +203,22 @@ pub(crate) fn account_selectors(ids: impl IntoIterator<Item = ObjectId>) -> Vec<
 
 /// Finds the group with a name that a visitor typed.
 pub(crate) fn find_group(
-    reading: &Reader,
-    typed: &str,
+    reader: &Reader,
+    input: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
-    match GroupName::parse(typed.trim()) {
-        Ok(name) => reading.find(&ObjectSelector::GroupName(name)),
+    match GroupName::parse(input.trim()) {
+        Ok(name) => reader.find(&ObjectSelector::GroupName(name)),
         Err(_) => Ok(None),
     }
 }
 
 /// Finds the account with a username that a visitor typed.
 pub(crate) fn find_account(
-    reading: &Reader,
-    typed: &str,
+    reader: &Reader,
+    input: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
-    match Username::parse(typed) {
-        Ok(name) => reading.find(&ObjectSelector::Username(name)),
+    match Username::parse(input) {
+        Ok(name) => reader.find(&ObjectSelector::Username(name)),
         Err(_) => Ok(None),
     }
 }

@@ -17,12 +17,12 @@ const DEPARTMENT_HOLDERS_MAX: usize = 512;
 
 /// Responds with one suggestion per line: the value, a tab, and a description.
 pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
-    let typed = visit.query.get("q").trim();
+    let reader = visit.reader().await?;
+    let input = visit.query.get("q").trim();
     let is_requested = |kind: SuggestionKind| visit.query.get("kind") == kind.as_str();
     let mut lines = Vec::new();
     if is_requested(SuggestionKind::Departments) {
-        lines = departments(&reading, typed).await?;
+        lines = departments(&reader, input).await?;
     }
     for (kind, kinds) in [
         (SuggestionKind::Groups, ObjectKind::GROUPS),
@@ -32,7 +32,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         if is_requested(kind)
             || (is_requested(SuggestionKind::Members) && kind != SuggestionKind::Users)
         {
-            let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
+            let found = by_text(&reader, kinds, input, SUGGESTIONS_MAX).await?;
             lines.extend(found.iter().map(|object| match object.kind {
                 ObjectKind::Group => format!("{}\tgroup", object.name()),
                 ObjectKind::User | ObjectKind::Service => {
@@ -44,11 +44,11 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     Ok(Reply::Text(lines.join("\n")))
 }
 
-async fn departments(reading: &Reader, typed: &str) -> Result<Vec<String>, ServiceError> {
-    let search = reading
+async fn departments(reader: &Reader, input: &str) -> Result<Vec<String>, ServiceError> {
+    let search = reader
         .search(SearchFilter::Kinds(ObjectKind::USERS), None)
         .await?;
-    let users = reading.find_by_prefix(&search, DEPARTMENT, typed, DEPARTMENT_HOLDERS_MAX)?;
+    let users = reader.find_by_prefix(&search, DEPARTMENT, input, DEPARTMENT_HOLDERS_MAX)?;
     let departments: BTreeSet<_> = users.iter().map(|user| user.text(DEPARTMENT)).collect();
     Ok(departments
         .into_iter()

@@ -113,7 +113,7 @@ impl Draft {
             .help("Without a client ID, only workloads can use the provider.");
         form.add(HtmlFormField::password("secret", "Client secret", "off"))
             .help(secret_help);
-        form.lines("admits", "Required claims", &mut settings.admits).first_of("Users")
+        form.lines("admits", "Required claims", &mut settings.admits).legend("Users")
             .help(format!("One per line, such as {claim_example}. To log in, a user must match at least one listed value \
                 for each claim."));
         form.flag("creates", "Create users at first login", &mut settings.creates)
@@ -131,7 +131,7 @@ impl Draft {
                 and the SCIM client that created the users, such as oid=entra-scim.",
             );
         form.words("scopes", "Additional scopes", &mut settings.scopes)
-            .first_of("Advanced")
+            .legend("Advanced")
             .help("Separated by spaces, such as groups.");
         form.words(
             "trusted_amr",
@@ -152,7 +152,7 @@ impl Draft {
                 cannot reach the issuer.",
             );
         if let Some(field) = confirmation::field(visit) {
-            form.add(field).first_of("Confirmation");
+            form.add(field).legend("Confirmation");
         }
         if is_sent && preset == Preset::Entra && !settings.issuer.contains("://") {
             settings.issuer = Preset::tenant_issuer(&settings.issuer);

@@ -61,7 +61,7 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
         .get_account(&AccountName::meant_by(&target.app), Read::Linearizable)
         .await;
     let app = app.ok().and_then(|app| app.id.parse().ok());
-    let next = app.map_or(Url::Deliveries, Url::Targets);
+    let next = app.map_or(Url::Provisioning, Url::Targets);
     let page = match (protocol, app) {
         (Protocol::Webhook, _) => secret_page(next, &secret),
         (Protocol::Scim, Some(app)) if !warnings.is_empty() => {

@@ -58,7 +58,7 @@ pub(crate) async fn steps(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
     } else {
         next.map(|_| ("More users may have open tasks.", Tone::Warning))
     };
-    let named = open.into_iter().take(NAMED_MAX).map(|open| Step {
+    let latest = open.into_iter().take(NAMED_MAX).map(|open| Step {
         title: format!("Offboarding of {}", open.username),
         text: open.tasks,
         fix: None,
@@ -72,7 +72,7 @@ pub(crate) async fn steps(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
         action: PageLink::new("Show all", Url::Offboardings),
         tone,
     });
-    Ok(named.chain(more).collect())
+    Ok(latest.chain(more).collect())
 }
 
 async fn read(
@@ -84,14 +84,14 @@ async fn read(
     let page = deliveries
         .open_offboardings(&visit.caller, cursor, limit)
         .await?;
-    let reading = visit.reading().await?;
-    let open = page.open.into_iter().map(|(id, receipt)| {
+    let reader = visit.reader().await?;
+    let open = page.open.into_iter().map(|(id, status)| {
         Ok(Offboarding {
-            tasks: receipt::open_tasks(Language::ENGLISH, &receipt),
-            username: receipt.login_name,
-            url: match reading.name_of(ObjectKind::User, &id)? {
+            tasks: receipt::open_tasks(Language::ENGLISH, &status),
+            username: status.login_name,
+            url: match reader.name_of(ObjectKind::User, &id)? {
                 Some(_) => account::apps_url(id),
-                None => Url::Receipt(id).into(),
+                None => Url::Deprovisioning(id).into(),
             },
         })
     });

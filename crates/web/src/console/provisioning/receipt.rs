@@ -39,7 +39,7 @@ enum Action {
 
 /// Creates the section of an account's page, for a visitor who may read it. Adds a warning about
 /// open tasks to the page.
-pub(crate) async fn read_for(
+pub(crate) async fn account_section(
     page: &mut Page,
     visit: &Visit,
     account: &DirectoryObject,
@@ -47,23 +47,23 @@ pub(crate) async fn read_for(
     if !visit.has(Role::UserManager) {
         return Ok(None);
     }
-    let receipt = read(visit, account.id).await?;
-    if receipt.open_tasks() > 0 {
+    let status = read(visit, account.id).await?;
+    if status.open_tasks() > 0 {
         let link = PageLink::new(visit.language.text("desk-show-tasks"), apps_url(account.id));
         page.problems
-            .push((open_tasks(visit.language, &receipt), link));
+            .push((open_tasks(visit.language, &status), link));
     }
-    let has_lines = !receipt.confirmations.is_empty() || !receipt.by_hand.is_empty();
+    let has_lines = !status.confirmations.is_empty() || !status.by_hand.is_empty();
     let lead = format!(
         "The user was last changed at {}.",
         visit.time(account.changed.time)
     );
-    let section = section(visit, account.id, &receipt).await?;
+    let section = section(visit, account.id, &status).await?;
     Ok(has_lines.then(|| section.lead(lead)))
 }
 
-pub(crate) fn open_tasks(language: Language, receipt: &DeprovisioningStatus) -> String {
-    language.plural("desk-open-tasks", receipt.open_tasks() as u64, &[])
+pub(crate) fn open_tasks(language: Language, status: &DeprovisioningStatus) -> String {
+    language.plural("desk-open-tasks", status.open_tasks() as u64, &[])
 }
 
 /// Shows the deprovisioning status on its own page, which a deleted account needs. Also handles the
@@ -72,7 +72,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     let deliveries = visit.service().deliveries();
     let selector = ObjectSelector::AccountId(account);
     let exists = visit
-        .reading()
+        .reader()
         .await?
         .name_of(ObjectKind::User, &account)?
         .is_some();
@@ -93,14 +93,14 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
             let next = if exists {
                 subject::path(ObjectKind::User, account)
             } else {
-                Url::Receipt(account)
+                Url::Deprovisioning(account)
             };
             return Ok(Reply::To(next.done("saved")));
         }
     }
-    let receipt = read(visit, account).await?;
-    let page = Page::new(format!("Offboarding of {}", receipt.login_name))
-        .section(section(visit, account, &receipt).await?);
+    let status = read(visit, account).await?;
+    let page = Page::new(format!("Offboarding of {}", status.login_name))
+        .section(section(visit, account, &status).await?);
     Ok(match failure {
         Some(error) => refuse(page, &error),
         None => Reply::Page(page),
@@ -121,13 +121,13 @@ async fn read(visit: &Visit, account: ObjectId) -> Result<DeprovisioningStatus, 
 async fn section(
     visit: &Visit,
     account: ObjectId,
-    receipt: &DeprovisioningStatus,
+    status: &DeprovisioningStatus,
 ) -> Result<PageSection, ServiceError> {
-    let has_actions = receipt.has_left && visit.has(Role::UserManager);
-    let reading = visit.reading().await?;
+    let has_actions = status.has_left && visit.has(Role::UserManager);
+    let reader = visit.reader().await?;
     let mut rows = Vec::new();
-    for line in receipt.confirmations.iter().chain(&receipt.by_hand) {
-        let app = reading.find(&ObjectSelector::AccountId(line.app_id))?;
+    for line in status.confirmations.iter().chain(&status.by_hand) {
+        let app = reader.find(&ObjectSelector::AccountId(line.app_id))?;
         let name = app.as_ref().map_or(line.app.as_str(), apps::display_name);
         let mut row = row(visit, name, line);
         row.extend(has_actions.then(|| HtmlTableCell::button(button(account, name, line))));
@@ -138,17 +138,17 @@ async fn section(
     } else {
         &["App", "Method", "Status", "Details"]
     };
-    let section = PageSection::new(if receipt.has_left {
+    let section = PageSection::new(if status.has_left {
         "Offboarding checklist"
     } else {
         "Provisioning status"
     })
     .table(HtmlTable::new(head, "No application is affected.", rows));
-    if !has_actions || receipt.confirmations.is_empty() {
+    if !has_actions || status.confirmations.is_empty() {
         return Ok(section);
     }
     Ok(section.form(
-        PageForm::new(Url::Receipt(account), "Check the apps again")
+        PageForm::new(Url::Deprovisioning(account), "Check the apps again")
             .hidden(ACTION, Action::Ask)
             .quiet(),
     ))
@@ -196,7 +196,7 @@ fn button(account: ObjectId, app: &str, line: &Confirmation) -> Option<ButtonFor
         ("Mark as done", Action::Tick)
     };
     line.answer.obstacle().map(|_| {
-        ButtonForm::new(Url::Receipt(account), name)
+        ButtonForm::new(Url::Deprovisioning(account), name)
             .about(app)
             .hidden(ACTION, action)
             .hidden("app", line.app_id)

@@ -17,7 +17,7 @@ use crate::{
 
 /// URL path at which the browser continues after its visitor has set a password, or a first
 /// passkey.
-pub(crate) fn password_set(is_first: bool) -> String {
+pub(crate) fn password_set_url(is_first: bool) -> String {
     Url::Console.done(if is_first { "welcome" } else { "password" })
 }
 
@@ -42,7 +42,7 @@ pub(crate) async fn log_out(
     Ok(match web.issuer() {
         Some(issuer) if logout.has_apps() => {
             let steps = session::logout_cookie(&service.sso().seal_logout(&issuer, &logout));
-            Reply::To(Url::SamlLogout.into()).with_cookies([session::no_cookie(), steps])
+            Reply::To(Url::SamlLogout.into()).with_cookies([session::expired_cookie(), steps])
         }
         Some(_) | None => Reply::LoggedOut,
     })
@@ -127,18 +127,21 @@ pub(crate) async fn change_password(
     } else if change.current_password.is_some() {
         // The current password authorizes the change, in place of the session.
         let objects = visit.service().objects();
-        objects.modify(&visit.with(None), change).await.map(drop)
+        objects
+            .modify(&visit.caller_with_login(None), change)
+            .await
+            .map(drop)
     } else {
         Err(AccessDenied::WrongPassword.into())
     };
     if let Err(error) = changed {
         return Ok(password_page(visit)?.service_error(&error).into());
     }
-    let next = password_set(!visit.has_password());
+    let next = password_set_url(!visit.has_password());
     if !visit.has_password() {
         return Ok(Reply::To(next));
     }
-    let forms = LoginForms::of_console(&visit.web, language, &next);
+    let forms = LoginForms::for_console(&visit.web, language, &next);
     let login_result =
         forms.with_password(&visit.caller, headers, account.username(), new.expose());
     Ok(match login_result.await {
@@ -203,8 +206,11 @@ pub(crate) async fn end_sessions(
     let everywhere = match visit.form.get("session").parse::<TokenId>() {
         Ok(id) if id == visit.visitor.session => false,
         Ok(id) => {
-            let which = TokenSelector::Id(id);
-            service.tokens().revoke(&visit.caller, which, None).await?;
+            let session = TokenSelector::Id(id);
+            service
+                .tokens()
+                .revoke(&visit.caller, session, None)
+                .await?;
             return Ok(Reply::To(Url::Sessions.into()));
         }
         Err(_) => true,

@@ -140,7 +140,7 @@ fn row(
         .collect();
     let scope_lines = OauthScopeSet::parse(&scopes.join(" ")).iter();
     let scope_lines = scope_lines.map(|scope| scopes::describe(language, scope).to_owned());
-    let since = grants.iter().map(|grant| grant.grant.logged_in).min();
+    let first_login = grants.iter().map(|grant| grant.grant.logged_in).min();
     let end = ButtonForm::new(Url::OwnApps, language.text("home-end-access"))
         .about(language.format("home-end-access-of", &[("app", name)]))
         .hidden("app", app.id);
@@ -152,7 +152,9 @@ fn row(
             ..HtmlTableCell::lines(lines)
         },
         HtmlTableCell::lines(scope_lines.chain(apis(visit, grants)?).collect()),
-        HtmlTableCell::text(since.map_or_else(String::new, |time| visit.translated_time(time))),
+        HtmlTableCell::text(
+            first_login.map_or_else(String::new, |time| visit.translated_time(time)),
+        ),
         HtmlTableCell::button(Some(end)),
     ])
 }
@@ -188,8 +190,8 @@ pub(crate) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
     let connected = service.sso().connected_apps(caller).await?.into_iter();
     for (_, grants) in connected.filter(|(connected, _)| Some(connected.id) == app) {
         for active in grants {
-            let which = TokenSelector::Id(active.token.id);
-            service.tokens().revoke(caller, which, None).await?;
+            let token = TokenSelector::Id(active.token.id);
+            service.tokens().revoke(caller, token, None).await?;
         }
     }
     Ok(Reply::To(Url::OwnApps.done("ended")))

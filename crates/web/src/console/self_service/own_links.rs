@@ -8,7 +8,7 @@ use quorid_service::{ReadConsistency, ServiceError, providers::Intent};
 use super::profile;
 use crate::{
     console::{Reply, visit::Visit},
-    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, moving},
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, forwarding_page},
     login::{self, providers},
     url::Url,
 };
@@ -35,7 +35,7 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
             && origin.host() != sso.issuer.host()
         {
             let url = sso.issuer.url(&Url::OwnLinks.to_string());
-            return Ok(Reply::LoginPage(moving(language, url)));
+            return Ok(Reply::LoginPage(forwarding_page(language, url)));
         }
         let name = visit.form.get("link");
         let back = Url::OwnLinks.to_string();
@@ -43,7 +43,9 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
         let departure = providers::depart(&visit.web, &visit.caller, headers, name, intent, &back);
         return Ok(match departure.await {
             // After a form, the directive `form-action` would block a redirect to the provider.
-            Ok((url, cookies)) => Reply::LoginPage(moving(language, url)).with_cookies(cookies),
+            Ok((url, cookies)) => {
+                Reply::LoginPage(forwarding_page(language, url)).with_cookies(cookies)
+            }
             Err(error) => Reply::Page(providers::failure(language, &error, &back)),
         });
     };

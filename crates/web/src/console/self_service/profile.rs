@@ -9,7 +9,7 @@ use crate::{
     console::{
         authentication::recovery,
         model::{
-            fields::{self, WebFormWithErrors},
+            fields::{self, RejectedForm},
             labels,
             subject::Subject,
         },
@@ -24,20 +24,18 @@ pub(crate) fn selector(visit: &Visit) -> ObjectSelector {
 }
 
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
-    let Subject {
-        reading, object, ..
-    } = Subject::read(visit, &selector(visit)).await?;
+    let Subject { reader, object, .. } = Subject::read(visit, &selector(visit)).await?;
     let language = visit.language;
     let mut details = PageSection::new(language.text("profile-details"));
-    for row in reading.schema().rows() {
-        let value = fields::readable_values(&reading, &visit.zone, row, &object)?;
+    for row in reader.schema().rows() {
+        let value = fields::readable_values(&reader, &visit.zone, row, &object)?;
         if let Some(label) = labels::for_owner(language, row)
             && !value.is_empty()
         {
             details = details.fact(&label, value);
         }
     }
-    let mut groups: Vec<_> = reading
+    let mut groups: Vec<_> = reader
         .memberships(&object.id)?
         .into_iter()
         .map(|membership| membership.name)
@@ -97,21 +95,21 @@ pub(crate) fn success_message(visit: &Visit) -> &'static str {
 
 pub(crate) async fn form_page(
     visit: &Visit,
-    submitted: Option<WebFormWithErrors<'_>>,
+    submitted: Option<RejectedForm<'_>>,
 ) -> Result<Page, ServiceError> {
     let Subject {
-        reading,
+        reader,
         object,
         mut allowed,
     } = Subject::read(visit, &selector(visit)).await?;
     let language = visit.language;
-    let schema = reading.schema();
+    let schema = reader.schema();
     let is_own = |row: &SchemaAttribute| row.changed_by == WriteAccess::Owner;
     allowed
         .attributes
         .retain(|attribute| schema.by_number(*attribute).is_some_and(is_own));
     let mut inputs = fields::fields(
-        &reading,
+        &reader,
         &visit.zone,
         &object,
         &allowed.attributes,

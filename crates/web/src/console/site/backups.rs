@@ -172,12 +172,12 @@ fn fields(
         invalid,
     );
     bound.lines("recipients", "Public keys", &mut backups.recipients)
-        .first_of("Encryption")
+        .legend("Encryption")
         .help("Public age keys, one per line. Anyone with a matching private key can decrypt the backups. If empty, \
             the key from quorid init is used.");
     bound.flag("new-key", "Add a new key, and show it once", generate_key);
     bound.text("bucket", "URL", &mut backups.bucket)
-        .first_of("S3 bucket")
+        .legend("S3 bucket")
         .help("Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid. Leave it empty for none.");
     bound.text("region", "Region (us-east-1 if empty)", &mut backups.region);
     bound.flag(
@@ -190,7 +190,7 @@ fn fields(
     bound.text("role", "IAM role", &mut backups.role)
         .help("To use a role instead of an access key, enter instance (on EC2) or web-identity (on Kubernetes).");
     if let Some(field) = confirmation::field(visit) {
-        bound.add(field).first_of("Confirmation");
+        bound.add(field).legend("Confirmation");
     }
     bound.fields
 }

@@ -39,7 +39,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
 }
 
 async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
-    let to = match fields::parse(&visit.reading().await?, MAIL, visit.form.get("to")) {
+    let to = match fields::parse(&visit.reader().await?, MAIL, visit.form.get("to")) {
         Ok(to) => to.to_string(),
         Err(why) => {
             let text = format!("Nothing was sent. {why}");
@@ -135,11 +135,11 @@ fn form_fields(
     );
     bound
         .text("token-address", "Token endpoint", &mut email.token_address)
-        .first_of("Only for XOAUTH2");
+        .legend("Only for XOAUTH2");
     bound.text("client-id", "Client ID", &mut email.client_id);
     bound.text("scope", "Scopes", &mut email.scope);
     if let Some(field) = confirmation::field(visit) {
-        bound.add(field).first_of("Confirmation");
+        bound.add(field).legend("Confirmation");
     }
     bound.fields
 }

@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn an_app_of_two_groups_has_one_box_and_two_lines() {
-        let node = |name| Node::new(name, Avatar::of_user(name));
+        let node = |name| Node::new(name, Avatar::for_user(name));
         let groups = vec![
             (node("sales"), vec![node("wiki")]),
             (node("staff"), vec![node("wiki")]),

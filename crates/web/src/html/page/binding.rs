@@ -6,15 +6,15 @@ use crate::html::forms::FormValues;
 
 /// Collects the fields of a form, and reads them if the form was sent.
 pub(crate) struct BoundFields<'a> {
-    sent: Option<&'a FormValues>,
+    submission: Option<&'a FormValues>,
     pub(crate) fields: Vec<HtmlFormField>,
 }
 
 impl<'a> BoundFields<'a> {
-    /// Without `sent`, all values stay as they are.
-    pub(crate) fn new(sent: Option<&'a FormValues>) -> Self {
+    /// Without `submission`, all values stay as they are.
+    pub(crate) fn new(submission: Option<&'a FormValues>) -> Self {
         Self {
-            sent,
+            submission,
             fields: Vec::new(),
         }
     }
@@ -25,8 +25,8 @@ impl<'a> BoundFields<'a> {
         label: &str,
         value: &mut String,
     ) -> &mut HtmlFormField {
-        if let Some(sent) = self.sent {
-            sent.get(name).trim().clone_into(value);
+        if let Some(submission) = self.submission {
+            submission.get(name).trim().clone_into(value);
         }
         self.add(HtmlFormField::new(name, label, value.as_str()).with_autocomplete("off"))
     }
@@ -72,8 +72,8 @@ impl<'a> BoundFields<'a> {
     }
 
     pub(crate) fn flag(&mut self, name: &str, label: &str, value: &mut bool) -> &mut HtmlFormField {
-        if let Some(sent) = self.sent {
-            *value = sent.find(name).is_some();
+        if let Some(submission) = self.submission {
+            *value = submission.find(name).is_some();
         }
         self.add(HtmlFormField::checkbox(name, label, *value))
     }
@@ -101,7 +101,7 @@ impl HtmlFormField {
     }
 
     /// Begins a group of fields with this one.
-    pub(crate) fn first_of(&mut self, legend: &'static str) -> &mut Self {
+    pub(crate) fn legend(&mut self, legend: &'static str) -> &mut Self {
         self.legend = Some(legend);
         self
     }

@@ -6,7 +6,7 @@ use quorid_languages::Language;
 use super::{PageLink, non_empty};
 
 #[derive(Debug, Default)]
-pub(crate) struct WebPageBranding {
+pub(crate) struct Branding {
     /// Name of the organisation in the page header. Without one, "Quorid" is shown.
     pub(crate) name: Option<String>,
     pub(crate) has_logo: bool,
@@ -22,7 +22,7 @@ pub(crate) struct WebPageBranding {
     pub(crate) legal_links: Vec<PageLink>,
 }
 
-impl WebPageBranding {
+impl Branding {
     pub(super) fn new(appearance: &LoginPageAppearance, language: Language) -> Self {
         let mut version = crc32fast::Hasher::new();
         for part in [

@@ -109,7 +109,7 @@ pub(crate) struct HtmlFormField {
     pub(crate) has_focus: bool,
     /// Fingerprint of the form field's original value, with which the server detects an unchanged
     /// field. `None` if the server need not detect that.
-    pub(crate) was: Option<String>,
+    pub(crate) fingerprint: Option<String>,
     /// Heading of the group of fields that begins with this one. `None` if the field continues a
     /// group.
     pub(crate) legend: Option<&'static str>,

@@ -14,7 +14,7 @@ pub(crate) struct NavigationBar {
     pub(crate) is_staff: bool,
     pub(crate) entries: Vec<NavigationEntry>,
     /// Links of the user menu.
-    pub(crate) own: Vec<PageLink>,
+    pub(crate) user_menu: Vec<PageLink>,
     /// The pages that share an entry, if this page is one of them.
     pub(crate) tabs: Vec<PageLink>,
     /// The pages above this one.
@@ -23,7 +23,7 @@ pub(crate) struct NavigationBar {
     pub(crate) search: String,
     pub(crate) language: Language,
     /// CSRF token of the session. Every form of the web console contains it.
-    pub(crate) seal: String,
+    pub(crate) csrf_token: String,
 }
 
 #[derive(Debug)]

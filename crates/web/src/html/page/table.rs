@@ -105,10 +105,10 @@ impl HtmlTable {
         empty: &'static str,
         rows: impl IntoIterator<Item = Vec<HtmlTableCell>>,
     ) -> Self {
-        let named = |row: Vec<HtmlTableCell>| {
+        let label_cells = |row: Vec<HtmlTableCell>| {
             let columns = head.iter().zip(row);
-            let named = columns.map(|(column, cell)| HtmlTableCell { column, ..cell });
-            named.collect()
+            let cells = columns.map(|(column, cell)| HtmlTableCell { column, ..cell });
+            cells.collect()
         };
         let heading = |name| HtmlTableHeading {
             name,
@@ -116,7 +116,7 @@ impl HtmlTable {
         };
         Self {
             head: head.iter().copied().map(heading).collect(),
-            rows: rows.into_iter().map(named).collect(),
+            rows: rows.into_iter().map(label_cells).collect(),
             empty,
             ..Self::default()
         }

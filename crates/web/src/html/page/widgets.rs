@@ -22,7 +22,7 @@ pub(crate) struct Avatar {
 }
 
 impl Avatar {
-    pub(crate) fn of_user(name: &str) -> Self {
+    pub(crate) fn for_user(name: &str) -> Self {
         let words = name.split([' ', '.', '_', '-']);
         let mut letters = words.filter_map(|word| word.chars().find(|c| c.is_alphabetic()));
         let initials = letters.next().into_iter().chain(letters.next_back());
@@ -38,8 +38,8 @@ impl Avatar {
     }
 
     /// Uses the username for an account without a full name.
-    pub(crate) fn of_account(username: &str, full_name: &str) -> Self {
-        Self::of_user(if full_name.is_empty() {
+    pub(crate) fn for_account(username: &str, full_name: &str) -> Self {
+        Self::for_user(if full_name.is_empty() {
             username
         } else {
             full_name
@@ -47,19 +47,19 @@ impl Avatar {
     }
 
     /// Shows the app's own icon, or else that of a known app with this name.
-    pub(crate) fn of_app(name: &str, image: Option<String>) -> Self {
+    pub(crate) fn for_app(name: &str, image: Option<String>) -> Self {
         Self {
             image,
             drawing: quorid_presets::icon(name),
             is_round: false,
-            ..Self::of_user(name)
+            ..Self::for_user(name)
         }
     }
 
     pub(crate) fn with_icon(name: &str, icon: Icon) -> Self {
         Self {
             drawing: Some(icon.path()),
-            ..Self::of_user(name)
+            ..Self::for_user(name)
         }
     }
 }

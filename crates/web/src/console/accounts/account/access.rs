@@ -44,7 +44,7 @@ pub(super) async fn section(
     let mut entries = match pin!(client.access(request)).try_next().await {
         Ok(response) => response.unwrap_or_default().entries,
         Err(error) => {
-            let (_, text) = problem::of_plan(&error.into())?;
+            let (_, text) = problem::plan_failure(&error.into())?;
             return Ok(Some(section.lead(text)));
         }
     };
@@ -65,13 +65,13 @@ pub(super) async fn section(
             &[("shown", &shown)],
         ));
     }
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     // The empty path stands for the apps that all users have.
     let mut by_path = BTreeMap::<Vec<String>, Vec<Node>>::new();
     for entry in entries.into_iter().take(ENTRIES_MAX) {
         let resource = entry.resource.unwrap_or_default();
         let app = match resource.id.parse() {
-            Ok(id) => reading.find(&ObjectSelector::AccountId(id))?,
+            Ok(id) => reader.find(&ObjectSelector::AccountId(id))?,
             Err(_) => None,
         };
         let node = || match &app {

@@ -116,7 +116,7 @@ async fn former_apps(
             return Ok(section.lead(language.text("desk-no-apps-known")));
         }
         Err(error) => {
-            let (_, text) = problem::of_plan(&error)?;
+            let (_, text) = problem::plan_failure(&error)?;
             return Ok(section.lead(text));
         }
     };

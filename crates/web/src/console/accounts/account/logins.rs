@@ -19,10 +19,10 @@ pub(super) async fn section(
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let named = ObjectSelector::AccountId(account.id);
+    let selector = ObjectSelector::AccountId(account.id);
     let logins = visit.service().logins();
     let recent = logins
-        .recent(&visit.caller, &named, ReadConsistency::Stale)
+        .recent(&visit.caller, &selector, ReadConsistency::Stale)
         .await?
         .value;
     let language = visit.language;

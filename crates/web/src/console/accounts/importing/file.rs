@@ -16,7 +16,7 @@ use quorid_formats::{
 use quorid_service::ServiceError;
 
 use super::{
-    WebConsoleImportProgress,
+    ImportProgress,
     mapping::{self, ImportColumn},
     rejections::RejectedImportLine,
 };
@@ -32,7 +32,7 @@ pub(super) struct UploadedImportFile {
     pub(super) ignores_others: bool,
     pub(super) encoding: Option<Encoding>,
     /// Whether the visitor may import second factors, which a dry run does not check.
-    pub(super) takes_seeds: bool,
+    pub(super) may_import_seeds: bool,
 }
 
 /// The content of a file, for the importer.
@@ -43,7 +43,7 @@ pub(super) struct Lines {
 }
 
 /// The lines of a file with what parsing has found, or the reason why it cannot be read.
-type Parsed = Result<(WebConsoleImportProgress, Lines), String>;
+type Parsed = Result<(ImportProgress, Lines), String>;
 
 impl UploadedImportFile {
     /// Whether the visitor has chosen an encoding, or has to.
@@ -83,7 +83,7 @@ impl UploadedImportFile {
             let headers = csv_columns(open()?, &columns)?;
             *csv_columns_out = mapping::columns(headers, &columns);
         }
-        let mut state = WebConsoleImportProgress::new();
+        let mut state = ImportProgress::new();
         let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
         if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
             state.remark(line, "", text);
@@ -111,7 +111,7 @@ impl UploadedImportFile {
                     );
                     state.rejected.push(rejected);
                 }
-                Ok(account) if account.credentials.is_some() && !self.takes_seeds => {
+                Ok(account) if account.credentials.is_some() && !self.may_import_seeds => {
                     let why = "only admins can import totp_seed";
                     state.rejected.push(RejectedImportLine::new(
                         line.number,

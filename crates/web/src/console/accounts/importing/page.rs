@@ -5,8 +5,8 @@ use quorid_directory::Role;
 use quorid_formats::encoding::Encoding;
 
 use super::{
-    Action, CREATE_GROUPS, ENCODING, WebConsoleImportJob, WebConsoleImportPhase,
-    file::UploadedImportFile, mapping, rejections::RejectedImportLines,
+    Action, CREATE_GROUPS, ENCODING, ImportJob, ImportPhase, file::UploadedImportFile, mapping,
+    rejections::RejectedImportLines,
 };
 use crate::{
     console::{accounts::invitations, visit::Visit},
@@ -56,7 +56,7 @@ fn form() -> PageSection {
     PageSection::default().lead(lead).form(form)
 }
 
-fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
+fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
     let action_form =
@@ -67,7 +67,7 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
     }
     let rejected = format!("{} lines", state.rejected.count());
     section = match &state.phase {
-        WebConsoleImportPhase::Mapping(why) => {
+        ImportPhase::Mapping(why) => {
             if !why.is_empty() {
                 page = page.error(StatusCode::OK, why);
             }
@@ -75,27 +75,27 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
                 .lead("Choose the field to import each column into. Nothing has been changed yet.")
                 .form(mapping::form(&visit.service().objects().schema(), &state.columns))
         }
-        WebConsoleImportPhase::Planned => section
+        ImportPhase::Planned => section
             .lead("Nothing has been changed yet.")
             .fact("Would be created", state.created)
             .fact("Already exist", state.unchanged)
             .fact("Would be rejected", rejected),
-        WebConsoleImportPhase::Running => section
+        ImportPhase::Running => section
             .lead("The users are being created. You can leave this page, but the import stops when you log out.")
             .fact("Done so far", done),
-        WebConsoleImportPhase::Done => section
+        ImportPhase::Done => section
             .lead("Done.")
             .fact("Created", state.created)
             .fact("New groups", state.new_groups.len())
             .fact("Already existed", state.unchanged)
             .fact("Rejected", rejected),
-        WebConsoleImportPhase::Stopped(why) => section
+        ImportPhase::Stopped(why) => section
             .lead(format!(
                 "The import stopped. {why} Choose the same file again to continue: no user is created twice."
             ))
             .fact("Created", state.created),
     };
-    if state.phase == WebConsoleImportPhase::Planned && state.has_changes {
+    if state.phase == ImportPhase::Planned && state.has_changes {
         let form = action_form(Action::Bring, "Create them");
         section = section.form(form.field(groups_field(&state.new_groups)));
     }
@@ -104,7 +104,7 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
         let form = action_form(Action::Encoding, "Read again").quiet();
         page = page.section(encoding_section(upload, form));
     }
-    if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
+    if state.phase == ImportPhase::Done && state.created > 0 {
         let form = action_form(Action::Invite, "Send invitations");
         page = page.section(invitations::after_import(visit, form));
     }
@@ -116,28 +116,25 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
             page = page.section(list(title, lines));
         }
     }
-    if state.phase == WebConsoleImportPhase::Planned && state.created > 0 {
+    if state.phase == ImportPhase::Planned && state.created > 0 {
         let rows = state.first_created.iter();
         let rows = rows.map(|cells| cells.iter().map(HtmlTableCell::text).collect());
         let table = HtmlTable::new(&["Line", "Username", "Name"], "", rows);
         let section = PageSection::new("Users that would be created").table(table);
         page = page.section(section.lead(truncation_notice(state.created, SHOWN_MAX)));
     }
-    if state.phase == WebConsoleImportPhase::Planned && state.csv().is_some() {
+    if state.phase == ImportPhase::Planned && state.csv().is_some() {
         let form = action_form(Action::Columns, "Change the columns").quiet();
         page = page.section(PageSection::new("Columns").form(form));
     }
-    if state.phase != WebConsoleImportPhase::Running {
+    if state.phase != ImportPhase::Running {
         let form = action_form(Action::Forget, "Choose another file").quiet();
         page = page.section(PageSection::new("Another file").form(form));
     }
     Page {
         // The web console page of an import is also updated after the import has ended, so that a
         // waiting browser shows the result.
-        is_live: !matches!(
-            state.phase,
-            WebConsoleImportPhase::Mapping(_) | WebConsoleImportPhase::Planned
-        ),
+        is_live: !matches!(state.phase, ImportPhase::Mapping(_) | ImportPhase::Planned),
         ..page
     }
 }

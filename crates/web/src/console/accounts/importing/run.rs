@@ -17,7 +17,7 @@ use quorid_plans::{
 use quorid_service::Fault;
 
 use super::{
-    CREATE_GROUPS, WebConsoleImportJob, WebConsoleImportPhase, WebConsoleImportProgress,
+    CREATE_GROUPS, ImportJob, ImportPhase, ImportProgress,
     file::{Lines, UploadedImportFile},
     page::SHOWN_MAX,
     rejections::RejectedImportLine,
@@ -27,20 +27,20 @@ use crate::{Web, console::visit::Visit, html::problem};
 /// Number of lines that an import sends at the same time.
 const IN_FLIGHT: usize = 16;
 
-impl WebConsoleImportJob {
+impl ImportJob {
     /// Starts an import whose preview the visitor has confirmed. It stops when the visitor's
     /// session ends.
     pub(super) fn begin(self: Arc<Self>, visit: &Visit) {
         let upload = {
             let mut state = self.state.lock();
-            if state.phase != WebConsoleImportPhase::Planned {
+            if state.phase != ImportPhase::Planned {
                 return;
             }
             let Some(upload) = state.upload.take() else {
                 return;
             };
-            *state = WebConsoleImportProgress::new();
-            state.enter(WebConsoleImportPhase::Running);
+            *state = ImportProgress::new();
+            state.enter(ImportPhase::Running);
             upload
         };
         let web = Arc::clone(&visit.web);
@@ -49,10 +49,10 @@ impl WebConsoleImportJob {
         tokio::spawn(async move {
             let run = async {
                 let phase = match self.run(&web, upload, client, creates_groups).await {
-                    Ok(()) => WebConsoleImportPhase::Done,
-                    Err(error) => WebConsoleImportPhase::Stopped(match problem::of_plan(&error) {
+                    Ok(()) => ImportPhase::Done,
+                    Err(error) => ImportPhase::Stopped(match problem::plan_failure(&error) {
                         Ok((_, why)) => why,
-                        Err(ended) => problem::text(&ended),
+                        Err(error) => problem::text(&error),
                     }),
                 };
                 self.state.lock().enter(phase);
@@ -67,7 +67,7 @@ impl WebConsoleImportJob {
         if AssertUnwindSafe(run).catch_unwind().await.is_err() {
             let fault = Fault::new("importing accounts", "a task of this server panicked");
             let why = problem::text(&fault.into());
-            self.state.lock().enter(WebConsoleImportPhase::Stopped(why));
+            self.state.lock().enter(ImportPhase::Stopped(why));
         }
     }
 
@@ -81,7 +81,7 @@ impl WebConsoleImportJob {
         let read = upload.read_in_pool(web).await;
         let (read, _) = read.map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
         let (mut state, lines) = read.map_err(Error::input)?;
-        state.enter(WebConsoleImportPhase::Running);
+        state.enter(ImportPhase::Running);
         *self.state.lock() = state;
         import(lines, client, creates_groups, &self.state).await
     }
@@ -92,7 +92,7 @@ pub(super) async fn import(
     lines: Lines,
     client: Client,
     creates_groups: bool,
-    state: &Mutex<WebConsoleImportProgress>,
+    state: &Mutex<ImportProgress>,
 ) -> quorid_plans::Result {
     let import = Import {
         client,
@@ -108,7 +108,7 @@ pub(super) async fn import(
 }
 
 /// Counts the results in the state that the page shows.
-struct Tally<'a>(&'a Mutex<WebConsoleImportProgress>);
+struct Tally<'a>(&'a Mutex<ImportProgress>);
 
 impl Report for Tally<'_> {
     type Error = Error;
@@ -169,16 +169,16 @@ mod tests {
 
     #[tokio::test]
     async fn import_stops_after_a_panic() {
-        let import = WebConsoleImportJob {
+        let import = ImportJob {
             file: String::new(),
-            state: Mutex::new(WebConsoleImportProgress::new()),
+            state: Mutex::new(ImportProgress::new()),
         };
-        import.state.lock().enter(WebConsoleImportPhase::Running);
+        import.state.lock().enter(ImportPhase::Running);
         let run = async { panic!("planted") };
         import.stop_on_panic(run).await;
         let phase = import.state.lock().phase.clone();
         assert!(
-            matches!(&phase, WebConsoleImportPhase::Stopped(why) if why.contains("Internal error")),
+            matches!(&phase, ImportPhase::Stopped(why) if why.contains("Internal error")),
             "{phase:?}"
         );
     }

@@ -10,8 +10,8 @@ use crate::{
 };
 
 pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> {
-    let reading = visit.reading().await?;
-    let mut clients = apps::clients(&reading).await?;
+    let reader = visit.reader().await?;
+    let mut clients = apps::clients(&reader).await?;
     let lead = if clients.len() == APPS_MAX {
         format!("Showing the first {APPS_MAX} applications. Use the filter to find others.")
     } else {
@@ -23,7 +23,7 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
     let counts = reports.counts(&visit.caller, ids).await?;
     let mut rows = Vec::new();
     for ((_, app), count) in clients.iter().zip(counts) {
-        let groups = match reading.open_to(app).await? {
+        let groups = match reader.open_to(app).await? {
             OpenTo::Everybody if App::parse(app).needs_scope() => "Users with a scope".to_owned(),
             OpenTo::Everybody => "All users".to_owned(),
             OpenTo::Groups(groups) if groups.is_empty() => "Nobody".to_owned(),

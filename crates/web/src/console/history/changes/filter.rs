@@ -62,8 +62,8 @@ pub(super) struct Filter {
     /// Part of the object's name, in lower case.
     object: String,
     /// Username of the author, the name in an admin's certificate, or `the server`.
-    by: String,
-    /// The account with the username `by`.
+    author: String,
+    /// The account with the username `author`.
     account: Option<ChangeAuthor>,
     kind: Option<fn(&HistoryRecord) -> bool>,
     change: Option<fn(&ChangeRecord) -> bool>,
@@ -71,23 +71,23 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    pub(super) fn parse(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
+    pub(super) fn parse(visit: &Visit, reader: &Reader) -> Result<Self, ServiceError> {
         let text = |name| visit.query.get(name).trim();
-        let account = find_account(reading, text("by"))?;
+        let account = find_account(reader, text("by"))?;
         Ok(Self {
             object: text("object").to_lowercase(),
-            by: text("by").to_owned(),
+            author: text("by").to_owned(),
             account: account.map(|account| ChangeAuthor::Account(account.id)),
             kind: condition_for(&KINDS, text("kind")),
             change: condition_for(&CHANGES, text("change")),
-            before: visit.zone.time_of_picker(text("before")),
+            before: visit.zone.picker_to_time(text("before")),
         })
     }
 
     pub(super) fn matches(&self, record: &HistoryRecord) -> bool {
         let object = record.object();
         let has_name = |record: &ChangeRecord| record.name.to_lowercase().contains(&self.object);
-        (self.by.is_empty() || self.matches_author(record.stamp()))
+        (self.author.is_empty() || self.matches_author(record.stamp()))
             && self.kind.is_none_or(|is_kind| is_kind(record))
             && self
                 .change
@@ -96,10 +96,10 @@ impl Filter {
     }
 
     fn matches_author(&self, stamp: &ChangeMetadata) -> bool {
-        if self.by == ChangeMetadata::SERVER_LABEL {
+        if self.author == ChangeMetadata::SERVER_LABEL {
             return stamp.is_by_server();
         }
-        matches!(&stamp.actor, ChangeAuthor::Admin(name) if name.as_str() == self.by)
+        matches!(&stamp.actor, ChangeAuthor::Admin(name) if name.as_str() == self.author)
             || Some(&stamp.actor) == self.account.as_ref()
     }
 }

@@ -40,7 +40,7 @@ pub(super) enum ListColumn {
 }
 
 impl ListColumn {
-    const OF_ACCOUNTS: [Self; 7] = [
+    const ACCOUNT_COLUMNS: [Self; 7] = [
         Self::Username,
         Self::FullName,
         Self::Email,
@@ -49,7 +49,7 @@ impl ListColumn {
         Self::Mfa,
         Self::LastLogin,
     ];
-    const OF_GROUPS: [Self; 5] = [
+    const GROUP_COLUMNS: [Self; 5] = [
         Self::GroupName,
         Self::Description,
         Self::Members,
@@ -60,29 +60,32 @@ impl ListColumn {
     /// The columns of a list whose values the visitor may see.
     pub(super) fn visible(
         visit: &Visit,
-        reading: &Reader,
+        reader: &Reader,
         kind: ListKind,
     ) -> Result<Vec<Self>, ServiceError> {
         if kind == ListKind::Groups {
             let is_visible = |column: &Self| visit.is_staff() || column.is_sortable();
-            return Ok(Self::OF_GROUPS.into_iter().filter(is_visible).collect());
+            return Ok(Self::GROUP_COLUMNS.into_iter().filter(is_visible).collect());
         }
         let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role));
         let is_visible = |column: &Self| match (column, column.attribute()) {
             (Self::FullName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
-            (_, Some(attribute)) => reading.shows_of_users(attribute),
+            (_, Some(attribute)) => reader.shows_of_users(attribute),
             (Self::LastLogin, _) => shows_logins,
-            (Self::State, _) => reading.shows_of_users(DISABLED),
-            (Self::Mfa, _) => reading.shows_of_users(SECOND_FACTORS),
+            (Self::State, _) => reader.shows_of_users(DISABLED),
+            (Self::Mfa, _) => reader.shows_of_users(SECOND_FACTORS),
             _ => true,
         };
-        Ok(Self::OF_ACCOUNTS.into_iter().filter(is_visible).collect())
+        Ok(Self::ACCOUNT_COLUMNS
+            .into_iter()
+            .filter(is_visible)
+            .collect())
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
-        Self::OF_ACCOUNTS
+        Self::ACCOUNT_COLUMNS
             .into_iter()
-            .chain(Self::OF_GROUPS)
+            .chain(Self::GROUP_COLUMNS)
             .find(|column| column.as_str() == text && column.is_sortable())
     }
 
@@ -139,10 +142,10 @@ impl ListColumn {
     pub(super) fn cell(
         self,
         language: Language,
-        reading: &Reader,
+        reader: &Reader,
         object: &DirectoryObject,
     ) -> Result<HtmlTableCell, ServiceError> {
-        Ok(match (self, AccountState::for_account(reading, object)) {
+        Ok(match (self, AccountState::for_account(reader, object)) {
             (Self::State, Some(state)) => HtmlTableCell::badge(state.badge(language)),
             (Self::Mfa, _) if has_second_factor(object) => {
                 HtmlTableCell::badge(Tone::Good.badge(language.text("desk-on")))
@@ -150,17 +153,13 @@ impl ListColumn {
             (Self::Roles, _) => HtmlTableCell::lines(role_labels(language, object)),
             _ => HtmlTableCell {
                 is_clipped: self == Self::Email,
-                ..HtmlTableCell::lines(self.lines(reading, object)?)
+                ..HtmlTableCell::lines(self.lines(reader, object)?)
             },
         })
     }
 
     /// The English texts of an object's cell in this column.
-    fn lines(
-        self,
-        reading: &Reader,
-        object: &DirectoryObject,
-    ) -> Result<Vec<String>, ServiceError> {
+    fn lines(self, reader: &Reader, object: &DirectoryObject) -> Result<Vec<String>, ServiceError> {
         Ok(match (self, self.attribute()) {
             (_, Some(attribute)) => {
                 let values = object.values(attribute).iter().take(VALUES_MAX);
@@ -168,11 +167,11 @@ impl ListColumn {
                     .map(|value| shortened(&value.to_string(), CHARS_MAX))
                     .collect()
             }
-            (Self::State, _) => AccountState::for_account(reading, object)
+            (Self::State, _) => AccountState::for_account(reader, object)
                 .map(|state| state.label(Language::ENGLISH).to_owned())
                 .into_iter()
                 .collect(),
-            (Self::LastLogin, _) => reading
+            (Self::LastLogin, _) => reader
                 .last_login(&object.id)?
                 .map(day)
                 .into_iter()
@@ -182,7 +181,7 @@ impl ListColumn {
                 .into_iter()
                 .collect(),
             (Self::Members, _) => {
-                let step = reading.members_step(&object.id, None, MEMBERS_MAX)?;
+                let step = reader.members_step(&object.id, None, MEMBERS_MAX)?;
                 let more = if step.next.is_some() { "+" } else { "" };
                 vec![format!("{}{more}", step.members.len())]
             }
@@ -193,7 +192,7 @@ impl ListColumn {
                         break;
                     }
                     let app = value.to_string().parse().ok();
-                    let app = app.map(|id| reading.object(&id)).transpose()?.flatten();
+                    let app = app.map(|id| reader.object(&id)).transpose()?.flatten();
                     names.extend(app.map(|app| apps::display_name(&app).to_owned()));
                 }
                 let more = if object.values(OPENS_APP).len() > VALUES_MAX {
@@ -212,13 +211,13 @@ impl ListColumn {
     /// their index.
     pub(super) fn key(
         self,
-        reading: &Reader,
+        reader: &Reader,
         object: &DirectoryObject,
     ) -> Result<String, ServiceError> {
         if self == Self::Username {
             return Ok(object.name().to_ascii_lowercase());
         }
-        let mut key = match self.lines(reading, object)?.into_iter().next() {
+        let mut key = match self.lines(reader, object)?.into_iter().next() {
             Some(first) => first,
             // A missing last login sorts first, as the oldest. Other empty cells sort last.
             None if self == Self::LastLogin => String::new(),
@@ -258,14 +257,14 @@ impl AccountState {
     ];
 
     /// The state of an account. `None` for a group, and if the visitor may not see it.
-    pub(crate) fn for_account(reading: &Reader, object: &DirectoryObject) -> Option<Self> {
-        let is_visible = object.kind.is_account() && reading.shows(object, DISABLED);
+    pub(crate) fn for_account(reader: &Reader, object: &DirectoryObject) -> Option<Self> {
+        let is_visible = object.kind.is_account() && reader.shows(object, DISABLED);
         is_visible.then(|| {
             if object.is_set(DISABLED) {
                 Self::Disabled
-            } else if !reading.lets_in(object) {
+            } else if !reader.lets_in(object) {
                 Self::OutsideValidity
-            } else if object.is_locked(reading.now()) {
+            } else if object.is_locked(reader.now()) {
                 Self::Locked
             } else if has_credential(object) {
                 Self::Active

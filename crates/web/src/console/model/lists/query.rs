@@ -100,7 +100,7 @@ impl ListQuery {
         }
     }
 
-    pub(super) fn is_of_groups(&self) -> bool {
+    pub(super) fn lists_groups(&self) -> bool {
         self.kind == ListKind::Groups
     }
 
@@ -112,7 +112,7 @@ impl ListQuery {
     /// The column by which the list is sorted. `None` for a text search, which lists the best
     /// matches first.
     pub(super) fn sorted_by(&self) -> Option<ListColumn> {
-        let name = if self.is_of_groups() {
+        let name = if self.lists_groups() {
             ListColumn::GroupName
         } else {
             ListColumn::Username
@@ -151,7 +151,7 @@ impl ListQuery {
     }
 
     /// The indexable conditions of the list. `None` if there is no group of the given name.
-    pub(super) fn filter(&self, reading: &Reader) -> Result<Option<SearchFilter>, ServiceError> {
+    pub(super) fn filter(&self, reader: &Reader) -> Result<Option<SearchFilter>, ServiceError> {
         let kinds = if self.includes_all_accounts {
             ObjectKind::ACCOUNTS
         } else {
@@ -161,25 +161,25 @@ impl ListQuery {
         for word in WildcardTextPattern::search_words(&self.text) {
             let rows = SEARCHED
                 .iter()
-                .filter_map(|name| reading.schema().by_name(name).ok());
+                .filter_map(|name| reader.schema().by_name(name).ok());
             let rows = rows.filter(|row| row.kinds.iter().any(|kind| kinds.contains(kind)));
             let like = rows.map(|row| {
                 let like = SearchFilter::Like {
                     attribute: row.number,
                     like: word.clone(),
                 };
-                if kinds != ObjectKind::USERS || reading.shows_of_users(row.number) {
+                if kinds != ObjectKind::USERS || reader.shows_of_users(row.number) {
                     return like;
                 }
                 // A hidden attribute can match only the visitor's own account. Stating this lets
                 // the search use the index.
-                let own = SearchFilter::Ids(reading.own_id().into_iter().collect());
+                let own = SearchFilter::Ids(reader.own_id().into_iter().collect());
                 SearchFilter::And(vec![own, like])
             });
             filter.push(SearchFilter::Or(like.collect()));
         }
         if !self.group.is_empty() {
-            let Some(group) = find_group(reading, &self.group)? else {
+            let Some(group) = find_group(reader, &self.group)? else {
                 return Ok(None);
             };
             filter.push(SearchFilter::MemberOf {
@@ -196,13 +196,13 @@ impl ListQuery {
         let last_login = LastLogin::CHOICES
             .iter()
             .find(|(value, ..)| *value == self.last_login);
-        filter.extend(last_login.map(|(.., condition)| condition.filter(reading.now())));
+        filter.extend(last_login.map(|(.., condition)| condition.filter(reader.now())));
         Ok(Some(SearchFilter::And(filter)))
     }
 
     /// Checks the conditions that no search filter expresses: an account's type and state.
-    pub(super) fn accepts(&self, reading: &Reader, object: &DirectoryObject) -> bool {
+    pub(super) fn accepts(&self, reader: &Reader, object: &DirectoryObject) -> bool {
         (self.includes_all_accounts || ListKind::for_object(object) == Some(self.kind))
-            && (self.state.is_none() || self.state == AccountState::for_account(reading, object))
+            && (self.state.is_none() || self.state == AccountState::for_account(reader, object))
     }
 }

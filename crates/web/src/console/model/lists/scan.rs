@@ -21,7 +21,7 @@ const FIRST_ID: ObjectId = ObjectId::from_bytes([0; 16]);
 
 /// The objects on a page of a list.
 #[derive(Default)]
-pub(crate) struct FoundPage {
+pub(crate) struct ListPage {
     pub(crate) objects: Vec<DirectoryObject>,
     /// Position after which the list continues. `None` at its end.
     pub(super) next: Option<ListPosition>,
@@ -39,7 +39,7 @@ pub(super) struct ListPosition {
 
 /// Finds up to `limit` objects of some kinds by a part of their name, the best matches first.
 pub(crate) async fn by_text(
-    reading: &Reader,
+    reader: &Reader,
     kinds: &[ObjectKind],
     text: &str,
     limit: usize,
@@ -54,44 +54,44 @@ pub(crate) async fn by_text(
         text: text.to_owned(),
         ..ListQuery::default()
     };
-    match query.filter(reading)? {
-        Some(filter) => Ok(find(reading, &query, filter, None, limit).await?.objects),
+    match query.filter(reader)? {
+        Some(filter) => Ok(find(reader, &query, filter, None, limit).await?.objects),
         None => Ok(Vec::new()),
     }
 }
 
 /// Finds the first accounts that match a filter, in the order of their usernames.
 pub(crate) async fn by_filter(
-    reading: &Reader,
+    reader: &Reader,
     filter: SearchFilter,
     limit: usize,
-) -> Result<FoundPage, ServiceError> {
+) -> Result<ListPage, ServiceError> {
     let query = ListQuery {
         includes_all_accounts: true,
         ..ListQuery::default()
     };
-    find(reading, &query, filter, None, limit).await
+    find(reader, &query, filter, None, limit).await
 }
 
 /// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the
 /// query.
 pub(super) async fn find(
-    reading: &Reader,
+    reader: &Reader,
     query: &ListQuery,
     filter: SearchFilter,
     after: Option<ListPosition>,
     limit: usize,
-) -> Result<FoundPage, ServiceError> {
+) -> Result<ListPage, ServiceError> {
     let after_id = match &after {
         Some(position) if query.sorted_by().is_none() => Some(position.id),
         Some(_) | None => None,
     };
-    let search = reading.search(filter, after_id).await?;
+    let search = reader.search(filter, after_id).await?;
     // Service accounts are few among the usernames, so the search index finds them sooner.
     let follows_usernames =
         search.is_scan() && !query.is_descending && query.kind != ListKind::ServiceAccounts;
     let scan = ListScan {
-        reading,
+        reader,
         query,
         search,
         limit,
@@ -105,7 +105,7 @@ pub(super) async fn find(
 }
 
 struct ListScan<'a> {
-    reading: &'a Reader,
+    reader: &'a Reader,
     query: &'a ListQuery,
     search: RunningDirectorySearch,
     limit: usize,
@@ -122,12 +122,12 @@ impl ListScan<'_> {
 
     /// Lists the objects whose names begin with the text, and then the other matches in the order
     /// of their ids. The search index finds them, so the page is always complete.
-    async fn by_relevance(mut self, is_first_page: bool) -> Result<FoundPage, ServiceError> {
+    async fn by_relevance(mut self, is_first_page: bool) -> Result<ListPage, ServiceError> {
         let mut objects = Vec::new();
         for (attribute, prefix) in self.prefixes() {
-            let found =
-                self.reading
-                    .find_by_prefix(&self.search, attribute, &prefix, self.limit)?;
+            let found = self
+                .reader
+                .find_by_prefix(&self.search, attribute, &prefix, self.limit)?;
             self.add_new(&mut objects, found);
         }
         // The scan finds these objects again, but only the first page shows them.
@@ -137,7 +137,7 @@ impl ListScan<'_> {
         }
         while objects.len() < self.limit && !self.search.has_ended() {
             let mut found = self
-                .reading
+                .reader
                 .next(&mut self.search, self.limit - objects.len())
                 .await?;
             found.retain(|object| !by_prefix.contains(&object.id));
@@ -149,7 +149,7 @@ impl ListScan<'_> {
             key: String::new(),
             id: self.search.after().unwrap_or(FIRST_ID),
         });
-        Ok(FoundPage {
+        Ok(ListPage {
             objects,
             next,
             is_unfinished: false,
@@ -160,7 +160,7 @@ impl ListScan<'_> {
     /// last word as a family name.
     fn prefixes(&self) -> Vec<(AttributeNumber, String)> {
         let text = &self.query.text;
-        if self.query.is_of_groups() {
+        if self.query.lists_groups() {
             return vec![(GROUP_NAME, text.clone())];
         }
         let name =
@@ -176,25 +176,25 @@ impl ListScan<'_> {
     fn add_new(&self, objects: &mut Vec<DirectoryObject>, found: Vec<DirectoryObject>) {
         for object in found {
             let is_new = objects.iter().all(|known| known.id != object.id);
-            if is_new && objects.len() < self.limit && self.query.accepts(self.reading, &object) {
+            if is_new && objects.len() < self.limit && self.query.accepts(self.reader, &object) {
                 objects.push(object);
             }
         }
     }
 
     /// Follows the index of usernames, and stops when the page is full.
-    async fn by_username(mut self, after: Option<ListPosition>) -> Result<FoundPage, ServiceError> {
+    async fn by_username(mut self, after: Option<ListPosition>) -> Result<ListPage, ServiceError> {
         let mut objects = Vec::new();
         let mut name = after.map(|cursor| cursor.key).unwrap_or_default();
         while objects.len() <= self.limit && self.should_continue() {
             let found = self
-                .reading
+                .reader
                 .next_by_username(&mut self.search, &mut name)
                 .await?;
             objects.extend(
                 found
                     .into_iter()
-                    .filter(|object| self.query.accepts(self.reading, object)),
+                    .filter(|object| self.query.accepts(self.reader, object)),
             );
         }
         let is_full = objects.len() > self.limit;
@@ -204,7 +204,7 @@ impl ListScan<'_> {
             Some(_) | None => name,
         };
         let has_more = is_full || !self.search.has_ended();
-        Ok(FoundPage {
+        Ok(ListPage {
             next: has_more.then_some(ListPosition {
                 key,
                 id: ObjectId::from_bytes([0xff; 16]),
@@ -220,7 +220,7 @@ impl ListScan<'_> {
         mut self,
         column: ListColumn,
         after: Option<ListPosition>,
-    ) -> Result<FoundPage, ServiceError> {
+    ) -> Result<ListPage, ServiceError> {
         let is_descending = self.query.is_descending;
         let compare = |one: &ListPosition, other: &ListPosition| {
             if is_descending {
@@ -231,9 +231,9 @@ impl ListScan<'_> {
         };
         let mut first: Vec<(ListPosition, DirectoryObject)> = Vec::new();
         while self.should_continue() {
-            for object in self.reading.next(&mut self.search, usize::MAX).await? {
+            for object in self.reader.next(&mut self.search, usize::MAX).await? {
                 let position = ListPosition {
-                    key: column.key(self.reading, &object)?,
+                    key: column.key(self.reader, &object)?,
                     id: object.id,
                 };
                 let is_after_cursor = after
@@ -243,7 +243,7 @@ impl ListScan<'_> {
                     first.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
                 if is_after_cursor
                     && index <= self.limit
-                    && self.query.accepts(self.reading, &object)
+                    && self.query.accepts(self.reader, &object)
                 {
                     first.truncate(self.limit);
                     first.insert(index, (position, object));
@@ -256,7 +256,7 @@ impl ListScan<'_> {
             Some((position, _)) if has_more => Some(position.clone()),
             Some(_) | None => None,
         };
-        Ok(FoundPage {
+        Ok(ListPage {
             next,
             objects: first.into_iter().map(|(_, object)| object).collect(),
             is_unfinished: !self.search.has_ended(),

@@ -129,14 +129,14 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         Ok(action) => action,
         Err(_) => return reject(page, "choose an action"),
     };
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let is_all = form.get("scope") == "all";
     let accounts = if is_all {
-        all_matching(&reading, &query).await?
+        all_matching(&reader, &query).await?
     } else {
-        selected(&reading, kind, form)?
+        selected(&reader, kind, form)?
     };
-    let group = match find_group(&reading, form.get("to-group"))? {
+    let group = match find_group(&reader, form.get("to-group"))? {
         Some(group) if action == SelectionAction::AddToGroup => Some(group),
         Some(_) | None => None,
     };
@@ -154,10 +154,10 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         return reject(page, why);
     }
     if action == SelectionAction::Export {
-        let records = export(&reading, &accounts).await?;
+        let records = export(&reader, &accounts).await?;
         return Ok(Reply::csv("accounts.csv", records));
     }
-    drop(reading);
+    drop(reader);
     if (is_all || action.is_destructive()) && form.find("confirmed").is_none() {
         let (own, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()
@@ -198,22 +198,22 @@ fn is_skipped(visit: &Visit, action: SelectionAction, account: &DirectoryObject)
 
 /// Invites the selected accounts at once, or all that match after a confirmation.
 async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError> {
-    let reading = visit.reading().await?;
+    let reader = visit.reader().await?;
     let action = invitations::Action::Invite;
     if visit.form.get("scope") != "all" {
-        let accounts = selected(&reading, query.kind, &visit.form)?;
+        let accounts = selected(&reader, query.kind, &visit.form)?;
         let accounts = account_selectors(accounts.iter().map(|account| account.id));
-        drop(reading);
+        drop(reader);
         return invitations::execute(visit, action, &accounts).await;
     }
-    let accounts = match query.filter(&reading)? {
+    let accounts = match query.filter(&reader)? {
         Some(filter) => {
-            invitations::matching(&reading, filter, |account| query.accepts(&reading, account))
+            invitations::matching(&reader, filter, |account| query.accepts(&reader, account))
                 .await?
         }
         None => Vec::new(),
     };
-    drop(reading);
+    drop(reader);
     let hidden = ["list", ACTION, "scope"].map(|name| (name, visit.form.get(name).to_owned()));
     let form = PageForm {
         to: query.kind.selection_url().into(),
@@ -225,7 +225,7 @@ async fn invite(visit: &Visit, query: &ListQuery) -> Result<Reply, ServiceError>
 
 /// Returns the selected accounts, except those that were deleted or have left the list meanwhile.
 fn selected(
-    reading: &Reader,
+    reader: &Reader,
     kind: ListKind,
     form: &FormValues,
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
@@ -235,7 +235,7 @@ fn selected(
         .filter_map(|id| id.parse().ok());
     let found = ids
         .take(ACCOUNTS_MAX + 1)
-        .map(|id| reading.find(&ObjectSelector::AccountId(id)));
+        .map(|id| reader.find(&ObjectSelector::AccountId(id)));
     let mut accounts: Vec<_> = found
         .filter_map(Result::transpose)
         .collect::<Result<_, _>>()?;
@@ -244,16 +244,16 @@ fn selected(
 }
 
 async fn all_matching(
-    reading: &Reader,
+    reader: &Reader,
     query: &ListQuery,
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
     let query = ListQuery {
         is_complete: true,
         ..query.clone()
     };
-    Ok(match query.filter(reading)? {
+    Ok(match query.filter(reader)? {
         Some(filter) => {
-            scan::find(reading, &query, filter, None, ACCOUNTS_MAX + 1)
+            scan::find(reader, &query, filter, None, ACCOUNTS_MAX + 1)
                 .await?
                 .objects
         }
@@ -420,15 +420,15 @@ fn count(accounts: usize) -> String {
 
 /// Turns accounts into records of CSV that an import reads.
 async fn export(
-    reading: &Reader,
+    reader: &Reader,
     accounts: &[DirectoryObject],
 ) -> Result<Vec<Vec<String>>, ServiceError> {
-    let names = attributes(reading.schema()).map(|row| &*row.name);
+    let names = attributes(reader.schema()).map(|row| &*row.name);
     let mut records = vec![names.chain([KIND, "id"]).map(str::to_owned).collect()];
     let mut last_yield = Instant::now();
     for account in accounts {
         let cells =
-            attributes(reading.schema()).map(|row| fields::format_values(reading, row, account));
+            attributes(reader.schema()).map(|row| fields::format_values(reader, row, account));
         let mut cells = cells.collect::<Result<Vec<_>, ServiceError>>()?;
         let kind = if account.kind == ObjectKind::Service {
             SERVICE
@@ -437,7 +437,7 @@ async fn export(
         };
         cells.extend([kind.to_owned(), account.id.to_string()]);
         records.push(cells);
-        reading.yield_after_long_work(&mut last_yield).await;
+        reader.yield_after_long_work(&mut last_yield).await;
     }
     Ok(records)
 }

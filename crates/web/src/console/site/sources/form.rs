@@ -60,7 +60,7 @@ async fn answer(
         ldap_fields(&mut bound, ldap, has_secret);
         bound
             .flag("skip-test", "Save without testing", &mut skip_test)
-            .first_of("Saving");
+            .legend("Saving");
         if visit.web.issuer().is_none() {
             let warning = "a bind password can be saved only after single sign-on is set up, on the Appearance page";
             page = page.with_warnings(&[warning.to_owned()]);
@@ -111,7 +111,7 @@ fn with_test_results(mut page: Page, results: Vec<String>) -> Page {
 fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_secret: bool) {
     bound
         .lines("urls", "Server URLs", &mut ldap.urls)
-        .first_of("Connection")
+        .legend("Connection")
         .require()
         .help("Replicas of one directory, one per line, such as ldaps://dc1.example.org. An ldap:// URL uses StartTLS.");
     let mut ca = ldap.ca.clone();
@@ -131,7 +131,7 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
     bound.add(site::secret_field("Bind password", has_secret));
     bound
         .text("base", "Search base", &mut ldap.base)
-        .first_of("Users and groups")
+        .legend("Users and groups")
         .help("Leave it empty to use the base DN that the LDAP server reports.");
     let help = "An LDAP filter (RFC 4515). Leave it empty for the default.";
     bound
