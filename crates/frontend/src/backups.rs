@@ -104,20 +104,20 @@ impl Frontend {
                 .map(|place| place.time_ms / 1000);
             times.max().unwrap_or_default().cast_signed()
         };
-        self.metrics
+        let metrics = &self.metrics;
+        metrics
             .complete_backup_time
             .set(newest(|place| !place.lacks_secret));
-        self.metrics
+        metrics
             .remote_backup_time
             .set(newest(|place| !place.lacks_secret && place.is_remote));
-        if let Some(place) = places
-            .get(&PlaceKind::Directory)
-            .filter(|place| place.time_ms > 0)
+        if let Some(place) = places.get(&PlaceKind::Directory)
+            && place.time_ms > 0
         {
-            self.metrics
+            metrics
                 .backup_time
                 .set((place.time_ms / 1000).cast_signed());
-            self.metrics.backup_bytes.set(place.bytes.cast_signed());
+            metrics.backup_bytes.set(place.bytes.cast_signed());
         }
     }
 }

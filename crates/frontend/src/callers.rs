@@ -68,9 +68,8 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     let (scheme, credentials) = header.split_once(' ').ok_or(AccessDenied::MalformedLogin)?;
     if scheme.eq_ignore_ascii_case("bearer") {
         let token = PresentedToken::parse(credentials.trim()).ok_or(AccessDenied::WrongToken)?;
-        let username = None;
         return Ok(LoginCredentials::Token {
-            login_name: username,
+            login_name: None,
             token,
             purpose: TokenPurpose::Program,
         });
@@ -87,13 +86,10 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     let (username, password) = decode().ok_or(AccessDenied::MalformedLogin)?;
     // An invalid username or password cannot belong to an account, so the client gets the same
     // error as for a wrong password.
-    match (
-        LoginCredentials::parse_name(&username),
-        ClearTextPassword::presented(&password),
-    ) {
-        (Some(username), Ok(password)) => Ok(LoginCredentials::new(username, password)),
-        (None, _) | (_, Err(_)) => Err(AccessDenied::WrongPassword),
-    }
+    let username = LoginCredentials::parse_name(&username).ok_or(AccessDenied::WrongPassword)?;
+    let password =
+        ClearTextPassword::presented(&password).map_err(|_| AccessDenied::WrongPassword)?;
+    Ok(LoginCredentials::new(username, password))
 }
 
 #[cfg(test)]

@@ -137,9 +137,9 @@ impl Frontend {
         request: &ChangeCertificatesRequest,
     ) -> Result<(), SsoUpdateError> {
         let edit = |certificates: &mut Certificates| {
-            if let Some(wanted) = &request.acme {
+            if let Some(requested) = &request.acme {
                 let mut acme = certificates.acme.take().unwrap_or_default();
-                acme.configure(self.acme_settings(wanted, request, &acme.settings)?);
+                acme.configure(self.acme_settings(requested, request, &acme.settings)?);
                 certificates.acme = Some(acme);
             }
             if request.renew_now {
@@ -150,16 +150,13 @@ impl Frontend {
                 certificates.acme = None;
             }
             if !request.ca_key.is_empty() {
-                certificates.ca_key = request
-                    .ca_key
-                    .iter()
-                    .map(sealed_key)
-                    .collect::<Result<_, _>>()?;
+                let keys = request.ca_key.iter().map(sealed_key);
+                certificates.ca_key = keys.collect::<Result<_, _>>()?;
             }
-            certificates.is_only_ca_key = request
+            let is_only = request
                 .is_only_ca_key
-                .unwrap_or(certificates.is_only_ca_key)
-                && !certificates.ca_key.is_empty();
+                .unwrap_or(certificates.is_only_ca_key);
+            certificates.is_only_ca_key = is_only && !certificates.ca_key.is_empty();
             if !request.ca_key.is_empty() {
                 self.check_ca_key(certificates)?;
             }
@@ -265,11 +262,8 @@ impl Frontend {
     }
 
     fn check_ca_key(&self, certificates: &Certificates) -> Result<(), SsoUpdateError> {
-        if !certificates
-            .ca_key
-            .iter()
-            .all(|key| self.expiry.trusts(&key.ca_fingerprint))
-        {
+        let is_trusted = |key: &SealedKey| self.expiry.trusts(&key.ca_fingerprint);
+        if !certificates.ca_key.iter().all(is_trusted) {
             return Err(invalid(
                 "ca_key",
                 "this key belongs to a CA that the servers do not trust",
@@ -304,11 +298,8 @@ impl Frontend {
         let (HolderName::Server(server), Some(signed)) = (issuance.holder, issuance.renewed) else {
             return Err(mismatch());
         };
-        if !new
-            .certificates
-            .iter()
-            .all(|renewal| have_same_original(first, renewal))
-        {
+        let is_related = |renewal: &Vec<u8>| have_same_original(first, renewal);
+        if !new.certificates.iter().all(is_related) {
             return Err(mismatch());
         }
         // Keep the stored renewals: the server may be using them, and replacing them would revoke
@@ -369,13 +360,13 @@ impl Frontend {
 
     fn acme_settings(
         &self,
-        wanted: &proto::AcmeSettings,
+        requested: &proto::AcmeSettings,
         request: &ChangeCertificatesRequest,
         stored: &AcmeSettings,
     ) -> Result<AcmeSettings, SsoUpdateError> {
         let keys = self.service.certificates().acme_keys()?;
-        let eab_key = check_acme(keys.host(), wanted, &request.eab_key)?;
-        let directory = match wanted.directory.as_str() {
+        let eab_key = check_acme(keys.host(), requested, &request.eab_key)?;
+        let directory = match requested.directory.as_str() {
             "" => LETS_ENCRYPT,
             directory => directory,
         };
@@ -385,11 +376,11 @@ impl Frontend {
                 "you must accept the CA's terms of service",
             ));
         }
-        let eab_key = if wanted.eab_id.is_empty() {
+        let eab_key = if requested.eab_id.is_empty() {
             Vec::new()
         } else if !eab_key.is_empty() {
             keys.wrap(&eab_key)
-        } else if directory == stored.directory && wanted.eab_id == stored.eab_id {
+        } else if directory == stored.directory && requested.eab_id == stored.eab_id {
             stored.eab_key.clone()
         } else {
             return Err(invalid(
@@ -399,11 +390,11 @@ impl Frontend {
         };
         Ok(AcmeSettings {
             directory: directory.to_owned(),
-            email: wanted.email.clone(),
-            root: wanted.root.clone(),
-            eab_id: wanted.eab_id.clone(),
+            email: requested.email.clone(),
+            root: requested.root.clone(),
+            eab_id: requested.eab_id.clone(),
             eab_key,
-            profile: wanted.profile.clone(),
+            profile: requested.profile.clone(),
         })
     }
 }
@@ -441,14 +432,11 @@ pub fn check_acme(
             "the ACME directory must be an https:// URL",
         ));
     }
-    if !settings.email.is_empty() {
-        let address = AttributeSyntax::Mail.parse(&settings.email);
-        address.map_err(|why| {
-            invalid(
-                "acme.email",
-                format!("the contact email address is invalid: {why}"),
-            )
-        })?;
+    if !settings.email.is_empty()
+        && let Err(why) = AttributeSyntax::Mail.parse(&settings.email)
+    {
+        let why = format!("the contact email address is invalid: {why}");
+        return Err(invalid("acme.email", why));
     }
     if !settings.root.is_empty() {
         let root = client_trusting(&settings.root);

@@ -44,7 +44,7 @@ impl Frontend {
         let stored = certificates.stored()?;
         for own in servers
             .iter_mut()
-            .filter_map(|server| server.certificates.as_mut())
+            .flat_map(|server| &mut server.certificates)
         {
             own.has_renewals = self.has_renewals(&stored, &own.server, &own.certificate)?;
         }
@@ -72,15 +72,13 @@ impl Frontend {
         let mut admins_without_recovery = Vec::new();
         for admin in &admins {
             let factors = self.service.factors();
-            if factors
-                .working_methods(&admin.id, self.email().is_some())?
-                .gap
-                .is_some()
-            {
+            let methods = factors.working_methods(&admin.id, self.email().is_some())?;
+            if methods.gap.is_some() {
                 admins_without_recovery.push(admin.name().to_owned());
             }
         }
         let backup_keys = self.backup_recipients(&report)?;
+        let site = self.service.sso().site()?;
         let now = self.clock.now();
         Ok(findings::judge(&Facts {
             now,
@@ -107,23 +105,15 @@ impl Frontend {
             backup_key_opens_ca: stored.is_sealed_to(&backup_keys),
             backup_gap: self.backup_gap(&report.places),
             archive_problem: report.places.iter().find_map(|place| {
-                Some(format!(
-                    "{} at {}: {}",
-                    place.location,
-                    place.server,
-                    backups::archive_problem(place, now)?
-                ))
+                let problem = backups::archive_problem(place, now)?;
+                Some(format!("{} at {}: {problem}", place.location, place.server))
             }),
             backup_error: report
                 .places
                 .iter()
                 .find(|place| !place.error.is_empty())
                 .cloned(),
-            has_site_email: self
-                .service
-                .sso()
-                .site()?
-                .is_some_and(|site| site.mail.is_some()),
+            has_site_email: site.is_some_and(|site| site.mail.is_some()),
             has_admin_email: has_admin_email
                 || stored
                     .acme

@@ -38,11 +38,8 @@ impl Frontend {
         account: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
-        let reset = self
-            .service
-            .factors()
-            .reset(caller, account, request)
-            .await?;
+        let factors = self.service.factors();
+        let reset = factors.reset(caller, account, request).await?;
         let outcome = self.notify_owner(caller, &reset.value).await;
         Ok((reset, outcome))
     }
@@ -55,16 +52,10 @@ impl Frontend {
         account: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
-        let reset = self
-            .service
-            .factors()
-            .reset(caller, account, request)
-            .await?;
-        let outcome = if self
-            .service
-            .accounts()
-            .awaits_reinvitation(&reset.value.account)?
-        {
+        let factors = self.service.factors();
+        let reset = factors.reset(caller, account, request).await?;
+        let accounts = self.service.accounts();
+        let outcome = if accounts.awaits_reinvitation(&reset.value.account)? {
             FactorResetEmailOutcome::NotNeeded
         } else {
             self.notify_owner(caller, &reset.value).await

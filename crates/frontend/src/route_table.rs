@@ -59,11 +59,11 @@ impl<T: Copy> HttpRouteTable<T> {
 fn match_path<'a>(path: &str, segments: &[&'a str]) -> Option<&'a str> {
     let mut parameter = "";
     let mut given = segments.iter();
-    for wanted in path.split('/') {
+    for expected in path.split('/') {
         let segment = given.next()?;
-        if wanted.starts_with('{') {
+        if expected.starts_with('{') {
             parameter = segment;
-        } else if wanted != *segment {
+        } else if expected != *segment {
             return None;
         }
     }

@@ -3,7 +3,7 @@
 
 mod messages;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use prost::Message as _;
 use quorid_api::proto::{ServerStatus, SiteReport};
@@ -29,7 +29,7 @@ pub struct ClusterStatusReport {
     pub cluster: Arc<ObservedCluster>,
     /// Members of the cluster, ordered by server id.
     pub members: Vec<ClusterMemberStatusReport>,
-    asked: Instant,
+    requested_at: Instant,
 }
 
 /// Member of the Raft cluster with its status, or with the reason why the server sent no status.
@@ -52,14 +52,9 @@ pub struct ServerStatusReport {
 impl ClusterStatusReport {
     /// Highest Raft log index that any server knows to be committed.
     pub fn committed(&self) -> u64 {
-        let reports = self
-            .members
-            .iter()
-            .filter_map(|member| member.status_report.as_ref().ok());
-        reports
-            .map(|report| report.status.committed_index)
-            .max()
-            .unwrap_or(0)
+        let reports = self.members.iter().flat_map(|member| &member.status_report);
+        let indexes = reports.map(|report| report.status.committed_index);
+        indexes.max().unwrap_or(0)
     }
 
     /// Email and backups at all servers that answer.
@@ -129,31 +124,32 @@ impl Frontend {
         let mut last = self.servers.0.lock().await;
         let cluster = Arc::clone(&self.service.cluster().watch().borrow());
         let is_fresh = |report: &&Arc<ClusterStatusReport>| {
-            report.asked.elapsed() < age_max && report.cluster == cluster
+            report.requested_at.elapsed() < age_max && report.cluster == cluster
         };
         if let Some(cached) = last.as_ref().filter(is_fresh) {
             return Ok(Arc::clone(cached));
         }
-        let asked = Instant::now();
-        let mut answers = self.service.cluster().ask_others().await;
-        let members = cluster.servers.iter().map(|member| {
-            let index = answers.iter().position(|(id, _)| *id == member.id);
-            let response = match index.map(|index| answers.swap_remove(index).1) {
-                _ if member.id == cluster.this => Ok(self.own_report()?),
-                Some(response) => response.and_then(read),
-                None => Err("it has only just joined the cluster".to_owned()),
+        let requested_at = Instant::now();
+        let answers = self.service.cluster().ask_others().await;
+        let mut answers: BTreeMap<_, _> = answers.into_iter().collect();
+        let mut members = Vec::new();
+        for member in cluster.servers.iter().cloned() {
+            let status_report = if member.id == cluster.this {
+                Ok(self.own_report()?)
+            } else if let Some(answer) = answers.remove(&member.id) {
+                answer.and_then(read)
+            } else {
+                Err("it has only just joined the cluster".to_owned())
             };
-            let member = member.clone();
-            Ok(ClusterMemberStatusReport {
+            members.push(ClusterMemberStatusReport {
                 member,
-                status_report: response,
-            })
-        });
-        let members = members.collect::<Result<_, ServiceError>>()?;
+                status_report,
+            });
+        }
         let all = Arc::new(ClusterStatusReport {
             cluster,
             members,
-            asked,
+            requested_at,
         });
         *last = Some(Arc::clone(&all));
         Ok(all)

@@ -71,10 +71,8 @@ impl Frontend {
             site.mail = Some(self.checked_email(email, request, stored.mail).await?);
         }
         if let Some(backups) = &request.backups {
-            site.backups = Some(
-                self.checked_backups(backups, request, stored.backups)
-                    .await?,
-            );
+            let schedule = self.checked_backups(backups, request, stored.backups);
+            site.backups = Some(schedule.await?);
         }
         let update = SsoUpdate {
             site,
@@ -85,14 +83,14 @@ impl Frontend {
 
     async fn checked_email(
         &self,
-        wanted: &proto::MailSettings,
+        requested: &proto::MailSettings,
         request: &ChangeSiteRequest,
         stored: Option<SiteEmail>,
     ) -> Result<Option<SiteEmail>, SsoUpdateError> {
-        if *wanted == proto::MailSettings::default() {
+        if *requested == proto::MailSettings::default() {
             return Ok(None);
         }
-        let mut email = site_email(wanted.clone());
+        let mut email = site_email(requested.clone());
         let settings = EmailSettings::parse(&email, Language::default())
             .map_err(|error| invalid(error.key, error))?;
         let mut secret = Zeroizing::default();
@@ -108,10 +106,8 @@ impl Frontend {
             (secret, email.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
         }
         let failed = |why: String| {
-            invalid(
-                "mail.server",
-                format!("the mail server {} does not work: {why}", email.server),
-            )
+            let why = format!("the mail server {} does not work: {why}", email.server);
+            invalid("mail.server", why)
         };
         let client = self
             .mailer
@@ -126,11 +122,11 @@ impl Frontend {
 
     async fn checked_backups(
         &self,
-        wanted: &BackupSettings,
+        requested: &BackupSettings,
         request: &ChangeSiteRequest,
         stored: BackupSchedule,
     ) -> Result<BackupSchedule, SsoUpdateError> {
-        let mut schedule = schedule(wanted)?;
+        let mut schedule = schedule(requested)?;
         let certificates = self.service.certificates().stored()?;
         let is_new_key =
             !schedule.recipients.is_empty() && schedule.recipients != stored.recipients;
@@ -144,7 +140,7 @@ impl Frontend {
                  backup set`, which re-encrypts the CA key",
             ));
         }
-        if wanted.bucket.is_empty() {
+        if requested.bucket.is_empty() {
             return Ok(schedule);
         }
         if schedule.recipients.is_empty() {
@@ -154,22 +150,22 @@ impl Frontend {
             ));
         }
         let mut bucket = Bucket {
-            url: wanted.bucket.clone(),
-            region: wanted.region.clone(),
-            access_key: wanted.access_key.clone(),
+            url: requested.bucket.clone(),
+            region: requested.region.clone(),
+            access_key: requested.access_key.clone(),
             secret: Vec::new(),
-            role: role(wanted)?,
-            is_virtual_hosted: wanted.virtual_hosted,
+            role: role(requested)?,
+            is_virtual_hosted: requested.virtual_hosted,
         };
         let mut secret = Zeroizing::default();
         if bucket.role.is_none() {
             let kept = stored
                 .bucket
-                .filter(|stored| stored.access_key == wanted.access_key);
+                .filter(|stored| stored.access_key == requested.access_key);
             let found = self.secret(&request.bucket_secret, kept.map(|kept| kept.secret))?;
             let why = "the bucket needs an access key and its secret, or a role";
             (secret, bucket.secret) = match found {
-                Some(found) if !wanted.access_key.is_empty() => found,
+                Some(found) if !requested.access_key.is_empty() => found,
                 Some(_) | None => return Err(invalid("backups.access_key", why)),
             };
         }
@@ -198,13 +194,12 @@ impl Frontend {
         if given.is_empty() || kept.as_ref().is_some_and(|(secret, _)| **secret == given) {
             return Ok(kept);
         }
-        Ok(Some((
-            given.to_owned().into(),
-            sso.wrap_site_secret(given)?,
-        )))
+        let encrypted = sso.wrap_site_secret(given)?;
+        Ok(Some((given.to_owned().into(), encrypted)))
     }
 }
 
+/// A secret in clear text, and encrypted.
 pub(crate) type Secret = (Zeroizing<String>, Vec<u8>);
 
 /// Why an SMTP server or a bucket failed its test.
@@ -233,9 +228,9 @@ pub(crate) fn invalid(setting: &'static str, why: impl ToString) -> SsoUpdateErr
 }
 
 /// Validates the backup settings, except for the bucket.
-fn schedule(wanted: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
+fn schedule(requested: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
     const RECIPIENTS: &str = "backups.recipients";
-    let keys = wanted.recipients.iter().map(|key| key.parse());
+    let keys = requested.recipients.iter().map(|key| key.parse());
     let keys: Vec<BackupPublicKey> = keys
         .collect::<Result<_, _>>()
         .map_err(|why| invalid(RECIPIENTS, why))?;
@@ -248,38 +243,36 @@ fn schedule(wanted: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
     for (setting, value, max) in [
         (
             "backups.every_minutes",
-            wanted.every_minutes,
+            requested.every_minutes,
             BackupSchedule::EVERY_MINUTES_MAX,
         ),
-        ("backups.keep", wanted.keep, BackupSchedule::KEEP_MAX),
+        ("backups.keep", requested.keep, BackupSchedule::KEEP_MAX),
     ] {
         if value > max {
-            return Err(invalid(
-                setting,
-                format!("{setting}: {value} exceeds {max}"),
-            ));
+            let why = format!("{setting}: {value} exceeds {max}");
+            return Err(invalid(setting, why));
         }
     }
     Ok(BackupSchedule {
         recipients: keys.iter().map(ToString::to_string).collect(),
-        every_minutes: wanted.every_minutes,
-        keep: wanted.keep,
+        every_minutes: requested.every_minutes,
+        keep: requested.keep,
         bucket: None,
     })
 }
 
-fn role(wanted: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError> {
+fn role(requested: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError> {
     const ROLE: &str = "backups.role";
-    if wanted.role.is_empty() {
+    if requested.role.is_empty() {
         return Ok(None);
     }
-    if !wanted.access_key.is_empty() {
+    if !requested.access_key.is_empty() {
         return Err(invalid(
             ROLE,
             "specify either an access key or a role for the bucket, not both",
         ));
     }
-    let role = BucketRole::named(&wanted.role);
+    let role = BucketRole::named(&requested.role);
     role.map(Some)
         .ok_or_else(|| invalid(ROLE, "the role must be `instance` or `web-identity`"))
 }

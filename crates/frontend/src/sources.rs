@@ -17,7 +17,8 @@ const URLS_MAX: usize = 4;
 /// Maximum number of users without a stored password that a response names.
 const UNSTORED_MAX: usize = 10_000;
 
-type Listed = Result<AtRevision<SourceList>, SsoUpdateError>;
+/// The sources after a change.
+type SourceListResult = Result<AtRevision<SourceList>, SsoUpdateError>;
 
 impl Frontend {
     /// Returns all sources to an admin.
@@ -50,19 +51,17 @@ impl Frontend {
     }
 
     /// Stores the settings of a source, after they have worked at this server.
-    pub async fn set_source(&self, caller: &Caller, request: SetSourceRequest) -> Listed {
-        let wanted = request.settings.clone().unwrap_or_default();
-        let (name, stored) = self.find_source(caller, &wanted.name).await?;
-        if wanted.every_minutes > SourceSettings::EVERY_MINUTES_MAX {
+    pub async fn set_source(&self, caller: &Caller, request: SetSourceRequest) -> SourceListResult {
+        let requested = request.settings.clone().unwrap_or_default();
+        let (name, stored) = self.find_source(caller, &requested.name).await?;
+        if requested.every_minutes > SourceSettings::EVERY_MINUTES_MAX {
             return Err(invalid(
                 "every_minutes",
                 "the interval must be at most a year",
             ));
         }
-        let stored = stored.map(|source| source.settings.ldap);
-        if stored
-            .as_ref()
-            .is_some_and(|stored| stored.is_some() != wanted.ldap.is_some())
+        if let Some(stored) = &stored
+            && stored.settings.ldap.is_some() != requested.ldap.is_some()
         {
             let why = format!(
                 "`{name}` is a different kind of source; remove it, or choose another name"
@@ -71,15 +70,12 @@ impl Frontend {
         }
         let mut test_results = Vec::new();
         let mut ldap = None;
-        if let Some(wanted) = wanted.ldap {
-            let (source, secret) = self.checked_ldap(wanted, &request, stored.flatten())?;
+        if let Some(requested) = requested.ldap {
+            let stored = stored.and_then(|source| source.settings.ldap);
+            let (source, secret) = self.checked_ldap(requested, &request, stored)?;
             if !request.skip_test {
-                let tested = self
-                    .service
-                    .sources()
-                    .client()?
-                    .test(&source, &secret)
-                    .await;
+                let client = self.service.sources().client()?;
+                let tested = client.test(&source, &secret).await;
                 test_results = tested.map_err(|why| invalid("urls", why))?;
             }
             ldap = Some(source);
@@ -87,8 +83,8 @@ impl Frontend {
         if !request.test_only {
             let settings = SourceSettings {
                 name,
-                every_minutes: wanted.every_minutes,
-                is_paused: wanted.paused,
+                every_minutes: requested.every_minutes,
+                is_paused: requested.paused,
                 ldap,
             };
             self.service
@@ -104,7 +100,7 @@ impl Frontend {
     }
 
     /// Removes a source. A missing one is not an error, so that the call can be retried.
-    pub async fn remove_source(&self, caller: &Caller, name: &str) -> Listed {
+    pub async fn remove_source(&self, caller: &Caller, name: &str) -> SourceListResult {
         let (name, _) = self.find_source(caller, name).await?;
         self.service
             .sources()
@@ -114,16 +110,18 @@ impl Frontend {
     }
 
     /// Asks the leader to sync an LDAP source.
-    pub async fn request_sync(&self, caller: &Caller, request: &SyncSourceRequest) -> Listed {
+    pub async fn request_sync(
+        &self,
+        caller: &Caller,
+        request: &SyncSourceRequest,
+    ) -> SourceListResult {
         let (name, stored) = self.find_source(caller, &request.name).await?;
-        let why = match stored.map(|source| source.settings.ldap) {
-            None => Some(format!("there is no source `{name}`")),
-            Some(None) => Some(format!(
+        let stored =
+            stored.ok_or_else(|| invalid("name", format!("there is no source `{name}`")))?;
+        if stored.settings.ldap.is_none() {
+            let why = format!(
                 "`{name}` is a file source, which can be synced only with `quorid import --sync`"
-            )),
-            Some(Some(_)) => None,
-        };
-        if let Some(why) = why {
+            );
             return Err(invalid("name", why));
         }
         let request = SyncRequest {
@@ -134,10 +132,8 @@ impl Frontend {
         };
         let step = SourceStep::Request { name, request };
         let request = self.service.sources().change(caller, step).await?.0;
-        Ok(self
-            .sources(caller)
-            .await?
-            .map(|list| SourceList { request, ..list }))
+        let list = self.sources(caller).await?;
+        Ok(list.map(|list| SourceList { request, ..list }))
     }
 
     /// Stores the result of syncing a file.
@@ -145,7 +141,7 @@ impl Frontend {
         &self,
         caller: &Caller,
         request: RecordFileSyncRequest,
-    ) -> Listed {
+    ) -> SourceListResult {
         let (name, _) = self.find_source(caller, &request.name).await?;
         let run = request.run.unwrap_or_default();
         let run = SourceRun {
@@ -181,28 +177,28 @@ impl Frontend {
     /// Validates LDAP settings, and returns them with the bind password in the clear.
     fn checked_ldap(
         &self,
-        wanted: proto::LdapSourceSettings,
+        requested: proto::LdapSourceSettings,
         request: &SetSourceRequest,
         stored: Option<LdapSource>,
     ) -> Result<(LdapSource, Zeroizing<String>), SsoUpdateError> {
-        if !(1..=URLS_MAX).contains(&wanted.urls.len()) {
+        if !(1..=URLS_MAX).contains(&requested.urls.len()) {
             return Err(invalid(
                 "urls",
                 format!("an LDAP source needs 1 to {URLS_MAX} URLs"),
             ));
         }
         let mut source = LdapSource {
-            urls: wanted.urls,
-            ca: wanted.ca,
-            without_tls: wanted.without_tls,
-            bind_dn: wanted.bind_dn,
+            urls: requested.urls,
+            ca: requested.ca,
+            without_tls: requested.without_tls,
+            bind_dn: requested.bind_dn,
             secret: Vec::new(),
-            base: wanted.base,
-            user_filter: wanted.user_filter,
-            group_filter: wanted.group_filter,
-            mappings: wanted.mappings,
-            ignored: wanted.ignored,
-            stores_passwords: wanted.store_passwords,
+            base: requested.base,
+            user_filter: requested.user_filter,
+            group_filter: requested.group_filter,
+            mappings: requested.mappings,
+            ignored: requested.ignored,
+            stores_passwords: requested.store_passwords,
         };
         let schema = self.service.objects().schema();
         let validated = self.service.sources().client()?.validate(&source, &schema);

@@ -27,10 +27,8 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
 
     let now = frontend.clock.now();
     let all = frontend.expiring(&*frontend.all_servers().await?).await?;
-    let due = all
-        .iter()
-        .filter_map(|item| Some((item, stored.due_warning(item, now)?)));
-    let due: Vec<_> = due.collect();
+    let with_warning = |item| Some((item, stored.due_warning(item, now)?));
+    let due: Vec<_> = all.iter().filter_map(with_warning).collect();
     if due.is_empty() {
         return Ok(());
     }

@@ -6,14 +6,12 @@ use quorid_api::proto::{AcmeStatus, BackupPlace, ServerCertificates, ServerStatu
 use quorid_directory::{Expiring, SyncSource, Time};
 use strum::IntoStaticStr;
 
-use crate::certificates::sentence;
+use crate::{backups::DRILL, certificates::sentence};
 
 /// Maximum number of names in a finding.
 const NAMES_MAX: usize = 5;
 const FAILOVER_PAGE: &str = "docs/operations/failover.md";
 const SECRET_PAGE: &str = "docs/operations/backup.md#the-cluster-secret-is-missing";
-
-use crate::backups::DRILL;
 
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -115,21 +113,18 @@ pub(super) struct Server {
     pub(super) probe: Result<(), String>,
 }
 
-/// A finding other than `Ok`: status, summary and fix.
-struct Problem(Status, String, String);
+/// A finding other than `Ok`.
+struct Problem {
+    status: Status,
+    summary: String,
+    fix: String,
+}
 
 /// `Ok` has the summary.
 type Finding = Result<String, Problem>;
 
 pub(super) fn judge(facts: &Facts) -> Vec<Check> {
-    let step = |is_done: bool, done: &str, missing: &str, fix: &str| {
-        if is_done {
-            Ok(done.to_owned())
-        } else {
-            problem(Status::Todo, missing, fix)
-        }
-    };
-    let findings = [
+    let mut findings = vec![
         (Topic::Quorum, quorum(facts)),
         (Topic::PublicUrl, public_url(facts)),
         (Topic::Failover, failover(facts)),
@@ -139,71 +134,70 @@ pub(super) fn judge(facts: &Facts) -> Vec<Check> {
         (Topic::Email, email(facts)),
         (Topic::Clocks, clocks(facts)),
         (Topic::Disks, disks(facts)),
-        (
-            Topic::Organization,
-            step(
-                facts.has_name,
-                "login pages and emails show your organization's name",
-                "login pages and emails do not show your organization's name",
-                "quorid sso modify --name NAME",
-            ),
-        ),
-        (
-            Topic::Users,
-            step(
-                facts.has_users,
-                "there are users",
-                "there are no users yet",
-                "quorid import FILE",
-            ),
-        ),
-        (
-            Topic::Apps,
-            step(
-                facts.has_apps,
-                "an app is registered",
-                "there are no apps yet",
-                "quorid app create NAME --redirect-uri URI --group GROUP",
-            ),
-        ),
-        (
-            Topic::AdminRecovery,
-            step(
-                facts.admins_without_recovery.is_empty(),
-                "every admin has a working recovery method",
-                &format!(
-                    "admins without a working recovery method: {}",
-                    list(facts.admins_without_recovery.iter())
-                ),
-                "have each of them use the console to set up either two passkeys, or a password \
-                 with MFA and recovery codes",
-            ),
-        ),
+        (Topic::Organization, organization(facts)),
+        (Topic::Users, users(facts)),
+        (Topic::Apps, apps(facts)),
+        (Topic::AdminRecovery, admin_recovery(facts)),
     ];
-    let sources = (!facts.sources.is_empty()).then(|| (Topic::Sources, sources(facts)));
-    let level = facts
-        .upgrade
-        .as_deref()
-        .map(|effects| (Topic::FeatureLevel, feature_level(effects)));
-    let findings = findings.into_iter().chain(sources).chain(level);
-    findings
-        .map(|(topic, finding)| {
-            let Problem(status, summary, fix) = match finding {
-                Ok(summary) => Problem(Status::Ok, summary, String::new()),
-                Err(problem) => problem,
-            };
-            Check {
-                topic,
-                status,
-                summary,
-                fix,
-                details: match &facts.upgrade {
-                    Some(effects) if topic == Topic::FeatureLevel => effects.clone(),
-                    Some(_) | None => Vec::new(),
-                },
-            }
-        })
-        .collect()
+    if !facts.sources.is_empty() {
+        findings.push((Topic::Sources, sources(facts)));
+    }
+    let mut checks: Vec<_> = findings.into_iter().map(check).collect();
+    if let Some(effects) = &facts.upgrade {
+        checks.push(Check {
+            details: effects.clone(),
+            ..check((Topic::FeatureLevel, feature_level(effects)))
+        });
+    }
+    checks
+}
+
+fn check((topic, finding): (Topic, Finding)) -> Check {
+    let (status, summary, fix) = match finding {
+        Ok(summary) => (Status::Ok, summary, String::new()),
+        Err(problem) => (problem.status, problem.summary, problem.fix),
+    };
+    Check {
+        topic,
+        status,
+        summary,
+        fix,
+        details: Vec::new(),
+    }
+}
+
+fn organization(facts: &Facts) -> Finding {
+    if !facts.has_name {
+        let summary = "login pages and emails do not show your organization's name";
+        return problem(Status::Todo, summary, "quorid sso modify --name NAME");
+    }
+    Ok("login pages and emails show your organization's name".to_owned())
+}
+
+fn users(facts: &Facts) -> Finding {
+    if !facts.has_users {
+        return problem(Status::Todo, "there are no users yet", "quorid import FILE");
+    }
+    Ok("there are users".to_owned())
+}
+
+fn apps(facts: &Facts) -> Finding {
+    if !facts.has_apps {
+        let fix = "quorid app create NAME --redirect-uri URI --group GROUP";
+        return problem(Status::Todo, "there are no apps yet", fix);
+    }
+    Ok("an app is registered".to_owned())
+}
+
+fn admin_recovery(facts: &Facts) -> Finding {
+    if facts.admins_without_recovery.is_empty() {
+        return Ok("every admin has a working recovery method".to_owned());
+    }
+    let names = list(facts.admins_without_recovery.iter());
+    let summary = format!("admins without a working recovery method: {names}");
+    let fix = "have each of them use the console to set up either two passkeys, or a password \
+        with MFA and recovery codes";
+    problem(Status::Todo, summary, fix)
 }
 
 fn feature_level(effects: &[String]) -> Finding {
@@ -214,7 +208,7 @@ fn feature_level(effects: &[String]) -> Finding {
     } else {
         "see who is affected: quorid cluster raise-level --dry-run"
     };
-    problem(Status::Warning, summary, fix)
+    warning(summary, fix)
 }
 
 fn quorum(facts: &Facts) -> Finding {
@@ -228,8 +222,7 @@ fn quorum(facts: &Facts) -> Finding {
     let down = facts.names(|server| server.status.is_none());
     if !facts.has_leader || up < majority {
         let summary = format!("there is no quorum: {up} of {voters} voters are reachable");
-        return problem(
-            Status::Failed,
+        return failure(
             summary,
             "start or reconnect the servers; if a majority is permanently lost: quorid recover",
         );
@@ -244,15 +237,11 @@ fn quorum(facts: &Facts) -> Finding {
             "start it; if its host is lost: quorid cluster invite {0} --replace {0}",
             lost.name
         );
-        return problem(
-            Status::Warning,
-            format!("no response from {down}{more}"),
-            fix,
-        );
+        return warning(format!("no response from {down}{more}"), fix);
     }
     if up == majority {
         let summary = "losing a host stops all logins, because there are fewer than three voters";
-        return problem(Status::Warning, summary, "quorid cluster invite NAME");
+        return warning(summary, "quorid cluster invite NAME");
     }
     Ok(format!(
         "{voters} voters are reachable, and the cluster can tolerate losing any {} of them",
@@ -263,8 +252,7 @@ fn quorum(facts: &Facts) -> Finding {
 /// Explains why no public URL is served.
 fn sso_unavailable(facts: &Facts) -> Finding {
     if facts.lacks_secret {
-        problem(
-            Status::Failed,
+        failure(
             "single sign-on does not work, because the cluster secret is missing",
             format!("see {SECRET_PAGE}"),
         )
@@ -283,17 +271,17 @@ fn public_url(facts: &Facts) -> Finding {
     };
     for (name, own) in facts.certificates() {
         if !own.port_error.is_empty() {
-            return problem(
-                Status::Failed,
+            return failure(
                 format!("{name}: {}", own.port_error),
                 "stop the process that uses the port",
             );
         }
     }
-    let failed = facts
-        .answering()
-        .filter_map(|server| server.probe.as_ref().err());
-    let Some(error) = failed.into_iter().next() else {
+    let mut reachable = facts
+        .servers
+        .iter()
+        .filter(|server| server.status.is_some());
+    let Some(error) = reachable.find_map(|server| server.probe.as_ref().err()) else {
         return Ok(format!(
             "the domain {host} is served at {}",
             facts.names(|server| server.probe.is_ok())
@@ -302,10 +290,9 @@ fn public_url(facts: &Facts) -> Finding {
     let names = facts.names(|server| server.status.is_some() && server.probe.is_err());
     let summary = format!("the domain {host} is not served at {names} ({error})");
     if !facts.has_leader {
-        problem(Status::Failed, summary, "restore the quorum")
+        failure(summary, "restore the quorum")
     } else if facts.acme.is_some() {
-        problem(
-            Status::Failed,
+        failure(
             summary,
             "quorid acme show; open the port in the host's firewall",
         )
@@ -316,8 +303,7 @@ fn public_url(facts: &Facts) -> Finding {
             "check that the proxy is redundant, and that it skips servers that are not ready",
         )
     } else {
-        problem(
-            Status::Warning,
+        warning(
             summary,
             "quorid acme set; or give each host a proxy and the certificate",
         )
@@ -331,8 +317,7 @@ fn failover(facts: &Facts) -> Finding {
     let set_up =
         format!("on each host: quorid keepalived ADDRESS --install; or see {FAILOVER_PAGE}");
     if facts.servers.len() == 1 {
-        return problem(
-            Status::Warning,
+        return warning(
             "browser logins depend on a single server",
             format!("add servers, and see {FAILOVER_PAGE}"),
         );
@@ -344,19 +329,13 @@ fn failover(facts: &Facts) -> Finding {
         .find(|address| !address.is_empty());
     if let Some(floating) = floating {
         let has_floating_ip = |server: &Server| {
-            server
-                .certificates
-                .as_ref()
-                .is_some_and(|own| own.floating_ip == *floating)
+            let own = server.certificates.as_ref();
+            own.is_some_and(|own| own.floating_ip == *floating)
         };
-        let without = facts.names(|server| server.status.is_some() && !has_floating_ip(server));
-        if !without.is_empty() {
+        let unchecked = facts.names(|server| server.status.is_some() && !has_floating_ip(server));
+        if !unchecked.is_empty() {
             let fix = format!("on each of those hosts: quorid keepalived {floating} --install");
-            return problem(
-                Status::Warning,
-                format!("keepalived does not check {without}"),
-                fix,
-            );
+            return warning(format!("keepalived does not check {unchecked}"), fix);
         }
         if dns == *floating {
             return Ok(format!(
@@ -371,35 +350,24 @@ fn failover(facts: &Facts) -> Finding {
             "stop one host at a time, and check that you can still log in",
         );
     }
-    let is_in_dns = |server: &Server| {
-        server
-            .addresses
-            .iter()
-            .any(|address| facts.dns.contains(address))
-    };
+    let is_in_dns = |server: &Server| server.addresses.iter().any(|ip| facts.dns.contains(ip));
     let named = facts.names(is_in_dns);
     let fix = floating.map_or(set_up, |floating| {
         format!("point DNS only to the floating IP {floating}")
     });
-    match facts
-        .servers
-        .iter()
-        .filter(|server| is_in_dns(server))
-        .count()
-    {
+    let servers_in_dns = facts.servers.iter().filter(|server| is_in_dns(server));
+    match servers_in_dns.count() {
         0 => problem(
             Status::Unknown,
             format!("the domain {host} points to {dns}, which may be a load balancer or NAT"),
             "check that it fails over: stop one host at a time, and check that you can still log \
              in",
         ),
-        1 => problem(
-            Status::Warning,
+        1 => warning(
             format!("the domain {host} points only to {named}, so logins stop if that host fails"),
             fix,
         ),
-        _ => problem(
-            Status::Warning,
+        _ => warning(
             format!(
                 "the domain {host} has DNS records for {named}; browsers keep using a server even if it is cut off \
                  from the cluster"
@@ -416,7 +384,7 @@ fn certificates(facts: &Facts) -> Finding {
         .filter(|item| item.threshold(facts.now).is_some());
     let soon = soon.min_by_key(|item| item.expires);
     if let Some(item) = soon.filter(|item| item.expires <= facts.now) {
-        return problem(Status::Failed, sentence(item, facts.now), &item.fix);
+        return failure(sentence(item, facts.now), &item.fix);
     }
     if let Some(acme) = &facts.acme {
         let is_missing = Some(&acme.host) != facts.host.as_ref();
@@ -441,11 +409,10 @@ fn certificates(facts: &Facts) -> Finding {
         }
     }
     if let Some(item) = soon {
-        return problem(Status::Warning, sentence(item, facts.now), &item.fix);
+        return warning(sentence(item, facts.now), &item.fix);
     }
     if let Some(name) = facts.unrevoked_replacements.first() {
-        return problem(
-            Status::Warning,
+        return warning(
             format!(
                 "the certificates of former servers may still be valid; replacements: {}",
                 list(facts.unrevoked_replacements.iter())
@@ -458,17 +425,13 @@ fn certificates(facts: &Facts) -> Finding {
     }
     // A certificate that lasts as long as the CA needs no renewal.
     let manual = facts.names(|server| {
-        let is_renewed = server
-            .certificates
-            .as_ref()
-            .is_some_and(|own| own.has_renewals);
+        let is_renewed = matches!(&server.certificates, Some(own) if own.has_renewals);
         server.status.as_ref().is_some_and(|status| {
             !is_renewed && status.certificate_expires_ms < status.authority_expires_ms
         })
     });
     if !manual.is_empty() {
-        return problem(
-            Status::Warning,
+        return warning(
             format!("certificates do not renew automatically on {manual}"),
             "quorid cert manage",
         );
@@ -483,15 +446,13 @@ fn ca_recovery(facts: &Facts) -> Finding {
         } else {
             facts.after_sso_init("quorid backup set --new-key; ")
         };
-        problem(
-            Status::Warning,
+        warning(
             "the CA key is not stored in the cluster, so it will be lost if the host that has \
              ca.key is lost",
             format!("{first}quorid cert manage"),
         )
     } else if !facts.backup_key_opens_ca {
-        problem(
-            Status::Warning,
+        warning(
             "the CA key is encrypted to an earlier backup key",
             "with ca.key or the earlier backup key, run: quorid cert manage",
         )
@@ -502,8 +463,7 @@ fn ca_recovery(facts: &Facts) -> Finding {
 
 fn backups(facts: &Facts) -> Finding {
     if let Some(place) = &facts.backup_error {
-        problem(
-            Status::Warning,
+        warning(
             format!(
                 "the last backup of {} failed: {}",
                 place.server, place.error
@@ -511,20 +471,17 @@ fn backups(facts: &Facts) -> Finding {
             "fix the cause, then: quorid backup now",
         )
     } else if let Some(why) = &facts.archive_problem {
-        problem(
-            Status::Warning,
+        warning(
             why.clone(),
             "fix the cause; archiving resumes automatically",
         )
     } else if facts.backup_gap == Some(DRILL) {
-        problem(
-            Status::Warning,
+        warning(
             DRILL,
             "to use this data in production, restore it without --drill",
         )
     } else if let Some(gap) = facts.backup_gap {
-        problem(
-            Status::Warning,
+        warning(
             gap,
             facts.after_sso_init("quorid backup show; quorid backup set --bucket URL"),
         )
@@ -534,14 +491,11 @@ fn backups(facts: &Facts) -> Finding {
 }
 
 fn email(facts: &Facts) -> Finding {
-    let without = facts
+    let names = facts
         .names(|server| server.status.is_some() && !server.has_own_email && !facts.has_site_email);
-    if !without.is_empty() {
-        problem(
-            Status::Warning,
-            format!(
-                "invitations, password resets and expiry warnings cannot be sent from {without}"
-            ),
+    if !names.is_empty() {
+        warning(
+            format!("invitations, password resets and expiry warnings cannot be sent from {names}"),
             facts.after_sso_init("quorid email set"),
         )
     } else if !facts.has_admin_email {
@@ -556,24 +510,20 @@ fn email(facts: &Facts) -> Finding {
 }
 
 fn clocks(facts: &Facts) -> Finding {
-    match facts
-        .names_by_status(|status| status.clock_is_wrong)
-        .as_str()
-    {
-        "" => Ok("the clocks are in sync".to_owned()),
-        names => problem(
-            Status::Warning,
-            format!("the clock is wrong on {names}"),
-            "synchronize it via NTP; quorid cluster status shows the difference",
-        ),
+    let names = facts.names_by_status(|status| status.clock_is_wrong);
+    if names.is_empty() {
+        return Ok("the clocks are in sync".to_owned());
     }
+    warning(
+        format!("the clock is wrong on {names}"),
+        "synchronize it via NTP; quorid cluster status shows the difference",
+    )
 }
 
 fn disks(facts: &Facts) -> Finding {
     match facts.names_by_status(|status| status.disk_is_low).as_str() {
         "" => Ok("every reachable server has enough free disk space".to_owned()),
-        names => problem(
-            Status::Warning,
+        names => warning(
             format!("the disk is nearly full on {names}"),
             "free up disk space; see docs/operations/disks.md",
         ),
@@ -590,7 +540,7 @@ fn sources(facts: &Facts) -> Finding {
         let names = list(overdue.map(|source| &source.settings.name));
         let summary =
             format!("the sync of {names} is overdue, so users who left may still have access");
-        return problem(Status::Failed, summary, fix(first));
+        return failure(summary, fix(first));
     }
     let failures = facts
         .sources
@@ -601,7 +551,7 @@ fn sources(facts: &Facts) -> Finding {
             format!("the last sync of {} failed: {error}", source.settings.name)
         });
         let summary = summaries.collect::<Vec<_>>().join("; ");
-        return problem(Status::Warning, summary, fix(first));
+        return warning(summary, fix(first));
     }
     let rejections = facts.sources.iter().filter_map(|source| {
         let rejected = source.last_run.as_ref()?.rejected;
@@ -614,13 +564,25 @@ fn sources(facts: &Facts) -> Finding {
             format!("the last sync of {name} rejected {rejected} {entries}")
         });
         let summary = summaries.collect::<Vec<_>>().join("; ");
-        return problem(Status::Warning, summary, fix(first));
+        return warning(summary, fix(first));
     }
     Ok("no source is overdue or failing".to_owned())
 }
 
 fn problem(status: Status, summary: impl Into<String>, fix: impl Into<String>) -> Finding {
-    Err(Problem(status, summary.into(), fix.into()))
+    Err(Problem {
+        status,
+        summary: summary.into(),
+        fix: fix.into(),
+    })
+}
+
+fn warning(summary: impl Into<String>, fix: impl Into<String>) -> Finding {
+    problem(Status::Warning, summary, fix)
+}
+
+fn failure(summary: impl Into<String>, fix: impl Into<String>) -> Finding {
+    problem(Status::Failed, summary, fix)
 }
 
 fn list(items: impl Iterator<Item = impl ToString>) -> String {
@@ -632,10 +594,6 @@ fn list(items: impl Iterator<Item = impl ToString>) -> String {
 }
 
 impl Facts {
-    fn answering(&self) -> impl Iterator<Item = &Server> {
-        self.servers.iter().filter(|server| server.status.is_some())
-    }
-
     fn certificates(&self) -> impl Iterator<Item = (&str, &ServerCertificates)> {
         let servers = self.servers.iter();
         servers.filter_map(|server| Some((server.name.as_str(), server.certificates.as_ref()?)))

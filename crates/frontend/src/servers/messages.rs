@@ -17,20 +17,18 @@ impl Frontend {
     pub fn status(&self, report: ServerStatusWithChecksums) -> ServerStatus {
         let status = report.status;
         let cluster = Arc::clone(&self.service.cluster().watch().borrow());
-        let own = cluster
-            .servers
-            .iter()
-            .find(|server| server.id == cluster.this);
+        let mut members = cluster.servers.iter();
+        let own = members.find(|server| server.id == cluster.this);
         // A server that waits to be added to the Raft cluster is not a member yet and has no id, so
         // only its name is known.
-        let server = own.map_or_else(
-            || Server {
+        let server = match own {
+            Some(member) => server(member),
+            None => Server {
                 id: cluster.this,
                 name: self.name.clone(),
                 ..Server::default()
             },
-            server,
-        );
+        };
         let (digest, row_sum, applied_index) = match report.digest {
             // The status has the Raft index at which the digest of the server's state was computed,
             // because the server may have applied more commands since.
