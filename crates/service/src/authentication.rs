@@ -55,6 +55,15 @@ pub(crate) struct Authenticated {
     pub(crate) is_repeat: bool,
 }
 
+impl Authenticated {
+    fn repeat(principal: Principal) -> Self {
+        Self {
+            principal,
+            is_repeat: true,
+        }
+    }
+}
+
 /// The service's operations for authenticating callers by password or token.
 #[derive(Clone, Copy)]
 pub struct Authenticator<'a> {

@@ -197,25 +197,14 @@ impl Cluster<'_> {
             .authorize(caller, Action::Operate, what)
             .await?;
         self.service.node.wait_applied(min_revision).await?;
-        let start_backup = async {
-            Ok(self
-                .service
-                .node
-                .backup(self.service.clock.now(), with_secret)
-                .await?)
-        };
-        let line = self
-            .service
-            .audit()
-            .cluster_line(caller, &principal, "backup", "");
+        let node = &self.service.node;
+        let audit = self.service.audit();
+        let start_backup = async { Ok(node.backup(self.service.clock.now(), with_secret).await?) };
+        let line = audit.cluster_line(caller, &principal, "backup", "");
         let describe = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.about.revision.0
         };
-        let backup = self
-            .service
-            .audit()
-            .execute(line, start_backup, describe)
-            .await?;
+        let backup = audit.execute(line, start_backup, describe).await?;
         let revision = backup.about.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
@@ -313,14 +302,14 @@ impl Cluster<'_> {
         if newest <= (members.len() + names.len()) as u64 {
             return Ok(Vec::new());
         }
-        let after_gap = members
-            .iter()
-            .zip(1..)
-            .filter(|(member, id)| member.id > *id);
-        let after_gap = after_gap.map(|(member, _)| member.server.name.clone());
-        Ok(after_gap
-            .filter(|name| !names.contains(&name.as_str()))
-            .collect())
+        let mut replacements = Vec::new();
+        for (member, id_without_gaps) in members.iter().zip(1..) {
+            let name = &member.server.name;
+            if member.id > id_without_gaps && !names.contains(&name.as_str()) {
+                replacements.push(name.clone());
+            }
+        }
+        Ok(replacements)
     }
 
     /// Changes the addresses of a server in the cluster. Missing addresses stay as they are.
@@ -383,7 +372,8 @@ impl Cluster<'_> {
             .propose_as_admin(caller, what, request, operation)
             .await?;
         for change in &changes {
-            let (setting, value) = (change.setting(), change.value());
+            let setting = change.setting();
+            let value = change.value();
             let to = value.map_or("its default".to_owned(), |value| value.to_string());
             info!(event = "setting", %setting, value, %by, "{by} changed the setting {setting} to {to}");
         }
@@ -445,17 +435,10 @@ impl Cluster<'_> {
             .permissions()
             .authorize_admin(caller, "sending a test email")
             .await?;
-        let line = service
-            .audit()
-            .cluster_line(caller, &principal, "test_mail", "");
-        let line = line.map(|line| AuditLine {
-            display_name: to.to_owned(),
-            ..line
-        });
         service
             .audit()
-            .execute(line, async { Ok(()) }, |(), _| {})
-            .await
+            .record_admin_action(caller, &principal, "test_mail", to, Vec::new());
+        Ok(())
     }
 
     /// Changes the members or the leader of the Raft cluster, after checking that the client is an
@@ -472,16 +455,11 @@ impl Cluster<'_> {
             .permissions()
             .authorize_cluster_change(caller)
             .await?;
-        let line = self
-            .service
-            .audit()
-            .cluster_line(caller, &principal, action, server);
+        let audit = self.service.audit();
+        let line = audit.cluster_line(caller, &principal, action, server);
         // The future of a membership change is boxed, because it is large and would be copied.
         let change = Box::pin(async { change.await.map_err(Into::into) });
-        self.service
-            .audit()
-            .execute(line, change, |(), _| {})
-            .await?;
+        audit.execute(line, change, |(), _| {}).await?;
         Ok(self.observed())
     }
 

@@ -110,9 +110,10 @@ impl ServiceError {
     /// Whether the request failed because the scope of the client's token does not allow the
     /// action. Then the request fails even if unauthenticated clients could execute the action.
     pub(super) fn is_out_of_scope(&self) -> bool {
-        let is_scope_error =
-            |rejection: &Rejection| matches!(rejection, Rejection::OutOfScope { .. });
-        matches!(self, Self::Rejected { rejection, .. } if is_scope_error(rejection))
+        let Self::Rejected { rejection, .. } = self else {
+            return false;
+        };
+        matches!(rejection, Rejection::OutOfScope { .. })
     }
 
     /// Creates the error for a request that a rule rejected. `revision` is the revision of the

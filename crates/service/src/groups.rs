@@ -131,21 +131,15 @@ impl Groups<'_> {
         operation: &Operation,
     ) -> Result<Principal, ServiceError> {
         const WHAT: &str = "changing a group";
+        let permissions = self.service.permissions();
         if !caller.has_login() {
-            return self
-                .service
-                .permissions()
-                .authorize_admin(caller, WHAT)
-                .await;
+            return permissions.authorize_admin(caller, WHAT).await;
         }
         self.service.read_barrier(caller).await?;
         let principal = self.service.authenticator().authenticate(caller).await?;
         let view = self.service.node.read()?;
-        let found = self
-            .service
-            .permissions()
-            .visibility(caller, &view, &principal)?
-            .find(&view, target)?;
+        let visibility = permissions.visibility(caller, &view, &principal)?;
+        let found = visibility.find(&view, target)?;
         let actions = match &found {
             Ok(group) => group_actions(group, operation),
             Err(_) => vec![Action::Create(ObjectKind::Group, &[])],
@@ -158,10 +152,7 @@ impl Groups<'_> {
             {
                 continue;
             }
-            let permission = self
-                .service
-                .permissions()
-                .check_permission(caller, &view, &principal, action);
+            let permission = permissions.check_permission(caller, &view, &principal, action);
             self.service
                 .audit()
                 .record_refusal(caller, || refused(action, WHAT), permission)?;
@@ -223,20 +214,20 @@ impl Groups<'_> {
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError> {
-        let reading = self.service.objects().reading(caller, consistency).await?;
-        let view = &reading.view;
-        let group = find_existing(view, &reading.visibility, group)?;
+        let reader = self.service.objects().reading(caller, consistency).await?;
+        let view = &reader.view;
+        let group = find_existing(view, &reader.visibility, group)?;
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
             kind,
             member,
         });
-        let (memberships, more) = reading.members_page(&group.id, after, limit).await?;
+        let (memberships, more) = reader.members_page(&group.id, after, limit).await?;
         let mut members = Vec::with_capacity(memberships.len());
         for membership in memberships {
             let object = view.object(&membership.member)?;
-            let end = reading.membership_end(&group.id, &membership.member)?;
-            let origins = reading.origins(&group.id, membership.kind, &membership.member)?;
+            let end = reader.membership_end(&group.id, &membership.member)?;
+            let origins = reader.origins(&group.id, membership.kind, &membership.member)?;
             members.extend(object.map(|object| GroupMember {
                 kind: object.kind,
                 id: object.id,
@@ -267,17 +258,18 @@ fn take_members(operation: &mut Operation) -> GroupMemberEdits {
 /// Returns the actions for which a client must be authorized to execute this operation on an
 /// existing group.
 fn group_actions<'a>(group: &'a DirectoryObject, operation: &'a Operation) -> Vec<Action<'a>> {
+    if matches!(operation, Operation::Delete { .. }) {
+        return vec![Action::Delete(group)];
+    }
     let Operation::Change { edits, members, .. } = operation else {
-        let is_deletion = matches!(operation, Operation::Delete { .. });
-        return vec![if is_deletion {
-            Action::Delete(group)
-        } else {
-            Action::ChangeMembers(group)
-        }];
+        return vec![Action::ChangeMembers(group)];
     };
-    let is_members_only = operation.as_members_only().is_some();
-    let change = Action::Change(group, edits, PasswordAction::Keep);
-    let change = (!is_members_only).then_some(change);
-    let members = members.as_ref().map(|_| Action::ChangeMembers(group));
-    change.into_iter().chain(members).collect()
+    let mut actions = Vec::new();
+    if operation.as_members_only().is_none() {
+        actions.push(Action::Change(group, edits, PasswordAction::Keep));
+    }
+    if members.is_some() {
+        actions.push(Action::ChangeMembers(group));
+    }
+    actions
 }

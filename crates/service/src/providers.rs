@@ -206,15 +206,16 @@ impl Providers<'_> {
     /// The providers by which users can log in, by this server's own state.
     pub fn offers(self) -> Result<Vec<Offer>, ServiceError> {
         let all = Provider::all(&self.service.node.read()?)?;
-        let active = all
-            .iter()
-            .filter(|provider| self.state(provider) == State::Active);
-        Ok(active
-            .map(|provider| Offer {
-                name: provider.settings.name.clone(),
-                label: provider.label().to_owned(),
-            })
-            .collect())
+        let mut offers = Vec::new();
+        for provider in all {
+            if self.state(&provider) == State::Active {
+                offers.push(Offer {
+                    label: provider.label().to_owned(),
+                    name: provider.settings.name,
+                });
+            }
+        }
+        Ok(offers)
     }
 
     /// The URI that the provider with this name must have as Quorid's redirect URI.
@@ -239,9 +240,7 @@ impl Providers<'_> {
     ) -> Result<(), ServiceError> {
         let operation = Operation::Provider(Box::new(step));
         self.service.check_growth(caller, None, &operation).await?;
-        self.service
-            .propose_any(caller, principal, None, operation)
-            .await?;
+        self.service.submit(caller, principal, operation).await?;
         Ok(())
     }
 }

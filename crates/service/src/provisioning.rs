@@ -25,7 +25,10 @@ pub use self::{
     sending::{Backlog, Outlook, Target, TargetView},
     status::{FailedItem, State, Status},
 };
-use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability};
+use crate::{
+    AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability,
+    model::objects::or_rejected,
+};
 
 /// Purpose under which the secrets of targets are encrypted.
 const SECRET: &str = "receiver secret";
@@ -96,7 +99,7 @@ pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
         }
         Protocol::Scim | Protocol::Webhook => return Ok(()),
     };
-    Err(Error::Invalid(why.to_owned()))
+    invalid(why)
 }
 
 /// Checks a header for webhooks, and returns it as `name: value`. An empty text means no header.
@@ -112,14 +115,13 @@ pub fn normal_header(text: &str) -> Result<Zeroizing<String>, Error> {
             .bytes()
             .all(|byte| byte == b' ' || byte.is_ascii_graphic());
     match name.trim().parse::<http::HeaderName>() {
-        Ok(name) if RESERVED_HEADERS.contains(&name.as_str()) => Err(Error::Invalid(format!(
-            "the server sets the header {name} itself"
-        ))),
+        Ok(name) if RESERVED_HEADERS.contains(&name.as_str()) => {
+            invalid(format!("the server sets the header {name} itself"))
+        }
         Ok(name) if is_value => Ok(Zeroizing::new(format!("{name}: {value}"))),
-        Ok(_) | Err(_) => Err(Error::Invalid(
-            "the header must be one line of ASCII, such as `Authorization: Bearer TOKEN`"
-                .to_owned(),
-        )),
+        Ok(_) | Err(_) => {
+            invalid("the header must be one line of ASCII, such as `Authorization: Bearer TOKEN`")
+        }
     }
 }
 
@@ -144,17 +146,13 @@ impl Deliveries<'_> {
         let (principal, id) = self.find(caller, app, protocol).await?;
         match (&mut control, protocol) {
             (Control::Compare | Control::Approve(_), Protocol::Webhook) => {
-                return Err(Error::Invalid(
-                    "only a SCIM target can be compared".to_owned(),
-                ));
+                return invalid("only a SCIM target can be compared");
             }
             (Control::Rewind(_), Protocol::Scim) => {
-                return Err(Error::Invalid(
-                    "only webhooks can be rewound; compare a SCIM target instead".to_owned(),
-                ));
+                return invalid("only webhooks can be rewound; compare a SCIM target instead");
             }
             (Control::SetHeader(_), Protocol::Scim) => {
-                return Err(Error::Invalid("only webhooks can have a header".to_owned()));
+                return invalid("only webhooks can have a header");
             }
             (Control::Rewind(to), Protocol::Webhook) => *to = self.last_change_until(*to)?,
             _ => {}
@@ -204,13 +202,9 @@ impl Deliveries<'_> {
         } else {
             self.encrypt(&header)?
         };
-        self.control(
-            caller,
-            (app, protocol),
-            Control::SetHeader(encrypted),
-            request,
-        )
-        .await
+        let control = Control::SetHeader(encrypted);
+        self.control(caller, (app, protocol), control, request)
+            .await
     }
 
     fn encrypt(self, secret: &str) -> Result<Vec<u8>, Error> {
@@ -220,12 +214,11 @@ impl Deliveries<'_> {
             SsoAvailability::Off => {
                 let why = "SCIM and webhook secrets are encrypted with the single sign-on keys; set up single \
                     sign-on first";
-                return Err(Error::Invalid(why.to_owned()));
+                return invalid(why);
             }
         };
-        Ok(issuer
-            .secret
-            .wrap(SECRET, self.service.random_bytes(), secret.as_bytes()))
+        let sso = self.service.sso();
+        Ok(sso.encrypt(&issuer, SECRET, secret.as_bytes()))
     }
 
     /// Returns the target, with its URL and secrets, for an admin's test message.
@@ -237,8 +230,7 @@ impl Deliveries<'_> {
     ) -> Result<Target, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
         let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
-        self.target(&view)?
-            .map_err(|why| Error::Invalid(why.to_owned()))
+        self.target(&view)?.or_else(invalid)
     }
 
     /// Checks that the client is an admin, and finds a target in the newest state.
@@ -255,13 +247,8 @@ impl Deliveries<'_> {
             .await?;
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
-        let app = view
-            .find(app)?
-            .map_err(|why| ServiceError::rejected(why, self.service.revision()))?;
-        let target = view.provisioning_target(&TargetId {
-            app: app.id,
-            protocol,
-        })?;
+        let app = or_rejected(&view, view.find(app)?)?.id;
+        let target = view.provisioning_target(&TargetId { app, protocol })?;
         Ok((principal, target.ok_or_else(|| no_target(protocol))?.id))
     }
 
@@ -271,14 +258,16 @@ impl Deliveries<'_> {
         let view = self.service.node.read()?;
         let newest = view.revision()?;
         if revision > newest {
-            return Err(Error::Invalid(format!(
-                "the directory is only at revision {newest}"
-            )));
+            return invalid(format!("the directory is only at revision {newest}"));
         }
         Ok(view
             .last_change_until(revision)?
             .unwrap_or(revision.min(view.changes_floor()?)))
     }
+}
+
+fn invalid<T>(why: impl Into<String>) -> Result<T, Error> {
+    Err(Error::Invalid(why.into()))
 }
 
 fn no_target(protocol: Protocol) -> Error {

@@ -175,14 +175,8 @@ impl LoginCredentials {
     #[must_use]
     pub fn username(&self) -> Option<&Username> {
         match self {
-            Self::Password {
-                login_name: username,
-                ..
-            } => Some(username),
-            Self::Token {
-                login_name: username,
-                ..
-            } => username.as_ref(),
+            Self::Password { login_name, .. } => Some(login_name),
+            Self::Token { login_name, .. } => login_name.as_ref(),
             Self::Verified { .. } => None,
         }
     }
@@ -269,8 +263,8 @@ impl CreateRequest {
 
     /// The first value that the request gives an attribute.
     pub fn text(&self, attribute: AttributeNumber) -> Option<String> {
-        let named = self.edits.iter().find(|edit| edit.attribute == attribute)?;
-        match &named.action {
+        let edit = self.edits.iter().find(|edit| edit.attribute == attribute)?;
+        match &edit.action {
             EditAction::Replace(values) | EditAction::Add(values) => {
                 Some(values.first()?.to_string())
             }

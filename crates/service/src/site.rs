@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 use quorid_directory::{
     Action, AdminCertificate, Certificates, CommonName, HolderName, Operation, StateView as _, Time,
 };
-use quorid_node::{Freshness, IfNotLeader};
+use quorid_node::IfNotLeader;
 use zeroize::Zeroizing;
 
 use crate::{
@@ -61,14 +61,9 @@ impl<'a> ClusterCertificates<'a> {
 
     /// Returns the certificates to an admin from this server's own state, as a stale backup does.
     pub async fn local(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
+        let what = "reading the cluster's certificates";
         let permissions = self.service.permissions();
-        permissions
-            .authorize(
-                caller,
-                Action::Operate,
-                "reading the cluster's certificates",
-            )
-            .await?;
+        permissions.authorize(caller, Action::Operate, what).await?;
         let view = self.service.node.read()?;
         AtRevision::read_from(&view, view.certificates()?)
     }
@@ -101,9 +96,7 @@ impl<'a> ClusterCertificates<'a> {
             }
             self.add_seen_admins(&mut new);
             let operation = Operation::ConfigureCertificates(Box::new(new));
-            let proposed = self
-                .service
-                .propose_any(caller, principal.clone(), None, operation);
+            let proposed = self.service.submit(caller, principal.clone(), operation);
             if proposed.await?.revision == self.stored()?.version {
                 return Ok(());
             }
@@ -119,7 +112,7 @@ impl<'a> ClusterCertificates<'a> {
         edit: impl Fn(&mut Certificates),
     ) -> Result<Certificates, SsoUpdateError> {
         for _ in 0..ATTEMPTS_MAX {
-            self.barrier(if_not_leader).await?;
+            self.service.await_committed(if_not_leader).await?;
             let stored = self.stored()?;
             let mut new = stored.clone();
             edit(&mut new);
@@ -139,7 +132,10 @@ impl<'a> ClusterCertificates<'a> {
 
     /// Returns the key authorization of the pending ACME challenge, with the name that it is for.
     pub async fn challenge(self) -> Option<(String, String)> {
-        self.barrier(IfNotLeader::Forward).await.ok()?;
+        self.service
+            .await_committed(IfNotLeader::Forward)
+            .await
+            .ok()?;
         let acme = self.stored().ok()?.acme?;
         let answer = acme.order?.key_authorization;
         (!answer.is_empty()).then_some((acme.attempts.host, answer))
@@ -191,13 +187,6 @@ impl<'a> ClusterCertificates<'a> {
             seen.write().insert(name.clone(), admin);
         }
     }
-
-    async fn barrier(self, if_not_leader: IfNotLeader) -> Result<(), ServiceError> {
-        let node = &self.service.node;
-        node.read_barrier_anywhere(if_not_leader, Freshness::Committed)
-            .await?;
-        Ok(())
-    }
 }
 
 impl AcmeKeys<'_> {
@@ -216,9 +205,7 @@ impl AcmeKeys<'_> {
     /// Encrypts a key.
     #[must_use]
     pub fn wrap(&self, key: &[u8]) -> Vec<u8> {
-        self.issuer
-            .secret
-            .wrap(ACME_KEY, self.service.random_bytes(), key)
+        self.service.sso().encrypt(&self.issuer, ACME_KEY, key)
     }
 
     /// Decrypts a key. `None` if its cluster secret is lost.

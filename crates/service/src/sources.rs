@@ -156,13 +156,11 @@ impl<'a> Sources<'a> {
 
     /// Makes an admin's change, and returns its revision.
     pub async fn change(self, caller: &Caller, step: SourceStep) -> Result<Revision, ServiceError> {
-        let permissions = self.service.permissions();
-        let principal = permissions
-            .authorize_admin(caller, "changing a source")
-            .await?;
+        let what = "changing a source";
         let operation = Operation::Source(Box::new(step));
-        let proposed = self.service.propose_any(caller, principal, None, operation);
-        Ok(proposed.await?.revision)
+        let proposed = self.service.propose_as_admin(caller, what, None, operation);
+        let (accepted, _) = proposed.await?;
+        Ok(accepted.revision)
     }
 
     /// Returns the source that checks a user's password, if there is one.

@@ -105,7 +105,8 @@ impl AccountInvitations<'_> {
         });
         let proposed = service.propose_any(caller, principal.clone(), request, operation);
         let accepted = proposed.await?;
-        let (view, now) = (service.node.read()?, service.time());
+        let view = service.node.read()?;
+        let now = service.time();
         // Comparing revisions also lets a retry see which invitations its first attempt queued.
         let outcomes = outcomes(&view, accounts, |account| {
             let obstacle = || invitation_obstacle(&view, now, &principal, account, again);
@@ -132,7 +133,8 @@ impl AccountInvitations<'_> {
         let service = self.service;
         let principal = self.inviter(caller).await?;
         let outcomes = {
-            let (view, now) = (service.node.read()?, service.time());
+            let view = service.node.read()?;
+            let now = service.time();
             outcomes(&view, accounts, |account| {
                 cancellation_obstacle(&view, now, &principal, account)
             })?
@@ -163,13 +165,14 @@ impl AccountInvitations<'_> {
     ) -> Result<AtRevision<InvitationList>, ServiceError> {
         let service = self.service;
         service.wait_until_fresh(caller, consistency).await?;
-        let authorized =
-            service
-                .permissions()
-                .authorize(caller, Action::ReadInvitations, "reading invitations");
-        authorized.await?;
-        let (view, now) = (service.node.read()?, service.time());
-        let (mut invitations, mut next) = (Vec::new(), None);
+        service
+            .permissions()
+            .authorize(caller, Action::ReadInvitations, "reading invitations")
+            .await?;
+        let view = service.node.read()?;
+        let now = service.time();
+        let mut invitations = Vec::new();
+        let mut next = None;
         match query {
             InvitationQuery::Page {
                 stages,
@@ -240,7 +243,7 @@ fn outcomes(
 }
 
 /// The name or the id in a selector.
-fn selector_text(named: &ObjectSelector) -> String {
+pub(crate) fn selector_text(named: &ObjectSelector) -> String {
     match named {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => id.to_string(),
         ObjectSelector::Username(name) => name.to_string(),

@@ -82,14 +82,14 @@ fn former_passkey_changes(
     sso: &Issuer,
     account: &ObjectId,
 ) -> Result<Option<Vec<TokenEffect>>, Fault> {
-    let since = sso.first_at_host();
-    if !has_history_since(view, since)? {
+    let moved_at = sso.first_at_host();
+    if !has_history_since(view, moved_at)? {
         return Ok(None);
     }
     let page = view.history(account, None, CHANGES_MAX, u64::MAX)?;
     let mut changes = Vec::new();
     for (_, record) in page.changes {
-        if record.stamp.time < since {
+        if record.stamp.time < moved_at {
             return Ok(Some(changes));
         }
         let is_at_present_host = sso.passkey_host(record.stamp.time) == sso.issuer.host();
@@ -106,7 +106,7 @@ fn former_passkey_changes(
     Ok(page.next.is_none().then_some(changes))
 }
 
-fn has_history_since(view: &ReadView, since: Time) -> Result<bool, Fault> {
+fn has_history_since(view: &ReadView, moved_at: Time) -> Result<bool, Fault> {
     let floor = view.changes_floor()?;
     if floor.0 == 0 {
         return Ok(true);
@@ -116,5 +116,5 @@ fn has_history_since(view: &ReadView, since: Time) -> Result<bool, Fault> {
         oldest = Some(record.stamp().time);
         Ok(false)
     })?;
-    Ok(oldest.is_some_and(|oldest| oldest <= since))
+    Ok(oldest.is_some_and(|oldest| oldest <= moved_at))
 }

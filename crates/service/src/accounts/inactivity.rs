@@ -2,13 +2,13 @@
 
 use futures_util::future::join_all;
 use quorid_directory::{
-    Action, DORMANCY_DEADLINE, DirectorySetting, InactivityState, MAIL, ObjectId, ObjectView as _,
+    DORMANCY_DEADLINE, DirectorySetting, InactivityState, MAIL, ObjectId, ObjectView as _,
     Operation, StateView as _, Time,
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use tracing::warn;
 
-use crate::{Accounts, AtRevision, Caller, IfNotLeader, ServiceError, engine::audit};
+use crate::{Accounts, AtRevision, Caller, ServiceError};
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Number of objects that are read in one view.
@@ -74,10 +74,8 @@ impl Accounts<'_> {
         after_ms: Option<u64>,
     ) -> Result<AtRevision<InactivityReport>, ServiceError> {
         self.service.refresh_permissions(caller).await?;
-        self.service
-            .permissions()
-            .authorize(caller, Action::ReadHistory(None), "listing inactive users")
-            .await?;
+        let what = "listing inactive users";
+        self.service.authorize_auditor(caller, what).await?;
         let setting = self.service.setting(DirectorySetting::DormantAfter)?;
         let revision = self.service.revision();
         let value = self
@@ -115,22 +113,10 @@ impl Accounts<'_> {
             .split_off(sweep.to_update.len().saturating_sub(ACCOUNTS_PER_ROUND));
         let proposals: Vec<_> = round
             .into_iter()
-            .map(|account| self.propose_inactivity(account))
+            .map(|account| Operation::FollowInactivity { account })
+            .map(|operation| self.service.propose_audited(operation))
             .collect();
         join_all(proposals).await.into_iter().collect()
-    }
-
-    async fn propose_inactivity(self, account: ObjectId) -> Result<(), ServiceError> {
-        let command = self
-            .service
-            .own_command(Operation::FollowInactivity { account });
-        let audit_line = self.service.audit().command_line(&command);
-        let proposal = self.service.propose_command(IfNotLeader::Refuse, command);
-        self.service
-            .audit()
-            .execute(audit_line, proposal, audit::describe_accepted)
-            .await
-            .map(drop)
     }
 
     async fn find_inactive(
@@ -145,15 +131,12 @@ impl Accounts<'_> {
             ..InactivityReport::default()
         };
         // Skip the scan if the feature is off and no warning is left to clear.
-        if after_ms == 0
-            && self
-                .service
-                .node
-                .read()?
-                .holders_with_prefix(DORMANCY_DEADLINE, "", 1)?
-                .is_empty()
-        {
-            return Ok(report);
+        if after_ms == 0 {
+            let view = self.service.node.read()?;
+            let warned = view.holders_with_prefix(DORMANCY_DEADLINE, "", 1)?;
+            if warned.is_empty() {
+                return Ok(report);
+            }
         }
         let now = self.service.clock.now();
         let mut warnings_to_clear = Vec::new();

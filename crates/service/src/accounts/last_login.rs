@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorid_directory::{ObjectId, Operation, Principal, should_store_login};
+use quorid_directory::{ObjectId, Operation, should_store_login};
 use tokio::time::{Instant, timeout};
 
 use crate::{Accounts, Caller, IfNotLeader, ServiceError};
@@ -21,28 +21,18 @@ impl Accounts<'_> {
         caller: &Caller,
         account: ObjectId,
     ) -> Result<(), ServiceError> {
-        if !caller.dry_run
-            && should_store_login(
-                &self.service.node.read()?,
-                &account,
-                self.service.clock.now(),
-            )?
-            && self.service.node.knows_leader(IfNotLeader::Forward)
-            && self
-                .state
-                .last_logins_paused_until
-                .lock()
-                .is_none_or(|until| until <= Instant::now())
-        {
-            let operation = Operation::NoteLogin { account };
+        let service = self.service;
+        let paused_until = &self.state.last_logins_paused_until;
+        let should_store = !caller.dry_run
+            && should_store_login(&service.node.read()?, &account, service.clock.now())?
+            && service.node.knows_leader(IfNotLeader::Forward)
+            && paused_until.lock().is_none_or(|end| end <= Instant::now());
+        if should_store {
             let command =
-                self.service
-                    .command(&caller.address, Principal::Unauthenticated, None, operation);
-            if timeout(STORE_TIMEOUT, self.service.node.propose_anywhere(command))
-                .await
-                .is_err()
-            {
-                *self.state.last_logins_paused_until.lock() = Some(Instant::now() + PAUSE);
+                service.anonymous_command(&caller.address, Operation::NoteLogin { account });
+            let stored = timeout(STORE_TIMEOUT, service.node.propose_anywhere(command)).await;
+            if stored.is_err() {
+                *paused_until.lock() = Some(Instant::now() + PAUSE);
             }
         }
         Ok(())

@@ -49,7 +49,8 @@ impl Accounts<'_> {
     /// Returns the notices for some changes after the revision `seen`, and the revision after which
     /// to continue. Followers skip the changes, because the leader sends their notices.
     pub fn owner_notices(self, seen: Revision) -> Result<(Vec<OwnerNotice>, Revision), Fault> {
-        let (mut notices, applied) = (Vec::new(), self.service.node.applied());
+        let mut notices = Vec::new();
+        let applied = self.service.node.applied();
         match self.service.node.check_leader() {
             Ok(()) if applied > seen => {}
             Err(ServerUnavailable::NotLeader {
@@ -60,7 +61,8 @@ impl Accounts<'_> {
         }
         let sso = self.moved_issuer();
         let view = self.service.node.read()?;
-        let (mut next, mut remaining) = (view.revision()?, SCAN_STEP_MAX);
+        let mut next = view.revision()?;
+        let mut remaining = SCAN_STEP_MAX;
         view.changes(seen, |revision, record| {
             if let Some(record) = record.object() {
                 notices.extend(notices_of(&view, sso.as_deref(), revision, record)?);
@@ -151,11 +153,13 @@ fn accepts_invitation(
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<bool, Fault> {
-    let state = view
-        .invitation(&record.id)?
-        .map(|invitation| invitation.state);
-    Ok(record.stamp.actor == ChangeAuthor::Account(record.id)
-        && matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
+    let Some(invitation) = view.invitation(&record.id)? else {
+        return Ok(false);
+    };
+    let state = invitation.state;
+    let is_accepted_now =
+        matches!(state, InvitationState::Answered { revision: at, .. } if at == revision);
+    Ok(is_accepted_now && record.stamp.actor == ChangeAuthor::Account(record.id))
 }
 
 /// The change of the password, of links or of second factors in a record. A first passkey that

@@ -30,7 +30,8 @@ impl Accounts<'_> {
     }
 
     fn unused_invitations(self) -> Result<Vec<(ObjectId, String)>, ServiceError> {
-        let (view, mut unused) = (self.service.node.read()?, Vec::new());
+        let view = self.service.node.read()?;
+        let mut unused = Vec::new();
         for id in view.holders_with_prefix(LOGIN_NAME, INVITED_USERNAME_PREFIX, CANDIDATES_MAX)? {
             if let Some(account) = view.object(&id)?
                 && is_unused_invitation(&view, &account, self.service.clock.now())?

@@ -31,7 +31,7 @@ use tokio::time::Instant;
 pub use self::counts::Count;
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DirectoryService, ReadConsistency,
-    ServiceError,
+    ServiceError, model::objects::or_rejected,
 };
 
 /// Time limit for computing one page or preview. No more accounts are examined after it.
@@ -195,11 +195,9 @@ impl Reports<'_> {
         caller: &Caller,
         services: Vec<ObjectId>,
     ) -> Result<Vec<Count>, ServiceError> {
-        let permissions = self.service.permissions();
-        permissions
-            .authorize(caller, Action::ReadHistory(None), WHAT)
-            .await?;
-        let counts = self.run(caller, false, move |view, setup, now| {
+        self.service.authorize_auditor(caller, WHAT).await?;
+        let queue = &self.service.reports.long;
+        let counts = self.run(caller, queue, move |view, setup, now| {
             Ok::<_, ServiceError>(counts::read(view, setup, now, &services)?)
         });
         Ok(counts.await?.value)
@@ -224,10 +222,7 @@ impl Reports<'_> {
         self,
         caller: &Caller,
     ) -> Result<BTreeMap<String, Time>, ServiceError> {
-        let permissions = self.service.permissions();
-        permissions
-            .authorize(caller, Action::ReadHistory(None), WHAT)
-            .await?;
+        self.service.authorize_auditor(caller, WHAT).await?;
         let view = self.service.node.read()?;
         let read = move || {
             let mut certificates = BTreeMap::new();
@@ -262,25 +257,22 @@ impl Reports<'_> {
         let is_short = request.query.account.is_some()
             && request.time.or(since).is_none()
             && request.cursor.is_none();
-        let action = if is_short {
-            Action::ExplainAccess
+        let (action, queue) = if is_short {
+            (Action::ExplainAccess, &service.reports.short)
         } else {
-            Action::ReadHistory(None)
+            (Action::ReadHistory(None), &service.reports.long)
         };
         service
             .permissions()
             .authorize(caller, action, WHAT)
             .await?;
-        if let Some(revision) = request
-            .cursor
-            .map(|cursor| cursor.point.revision)
-            .or(request.revision)
-        {
+        let cursor_revision = request.cursor.map(|cursor| cursor.point.revision);
+        if let Some(revision) = cursor_revision.or(request.revision) {
             service
                 .wait_until_fresh(caller, ReadConsistency::AtLeast(revision))
                 .await?;
         }
-        self.run(caller, is_short, move |view, setup, now| {
+        self.run(caller, queue, move |view, setup, now| {
             pages::read(view, setup, now, request, since, rows)
         })
         .await
@@ -296,25 +288,16 @@ impl Reports<'_> {
     ) -> Result<AtRevision<Effects>, Error> {
         let service = self.service;
         service.read_barrier(caller).await?;
-        let principal = service
-            .permissions()
-            .authorize(caller, Action::ReadHistory(None), WHAT)
-            .await?;
+        let principal = service.authorize_auditor(caller, WHAT).await?;
         let current_revision = service.node.read()?.revision()?;
-        let commands: Vec<_> = steps
-            .into_iter()
-            .map(|step| {
-                let request =
-                    RequestId::new(current_revision, u64::from_be_bytes(service.random_bytes()));
-                service.command(
-                    &caller.address,
-                    principal.clone(),
-                    Some(request),
-                    self.operation(step),
-                )
-            })
-            .collect();
-        self.run(caller, false, move |view, setup, now| {
+        let mut commands = Vec::new();
+        for step in steps {
+            let random = u64::from_be_bytes(service.random_bytes());
+            let request = Some(RequestId::new(current_revision, random));
+            let operation = self.operation(step);
+            commands.push(service.command(&caller.address, principal.clone(), request, operation));
+        }
+        self.run(caller, &service.reports.long, move |view, setup, now| {
             let started = Instant::now();
             let revision = view.revision()?;
             let mut draft = Draft::new(view);
@@ -324,9 +307,7 @@ impl Reports<'_> {
                         "there are too many changes for one preview".to_owned(),
                     ));
                 }
-                draft
-                    .execute(Revision(revision.0 + 1), command)?
-                    .map_err(|why| ServiceError::rejected(why, revision))?;
+                or_rejected(view, draft.execute(Revision(revision.0 + 1), command)?)?;
             }
             let mut effects = Effects::default();
             report::effects(&draft, setup, now, |changes| {
@@ -372,18 +353,14 @@ impl Reports<'_> {
         }
     }
 
+    /// Waits for a turn in `queue`, and runs `work` in the pool.
     async fn run<T: Send + 'static, E: From<ServiceError> + From<Fault> + Send + 'static>(
         self,
         caller: &Caller,
-        is_short: bool,
+        queue: &FairSemaphore,
         work: impl FnOnce(&ReadView, Setup, Time) -> Result<T, E> + Send + 'static,
     ) -> Result<AtRevision<T>, E> {
         let service = self.service;
-        let queue = if is_short {
-            &service.reports.short
-        } else {
-            &service.reports.long
-        };
         let turn = queue.turn(caller.source()).await;
         let view = service.node.read()?;
         let now = service.clock.now();
@@ -391,11 +368,10 @@ impl Reports<'_> {
         let work = move || {
             // Hold the turn until the work ends, even if the client cancels the request.
             let _turn = turn;
-            let mut services: BTreeSet<_> = view
-                .holders_with_prefix(REDIRECT_URI, "", usize::MAX)?
-                .into_iter()
-                .collect();
-            services.extend(view.holders_with_prefix(API_ADDRESS, "", usize::MAX)?);
+            let mut services = BTreeSet::new();
+            for attribute in [REDIRECT_URI, API_ADDRESS] {
+                services.extend(view.holders_with_prefix(attribute, "", usize::MAX)?);
+            }
             let value = work(&view, Setup { services, is_open }, now)?;
             Ok(AtRevision::read_from(&view, value)?)
         };

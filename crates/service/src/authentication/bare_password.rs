@@ -40,8 +40,8 @@ pub(crate) fn check_action(
     principal: &Principal,
     action: Action<'_>,
 ) -> Result<(), ServiceError> {
-    if bare_password_user(caller, view, principal)?
-        .is_some_and(|own| !allows(view.schema(), own, action))
+    if let Some(user) = bare_password_user(caller, view, principal)?
+        && !allows(view.schema(), user, action)
     {
         return Err(AccessDenied::BarePassword.into());
     }
@@ -96,14 +96,13 @@ fn bare_password_user(
     if let Principal::Account { id, .. } = principal
         && !caller.checks_second_factor
     {
-        return Ok(view
-            .object(id)?
-            .filter(has_second_factor)
-            .map(|account| account.id));
+        let user = view.object(id)?.filter(has_second_factor);
+        return Ok(user.map(|user| user.id));
     }
     Ok(None)
 }
 
+/// Whether the bare password of `user` is enough for an action.
 fn allows(schema: &Schema, user: ObjectId, action: Action<'_>) -> bool {
     // Hosts admit users by their SSH keys, and some apps by their usernames.
     let is_harmless = |edit: &AttributeEdit| {

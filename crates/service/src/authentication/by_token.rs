@@ -57,7 +57,12 @@ impl Authenticator<'_> {
         purpose: TokenPurpose,
     ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
-        let verified = self.verify_token_and_account(&view, username, presented, purpose)?;
+        let mut verified = self.verify_token_and_account(&view, presented, purpose)?;
+        if let (Some(name), Some((_, account))) = (username, &verified)
+            && !is_name_of(&view, name, account)?
+        {
+            verified = None;
+        }
         let Some((token, account)) = verified else {
             drop(view);
             return Err(self.reject_token(caller, presented).await);
@@ -85,8 +90,11 @@ impl Authenticator<'_> {
         let is_repeat = !self.state.token_uses.is_due(token.id, Instant::now());
         if !is_repeat {
             let audit = self.service.audit();
-            audit.record_login_outcome(audit.known_login_line(caller, &principal)?, true);
-            self.store_day_of_use(caller, token);
+            audit.record_known_login(caller, &principal)?;
+            // If the cluster cannot store the day of this use now, it stores that of the next one.
+            if token.should_propose_use(self.service.clock.now()) {
+                self.propose_use(caller, token.id);
+            }
             self.service
                 .logins()
                 .token_accepted(caller, account.id, token.purpose);
@@ -102,7 +110,6 @@ impl Authenticator<'_> {
     pub(crate) fn verify_token_and_account(
         self,
         view: &ReadView,
-        username: Option<&Username>,
         presented: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Option<(AccountToken, DirectoryObject)>, ServiceError> {
@@ -112,11 +119,6 @@ impl Authenticator<'_> {
         let account = view
             .object(&token.account)?
             .filter(|account| self.service.passwords().may_log_in(account));
-        if let (Some(name), Some(account)) = (username, &account)
-            && !is_name_of(view, name, account)?
-        {
-            return Ok(None);
-        }
         Ok(account.map(|account| (token, account)))
     }
 
@@ -149,16 +151,12 @@ impl Authenticator<'_> {
         if let Err(error) = self.service.logins().token_refused(caller, presented) {
             return error;
         }
-        match self.count_wrong_token(caller, presented).await {
-            Ok(()) => {
-                self.service.audit().record_login_outcome(
-                    self.service.audit().token_line(caller, presented.id),
-                    false,
-                );
-                AccessDenied::WrongToken.into()
-            }
-            Err(error) => error,
+        if let Err(error) = self.count_wrong_token(caller, presented).await {
+            return error;
         }
+        let audit = self.service.audit();
+        audit.record_wrong_token(caller, presented.id);
+        AccessDenied::WrongToken.into()
     }
 
     /// Counts a wrong secret for a token's id and for the client's address, unless one of them must
@@ -171,29 +169,15 @@ impl Authenticator<'_> {
         let limits = self.service.passwords().limits()?;
         let leadership = self.service.node.check_leader();
         let leader = self.service.passwords().counting_leader(&leadership);
-        (self
-            .state
-            .guard
-            .reject_token(caller, presented, limits, leader))
-        .await
-    }
-
-    /// Records in the replicated state that an access token was used today, unless the state
-    /// already says so. If the cluster cannot execute the command now, the next use of the token is
-    /// recorded instead.
-    fn store_day_of_use(self, caller: &Caller, token: &AccountToken) {
-        if token.should_propose_use(self.service.clock.now()) {
-            self.propose_use(caller, token.id);
-        }
+        let guard = &self.state.guard;
+        guard.reject_token(caller, presented, limits, leader).await
     }
 
     /// Proposes a command that records the use of an access token, without waiting for the outcome.
     /// If the token does not exist, the command changes nothing.
     pub(crate) fn propose_use(self, caller: &Caller, token: TokenId) {
         let operation = Operation::NoteTokenUse { token };
-        let command =
-            self.service
-                .command(&caller.address, Principal::Unauthenticated, None, operation);
+        let command = self.service.anonymous_command(&caller.address, operation);
         let node = self.service.node.clone();
         tokio::spawn(async move { node.propose_anywhere(command).await });
     }
@@ -205,10 +189,9 @@ pub(crate) fn claimed_account(
     login: &LoginCredentials,
 ) -> Result<Option<ObjectId>, ServiceError> {
     Ok(match login {
-        LoginCredentials::Password {
-            login_name: username,
-            ..
-        } => find_by_username_or_alias(view, username)?.map(|account| account.id),
+        LoginCredentials::Password { login_name, .. } => {
+            find_by_username_or_alias(view, login_name)?.map(|account| account.id)
+        }
         LoginCredentials::Token { token, .. } => view.token(&token.id)?.map(|token| token.account),
         LoginCredentials::Verified { account, .. } => Some(*account),
     })

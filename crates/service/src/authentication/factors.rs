@@ -14,8 +14,8 @@ mod sealed;
 
 use quorid_directory::{
     AccountToken, Action, DirectoryObject, DirectorySetting, LoginRequirement, LoginSupport,
-    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection,
-    RequestId, Role, StateView as _, Time, TokenId, TokenPurpose, WorkingMethods,
+    ObjectId, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Role,
+    StateView as _, Time, TokenId, TokenPurpose, WorkingMethods,
 };
 use quorid_factors::PasskeyError;
 use quorid_runtime::access::AccessDenied;
@@ -34,7 +34,7 @@ pub use self::{
 use super::bare_password::usable_roles;
 use crate::{
     AtRevision, Caller, DirectoryService, LoginFailure, LoginWay, ReadConsistency, Recipient,
-    ServiceError, SessionUser, SsoApp,
+    ServiceError, SessionUser, SsoApp, model::objects::or_rejected,
 };
 
 /// Reason why a login with a second factor, or the enrolment of one, failed.
@@ -140,14 +140,15 @@ impl Factors<'_> {
             None => Some(self.service.authenticator().authenticate(caller).await?),
         };
         let view = self.service.node.read()?;
-        let revision = view.revision()?;
-        let rejected = |rejection| ServiceError::rejected(rejection, revision);
-        let account = view.find(named)?.map_err(rejected)?;
+        let account = or_rejected(&view, view.find(named)?)?;
         if let Some(reader) = reader.filter(|reader| reader.account() != Some(account.id))
             && usable_roles(caller, &view, &reader)?.is_empty()
         {
-            let (attribute, role) = (None, Role::Reader);
-            return Err(rejected(Rejection::NotPermitted { attribute, role }));
+            let rejection = Rejection::NotPermitted {
+                attribute: None,
+                role: Role::Reader,
+            };
+            return or_rejected(&view, Err(rejection));
         }
         Ok(account)
     }
@@ -168,11 +169,10 @@ impl Factors<'_> {
             .partition(|token| token.second_factor().is_some());
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
         devices.retain(|token| self.is_remembered(token, remembered_ms));
-        let mut credentials = factors
+        let now = self.service.clock.now();
+        let codes_locked_until = factors
             .iter()
-            .filter_map(|factor| factor.credential.as_ref());
-        let codes_locked_until =
-            credentials.find_map(|credential| credential.active_lock(self.service.clock.now()));
+            .find_map(|factor| factor.credential.as_ref()?.active_lock(now));
         let value = AccountSecondFactors {
             codes_locked_until,
             login_name: account.username().to_owned(),
@@ -195,10 +195,7 @@ impl Factors<'_> {
             sends_email,
         };
         let view = self.service.node.read()?;
-        let revision = view.revision()?;
-        let user = view
-            .find(&ObjectSelector::AccountId(*user))?
-            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let user = or_rejected(&view, view.find(&ObjectSelector::AccountId(*user))?)?;
         let now = self.service.clock.now();
         Ok(WorkingMethods::read(&view, now, &user, support)?)
     }
@@ -220,9 +217,7 @@ impl Factors<'_> {
             account: ObjectSelector::AccountId(account),
             factor: Some(factor),
         };
-        self.service
-            .propose_any(caller, principal, None, operation)
-            .await?;
+        self.service.submit(caller, principal, operation).await?;
         Ok(())
     }
 
@@ -236,23 +231,12 @@ impl Factors<'_> {
         const WHAT: &str = "resetting MFA";
         self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find(&named)?;
-        let principal = match &found {
-            // A client that has logged in may read the directory, so it may learn that the account
-            // does not exist.
-            Err(_) if caller.has_login() => {
-                self.service.authenticator().authenticate(caller).await?
-            }
-            found => {
-                let action = match found {
-                    Ok(account) => Action::ChangeFactors(account),
-                    Err(_) => Action::Create(ObjectKind::Service, &[]),
-                };
-                self.service
-                    .permissions()
-                    .authorize(caller, action, WHAT)
-                    .await?
-            }
-        };
+        let action = found.as_ref().ok().map(Action::ChangeFactors);
+        let principal = self
+            .service
+            .permissions()
+            .authorize_for_account(caller, action, WHAT)
+            .await?;
         let by = principal.actor();
         let operation = Operation::RemoveFactors {
             account: named,

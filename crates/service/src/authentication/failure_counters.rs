@@ -141,6 +141,7 @@ pub(crate) struct AttemptOrigin {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum CounterKey {
     Target(LoginTarget),
+    /// An account, at an address from which it has logged in before.
     Familiar(LoginTarget, SourceAddress),
     Source(SourceAddress),
 }
@@ -187,13 +188,12 @@ pub(crate) struct WrongPasswordCounterTable {
 impl WrongPasswordCounterTable {
     /// Returns the key of the counter that counts wrong passwords of this login attempt.
     pub(crate) fn counter_key(&self, origin: AttemptOrigin) -> CounterKey {
-        let source = origin.source;
-        let familiar =
-            source.filter(|source| self.familiar.contains_key(&(origin.target, *source)));
-        match familiar {
-            Some(source) => CounterKey::Familiar(origin.target, source),
-            None => CounterKey::Target(origin.target),
+        if let Some(source) = origin.source
+            && self.familiar.contains_key(&(origin.target, source))
+        {
+            return CounterKey::Familiar(origin.target, source);
         }
+        CounterKey::Target(origin.target)
     }
 
     /// Returns the priority with which the password of a login attempt may be checked now, or the
@@ -357,16 +357,11 @@ fn delay_after(key: CounterKey, failures: u32, limits: WrongPasswordLimits) -> D
     if counts_for_account && limits.failures_max > 0 && failures >= limits.failures_max {
         return limits.lock;
     }
-    match failures.checked_sub(key.undelayed_failures() + 1) {
-        None => Duration::ZERO,
-        Some(doublings) => {
-            let factor = 2_u32.saturating_pow(doublings);
-            DELAY_FIRST
-                .saturating_mul(factor)
-                .min(DELAY_MAX)
-                .min(limits.lock)
-        }
-    }
+    let Some(doublings) = failures.checked_sub(key.undelayed_failures() + 1) else {
+        return Duration::ZERO;
+    };
+    let delay = DELAY_FIRST.saturating_mul(2_u32.saturating_pow(doublings));
+    delay.min(DELAY_MAX).min(limits.lock)
 }
 
 /// Makes room in a full map by removing at least half of its entries, those with the lowest result

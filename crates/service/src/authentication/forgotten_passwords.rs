@@ -72,16 +72,13 @@ impl Passwords<'_> {
         caller: &Caller,
         named: &str,
     ) -> Result<Option<PasswordResetLinkEmail>, ServiceError> {
-        let source = caller.source();
+        let rate_limiter = &self.state.reset_rate_limiter;
         // For client addresses that many users share, only the limit of password links for each
         // account applies.
-        let source = source.filter(|source| !self.state.passwords.shares(*source));
-        if source.is_some_and(|source| {
-            !self
-                .state
-                .reset_rate_limiter
-                .try_admit(source, Instant::now())
-        }) {
+        if let Some(source) = caller.source()
+            && !self.state.passwords.shares(source)
+            && !rate_limiter.try_admit(source, Instant::now())
+        {
             info!(event = "link_not_mailed", address = %caller.address, "password reset link not \
                 sent: too many requests from {}", caller.address);
             return Ok(None);
@@ -102,18 +99,14 @@ impl Passwords<'_> {
         };
         let now = self.service.clock.now();
         let address = account.text(MAIL).to_owned();
-        let link = TokenCreationRequest::password_link(
-            ObjectSelector::AccountId(account.id),
-            Some(LIFETIME_MS),
-            None,
-            None,
-        );
+        let owner = ObjectSelector::AccountId(account.id);
+        let link = TokenCreationRequest::password_link(owner, Some(LIFETIME_MS), None, None);
         let operation = link.operation(id, &secret);
         // The state machine enforces the limit of password links for each account, because requests
         // may reach several servers at the same time.
-        let proposed =
-            self.service
-                .propose_any(caller, Principal::Unauthenticated, None, operation);
+        let proposed = self
+            .service
+            .submit(caller, Principal::Unauthenticated, operation);
         if let Err(why) = proposed.await {
             info!(event = "link_not_mailed", account = %account.id, %why, "password reset link not \
                 sent to account {}: {why}", account.id);

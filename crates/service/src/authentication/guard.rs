@@ -39,7 +39,7 @@ use super::{
     keyed_lock::KeyedLock,
     lock::SourceCheck,
 };
-use crate::{Caller, ServiceError};
+use crate::{Caller, ServiceError, accounts::account_invitations::selector_text};
 
 /// Attempt of a client to log in to an account.
 pub(crate) struct LoginAttempt<'a> {
@@ -74,11 +74,9 @@ impl LoginAttempt<'_> {
 
     /// Username that the client claims, for the server's log.
     fn username(&self) -> String {
-        match (self.account, self.named) {
-            (Some(account), _) => account.username().to_owned(),
-            (None, ObjectSelector::Username(name)) => name.to_string(),
-            (None, ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) => id.to_string(),
-            (None, ObjectSelector::GroupName(name)) => name.to_string(),
+        match self.account {
+            Some(account) => account.username().to_owned(),
+            None => selector_text(self.named),
         }
     }
 }
@@ -156,20 +154,19 @@ impl PasswordGuessThrottle {
         };
         // Other servers may have counted more wrong passwords, so the Raft leader decides whether
         // the client must wait.
-        let asks_leader = leader.is_some()
-            && !attempt.proven
-            && self
-                .guesses
+        let has_failures = || {
+            self.guesses
                 .lock()
-                .has_failures(origin, limits, Instant::now());
+                .has_failures(origin, limits, Instant::now())
+        };
+        let asks_leader = leader.is_some() && !attempt.proven && has_failures();
         let leader_to_notify = if asks_leader { leader } else { None };
         if let Some(node) = leader_to_notify {
             let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
-            let counted = node.count_guess(guess).await;
-            if let Some(ThrottleDecision { wait, .. }) =
-                counted.filter(|decision| !decision.wait.is_zero())
+            if let Some(decision) = node.count_guess(guess).await
+                && !decision.wait.is_zero()
             {
-                return Err(self.refuse(wait));
+                return Err(self.refuse(decision.wait));
             }
         }
         let target = origin.target.bytes();
@@ -207,9 +204,10 @@ impl PasswordGuessThrottle {
         };
         let digest =
             unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
-        let (caller, username) = (attempt.caller, attempt.username());
-        let counted = self.count_failed_login(caller, &username, (origin, digest), limits, leader);
-        let last = counted.await;
+        let username = attempt.username();
+        let last = self
+            .count_failed_login(attempt.caller, &username, (origin, digest), limits, leader)
+            .await;
         Ok(PasswordCheckResult::Wrong { last })
     }
 
@@ -266,14 +264,13 @@ impl PasswordGuessThrottle {
                 .lock()
                 .record_failure(origin, digest, limits, Instant::now());
         self.report(caller, username, Some(local_count.failures));
-        let leader_decision = match leader {
-            Some(node) => {
-                let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(digest.0));
-                node.count_guess(guess).await
+        if let Some(node) = leader {
+            let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(digest.0));
+            if let Some(decision) = node.count_guess(guess).await {
+                return decision.last;
             }
-            None => None,
-        };
-        leader_decision.map_or(local_count.reached_limit, |decision| decision.last)
+        }
+        local_count.reached_limit
     }
 
     /// Counts a login attempt that a follower reports to this server, the Raft leader. `account`
@@ -299,10 +296,8 @@ impl PasswordGuessThrottle {
         }
         let last = match guess.tried {
             AttemptOutcome::NotYet => {
-                let wait = guesses
-                    .check_delay(origin, limits, now)
-                    .err()
-                    .unwrap_or_default();
+                let delay = guesses.check_delay(origin, limits, now);
+                let wait = delay.err().unwrap_or_default();
                 return ThrottleDecision { wait, last: false };
             }
             AttemptOutcome::Right => {
@@ -339,12 +334,7 @@ impl PasswordGuessThrottle {
         target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> bool {
-        let origin = self.origin(caller, target);
-        let delay_check = self
-            .guesses
-            .lock()
-            .check_delay(origin, limits, Instant::now());
-        delay_check.is_err()
+        self.delay(self.origin(caller, target), limits).is_err()
     }
 
     /// Whether this server remembers recent wrong passwords for the account.
@@ -383,11 +373,17 @@ impl PasswordGuessThrottle {
         origin: AttemptOrigin,
         limits: WrongPasswordLimits,
     ) -> Result<PasswordHashPriority, ServiceError> {
-        let delay_check = self
-            .guesses
-            .lock()
-            .check_delay(origin, limits, Instant::now());
-        delay_check.map_err(|wait| self.refuse(wait))
+        self.delay(origin, limits).map_err(|wait| self.refuse(wait))
+    }
+
+    /// Returns the priority of a password check, or the time to wait first.
+    fn delay(
+        &self,
+        origin: AttemptOrigin,
+        limits: WrongPasswordLimits,
+    ) -> Result<PasswordHashPriority, Duration> {
+        let guesses = self.guesses.lock();
+        guesses.check_delay(origin, limits, Instant::now())
     }
 
     /// Updates the metrics for a login whose password or code was not checked because of

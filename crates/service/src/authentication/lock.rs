@@ -10,8 +10,7 @@ use std::sync::{
 };
 
 use quorid_directory::{
-    ClearTextPassword, DirectoryObject, ObjectId, ObjectView as _, Operation, PasswordSource,
-    Principal, Time,
+    ClearTextPassword, DirectoryObject, ObjectId, ObjectView as _, Operation, PasswordSource, Time,
 };
 use quorid_node::{IfNotLeader, PasswordAttemptAtFollower, RaftNode, ServerUnavailable};
 use quorid_runtime::{access::AccessDenied, audit::AuditedRequestOutcome, seams::BoxFuture};
@@ -56,12 +55,10 @@ impl SourceCheck<'_> {
     fn deny_expired(&self) -> ServiceError {
         let service = self.passwords.service;
         let failure = LoginFailure::PasswordExpired;
-        service.logins().failed(
-            self.caller,
-            Some(self.account.id),
-            LoginWay::Password,
-            failure,
-        );
+        let account = Some(self.account.id);
+        service
+            .logins()
+            .failed(self.caller, account, LoginWay::Password, failure);
         service
             .audit()
             .record_denied_login(self.caller, self.account, failure.label());
@@ -82,12 +79,14 @@ impl SourceCheck<'_> {
 
 impl Drop for SourceCheck<'_> {
     fn drop(&mut self) {
-        let (true, Ok(runtime)) = (*self.is_unanswered.get_mut(), Handle::try_current()) else {
+        if !*self.is_unanswered.get_mut() {
+            return;
+        }
+        let Ok(runtime) = Handle::try_current() else {
             return;
         };
-        let Self {
-            passwords, limits, ..
-        } = *self;
+        let passwords = self.passwords;
+        let limits = self.limits;
         let leadership = passwords.service.node.check_leader();
         let leader = passwords.counting_leader(&leadership).cloned();
         let guard = Arc::clone(&passwords.state.guard);
@@ -113,20 +112,22 @@ impl<'a> Passwords<'a> {
         attempt: LoginAttempt<'a>,
     ) -> BoxFuture<'a, Result<bool, ServiceError>> {
         Box::pin(async move {
-            let line = self.service.audit().login_line(&attempt);
-            let (caller, account) = (attempt.caller, attempt.account);
+            let audit = self.service.audit();
+            let logins = self.service.logins();
+            let line = audit.login_line(&attempt);
+            let caller = attempt.caller;
+            let account = attempt.account;
             let is_correct = self.verify_unaudited(attempt).await.inspect_err(|error| {
                 if matches!(error, ServiceError::TooManyFailures { .. }) {
-                    let (id, failure) =
-                        (account.map(|account| account.id), LoginFailure::Throttled);
-                    self.service
-                        .logins()
-                        .failed(caller, id, LoginWay::Password, failure);
+                    let id = account.map(|account| account.id);
+                    logins.failed(caller, id, LoginWay::Password, LoginFailure::Throttled);
                 }
             })?;
-            self.service.audit().record_login_outcome(line, is_correct);
-            if !is_correct {
-                self.service.logins().password_refused(caller, account);
+            if is_correct {
+                audit.record(line, AuditedRequestOutcome::Done);
+            } else {
+                audit.record(line, AuditedRequestOutcome::Refused);
+                logins.password_refused(caller, account);
             }
             Ok(is_correct)
         })
@@ -134,15 +135,15 @@ impl<'a> Passwords<'a> {
 
     async fn verify_unaudited(self, attempt: LoginAttempt<'_>) -> Result<bool, ServiceError> {
         let limits = self.limits()?;
-        let (caller, account) = (attempt.caller, attempt.account);
+        let guard = &self.state.guard;
+        let caller = attempt.caller;
+        let account = attempt.account;
         let leadership = self.service.node.check_leader();
         let leader = self.counting_leader(&leadership);
+        // Only the leader knows all failures, so redirect a client that has asked for redirects.
         if leader.is_some()
             && caller.if_not_leader == IfNotLeader::Refuse
-            && self
-                .state
-                .guard
-                .has_failures(caller, attempt.target(), limits)
+            && guard.has_failures(caller, attempt.target(), limits)
         {
             leadership?;
         }
@@ -154,30 +155,28 @@ impl<'a> Passwords<'a> {
         } else {
             None
         };
-        let sources = self.service.sources();
-        let source = account.map(|account| sources.password_source(account));
-        let source = source.transpose()?.flatten().zip(account);
-        let source = source.map(|(source, account)| SourceCheck {
-            passwords: self,
-            caller,
-            account,
-            limits,
-            source,
-            is_unanswered: AtomicBool::new(false),
-        });
-        match self
-            .state
-            .guard
-            .check(attempt, locked, limits, leader, source.as_ref())
-            .await?
+        let mut source_check = None;
+        if let Some(account) = account
+            && let Some(source) = self.service.sources().password_source(account)?
         {
+            source_check = Some(SourceCheck {
+                passwords: self,
+                caller,
+                account,
+                limits,
+                source,
+                is_unanswered: AtomicBool::new(false),
+            });
+        }
+        let check = guard.check(attempt, locked, limits, leader, source_check.as_ref());
+        match check.await? {
             PasswordCheckResult::Right => Ok(true),
             PasswordCheckResult::Wrong { last: false } => Ok(false),
             PasswordCheckResult::Wrong { last: true } => {
                 match account {
                     Some(account) if locked => {
                         let target = LoginTarget::of_account(account);
-                        self.state.guard.locked(caller, target, account.version);
+                        guard.locked(caller, target, account.version);
                     }
                     Some(account) => drop(tokio::spawn(self.lock(caller, account, limits))),
                     None => {}
@@ -232,17 +231,14 @@ impl<'a> Passwords<'a> {
             account: account.id,
             until: Time(now.0.saturating_add(lock_ms)),
         };
-        let mut command =
-            self.service
-                .command(&caller.address, Principal::Unauthenticated, None, operation);
+        let mut command = self.service.anonymous_command(&caller.address, operation);
         command.time = now;
         let line = self.service.audit().command_line(&command);
-        let (node, guard, audit) = (
-            self.service.node.clone(),
-            Arc::clone(&self.state.guard),
-            self.service.audit().queue(),
-        );
-        let (caller, target) = (caller.clone(), LoginTarget::of_account(account));
+        let node = self.service.node.clone();
+        let guard = Arc::clone(&self.state.guard);
+        let audit = self.service.audit().queue();
+        let caller = caller.clone();
+        let target = LoginTarget::of_account(account);
         let username = account.username().to_owned();
         Box::pin(async move {
             let why = match node.propose_anywhere(command).await {
@@ -297,11 +293,8 @@ impl DirectoryService {
                 let account = account
                     .as_ref()
                     .map(|account| (account, account.is_locked(now)));
-                Some(service.authentication.guard.count(
-                    &guess,
-                    service.passwords().limits().ok()?,
-                    account,
-                ))
+                let limits = service.passwords().limits().ok()?;
+                Some(service.authentication.guard.count(&guess, limits, account))
             }));
     }
 }

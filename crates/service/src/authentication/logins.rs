@@ -64,26 +64,21 @@ impl<'a> Authenticator<'a> {
     ) -> Result<(ObjectId, Principal), ServiceError> {
         let login = caller.login.as_ref().ok_or(AccessDenied::LoginNeeded)?;
         self.service.wait_until_fresh(caller, consistency).await?;
-        let Authenticated {
-            principal,
-            is_repeat,
-        } = self.authenticate_credentials(caller, login).await?;
+        let authenticated = self.authenticate_credentials(caller, login).await?;
+        let principal = authenticated.principal;
         let account = principal.account().ok_or(AccessDenied::LoginNeeded)?;
-        if is_repeat {
+        if authenticated.is_repeat {
             // If a login is found in the cache of verified logins, no audit line is written. But
             // here the client logs in explicitly, so the audit line is written now.
-            self.service.audit().record_login_outcome(
-                self.service.audit().known_login_line(caller, &principal)?,
-                true,
-            );
+            self.service
+                .audit()
+                .record_known_login(caller, &principal)?;
+            let logins = self.service.logins();
             match login {
-                LoginCredentials::Password { .. } => {
-                    self.service.logins().password_accepted(caller, account)
+                LoginCredentials::Password { .. } => logins.password_accepted(caller, account),
+                LoginCredentials::Token { purpose, .. } => {
+                    logins.token_accepted(caller, account, *purpose);
                 }
-                LoginCredentials::Token { purpose, .. } => self
-                    .service
-                    .logins()
-                    .token_accepted(caller, account, *purpose),
                 LoginCredentials::Verified { .. } => {}
             }
         }
@@ -125,52 +120,35 @@ impl<'a> Authenticator<'a> {
         login: &'a LoginCredentials,
     ) -> BoxFuture<'a, Result<Authenticated, ServiceError>> {
         Box::pin(async move {
-            let Authenticated {
-                principal,
-                is_repeat,
-            } = match login {
+            let authenticated = match login {
                 LoginCredentials::Password {
-                    login_name: username,
+                    login_name,
                     password,
-                } => self.authenticate_password(caller, username, password).await,
+                } => {
+                    self.authenticate_password(caller, login_name, password)
+                        .await?
+                }
                 LoginCredentials::Token {
-                    login_name: username,
+                    login_name,
                     token,
                     purpose,
                 } => {
-                    let username = username.as_ref();
-                    let recognized = self.authenticate_token(caller, username, token, *purpose);
-                    recognized.await
+                    self.authenticate_token(caller, login_name.as_ref(), token, *purpose)
+                        .await?
                 }
                 LoginCredentials::Verified {
                     account,
                     password_version,
-                } => {
-                    let found = self.service.node.read()?.object(account)?;
-                    let is_valid = found.is_some_and(|found| {
-                        found.password_version == Some(*password_version)
-                            && self.service.passwords().may_log_in(&found)
-                    });
-                    if is_valid {
-                        Ok(Authenticated {
-                            principal: Principal::Account {
-                                id: *account,
-                                password: *password_version,
-                            },
-                            is_repeat: true,
-                        })
-                    } else {
-                        Err(AccessDenied::PasswordChanged.into())
-                    }
-                }
-            }?;
+                } => self.authenticate_verified(*account, *password_version)?,
+            };
+            let is_repeat = authenticated.is_repeat;
             self.service
                 .factors()
-                .check_password_is_enough(caller, &principal)?;
+                .check_password_is_enough(caller, &authenticated.principal)?;
             // A login in a browser counts when its session begins, because a second factor may
             // still fail. An LDAP connection may stay logged in for weeks, so each of its requests
             // counts.
-            if let Principal::Account { id, .. } = principal
+            if let Principal::Account { id, .. } = authenticated.principal
                 && (!is_repeat || matches!(login, LoginCredentials::Verified { .. }))
                 && !caller.checks_second_factor
             {
@@ -179,11 +157,25 @@ impl<'a> Authenticator<'a> {
                     self.service.logins().password_accepted(caller, id);
                 }
             }
-            Ok(Authenticated {
-                principal,
-                is_repeat,
-            })
+            Ok(authenticated)
         })
+    }
+
+    /// Accepts an earlier login again if the account still has that password and may log in.
+    fn authenticate_verified(
+        self,
+        id: ObjectId,
+        password: Revision,
+    ) -> Result<Authenticated, ServiceError> {
+        let account = self.service.node.read()?.object(&id)?;
+        let is_valid = account.is_some_and(|account| {
+            account.password_version == Some(password)
+                && self.service.passwords().may_log_in(&account)
+        });
+        if !is_valid {
+            return Err(AccessDenied::PasswordChanged.into());
+        }
+        Ok(Authenticated::repeat(Principal::Account { id, password }))
     }
 
     async fn authenticate_password(
@@ -216,10 +208,8 @@ impl<'a> Authenticator<'a> {
             id,
             password: version,
         };
-        let digest = self
-            .state
-            .logins
-            .digest(id, version, password.expose().as_bytes());
+        let cache = &self.state.logins;
+        let digest = cache.digest(id, version, password.expose().as_bytes());
         let connection = &caller.address;
         let is_throttled = || {
             let limits = self.service.passwords().limits();
@@ -231,41 +221,32 @@ impl<'a> Authenticator<'a> {
         // connection, and never for a browser login.
         let has_source = PasswordSource::find(&view, account)?.is_some();
         let is_cached = || {
-            let logins = &self.state.logins;
-            (!has_source
-                || (!caller.checks_second_factor && logins.was_verified_on(connection, id, digest)))
-                && logins.contains(id, digest, connection, Instant::now(), is_throttled)
+            let is_usable = !has_source
+                || (!caller.checks_second_factor && cache.was_verified_on(connection, id, digest));
+            is_usable && cache.contains(id, digest, connection, Instant::now(), is_throttled)
         };
         if is_cached() {
-            return Ok(Authenticated {
-                principal,
-                is_repeat: true,
-            });
+            return Ok(Authenticated::repeat(principal));
         }
         let verifier = view.verifier(&id)?;
         drop(view);
         // Simultaneous requests with the same login share one password check.
-        let check_lock = self.state.logins.check_locks.entry(digest);
+        let check_lock = cache.check_locks.entry(digest);
         let _guard = check_lock.acquire().await;
         if is_cached() {
-            return Ok(Authenticated {
-                principal,
-                is_repeat: true,
-            });
+            return Ok(Authenticated::repeat(principal));
         }
         let verified = self.service.passwords().verify_password(LoginAttempt {
             verifier: verifier.clone(),
             // Count a password that is outdated at the source as a guess. Otherwise its repeated
             // use would lock the user out there.
-            proven: !has_source && self.state.logins.was_verified_on(connection, id, digest),
+            proven: !has_source && cache.was_verified_on(connection, id, digest),
             ..attempt
         });
         if !verified.await? {
             return Err(AccessDenied::WrongPassword.into());
         }
-        self.state
-            .logins
-            .insert(id, digest, connection, Instant::now());
+        cache.insert(id, digest, connection, Instant::now());
         // A new hash of the same password keeps the password's version, so the principal has the
         // same version whether or not the hash was replaced.
         self.service
@@ -389,20 +370,20 @@ impl VerifiedLoginCache {
         is_throttled: impl FnOnce() -> bool,
     ) -> bool {
         let mut entries = self.entries.lock();
-        let Some(known) = entries.get_mut(&account).filter(|entry| now < entry.until) else {
+        let Some(cached) = entries.get_mut(&account).filter(|entry| now < entry.until) else {
             return false;
         };
         // Comparing the digests of logins in variable time is safe, because they are keyed and
         // reveal nothing about passwords.
-        if known.digest != digest {
-            known.record_miss(digest, now);
+        if cached.digest != digest {
+            cached.record_miss(digest, now);
             return false;
         }
-        if !known.connections.contains(connection) {
-            if known.is_under_attack(now) || is_throttled() {
+        if !cached.connections.contains(connection) {
+            if cached.is_under_attack(now) || is_throttled() {
                 return false;
             }
-            known.record_connection(connection);
+            cached.record_connection(connection);
         }
         true
     }
@@ -415,8 +396,8 @@ impl VerifiedLoginCache {
         digest: LoginCredentialsDigest,
     ) -> bool {
         let entries = self.entries.lock();
-        let known = entries.get(&account);
-        known.is_some_and(|entry| entry.digest == digest && entry.connections.contains(connection))
+        let cached = entries.get(&account);
+        cached.is_some_and(|entry| entry.digest == digest && entry.connections.contains(connection))
     }
 
     fn insert(
@@ -428,7 +409,7 @@ impl VerifiedLoginCache {
     ) {
         let mut entries = self.entries.lock();
         if entries.len() >= ENTRIES_MAX && !entries.contains_key(&account) {
-            entries.retain(|_, known| now < known.until);
+            entries.retain(|_, cached| now < cached.until);
             if entries.len() >= ENTRIES_MAX {
                 // The login cache is full, and no entry has expired. Clearing the whole cache is
                 // cheaper than searching for the oldest entry at each login.
@@ -436,7 +417,7 @@ impl VerifiedLoginCache {
             }
         }
         let until = now + CACHE_TTL;
-        let known = entries
+        let cached = entries
             .entry(account)
             .or_insert_with(|| VerifiedLoginCacheEntry {
                 digest,
@@ -444,12 +425,13 @@ impl VerifiedLoginCache {
                 connections: VecDeque::new(),
                 misses: VecDeque::new(),
             });
-        if known.digest != digest {
-            known.connections.clear();
-            known.misses.clear();
+        if cached.digest != digest {
+            cached.connections.clear();
+            cached.misses.clear();
         }
-        (known.digest, known.until) = (digest, until);
-        known.record_connection(connection);
+        cached.digest = digest;
+        cached.until = until;
+        cached.record_connection(connection);
     }
 }
 

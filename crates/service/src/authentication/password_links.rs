@@ -73,12 +73,9 @@ impl Passwords<'_> {
     ) -> Result<Option<PasswordResetLinkAccount>, ServiceError> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
-        let verified = self.service.authenticator().verify_token_and_account(
-            &view,
-            None,
-            code,
-            TokenPurpose::PasswordLink,
-        )?;
+        let authenticator = self.service.authenticator();
+        let verified =
+            authenticator.verify_token_and_account(&view, code, TokenPurpose::PasswordLink)?;
         let Some((token, account)) = verified else {
             return Ok(None);
         };

@@ -76,31 +76,26 @@ impl Passwords<'_> {
             proven: false,
         };
         let is_correct = self.verify_password(attempt).await?;
-        match found {
-            Ok(account) if is_correct => {
-                let (id, version) = (account.id, account.password_version.unwrap_or(revision));
-                self.service.factors().check_password_is_enough(
-                    caller,
-                    &Principal::Account {
-                        id,
-                        password: version,
-                    },
-                )?;
-                self.service.accounts().record_login(caller, id).await?;
-                self.service.logins().password_accepted(caller, id);
-                match self
-                    .rehash_if_outdated(caller, &account, password, verifier)
-                    .await
-                {
-                    Some(rehashed) => Ok(rehashed),
-                    None => Ok(AtRevision {
-                        value: self.service.with_references(visibility.show(account))?,
-                        revision,
-                    }),
-                }
-            }
-            Ok(_) | Err(_) => Err(AccessDenied::WrongPassword.into()),
+        let account = match found {
+            Ok(account) if is_correct => account,
+            Ok(_) | Err(_) => return Err(AccessDenied::WrongPassword.into()),
+        };
+        let id = account.id;
+        let principal = Principal::Account {
+            id,
+            password: account.password_version.unwrap_or(revision),
+        };
+        self.service
+            .factors()
+            .check_password_is_enough(caller, &principal)?;
+        self.service.accounts().record_login(caller, id).await?;
+        self.service.logins().password_accepted(caller, id);
+        let rehashed = self.rehash_if_outdated(caller, &account, password, verifier);
+        if let Some(rehashed) = rehashed.await {
+            return Ok(rehashed);
         }
+        let value = self.service.with_references(visibility.show(account))?;
+        Ok(AtRevision { value, revision })
     }
 
     /// Takes as long as a password check, so that the response time does not reveal that there was

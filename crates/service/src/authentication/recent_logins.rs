@@ -19,7 +19,7 @@ use quorid_state::ReadView;
 pub use self::everybody::AllLogins;
 pub use self::kinds::{Interface, LoginFailure, LoginWay};
 pub(crate) use self::table::LoginTable;
-use self::table::{Attempt, HOUR_MS, HOURS, MergedAttempts};
+use self::table::{HOUR_MS, HOURS, MergedAttempts};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
     authentication::bare_password::usable_roles,
@@ -126,32 +126,30 @@ impl<'a> Logins<'a> {
         let (others, missing_servers) = self.ask_others(Some(reader.account)).await;
         let now = service.clock.now();
         let mut all = self.table().of_account(&reader.account, now);
-        all.extend(others.iter().flat_map(peers::repeats));
+        all.extend(others.iter().flat_map(peers::attempts));
         all.sort_by_key(|entry| Reverse(entry.last));
         let mut merged = Vec::new();
-        for mut repeats in all {
+        for mut attempts in all {
             if !reader.sees_addresses {
-                repeats.attempt.address = None;
+                attempts.attempt.address = None;
             }
-            if !repeats.merge_into(&mut merged) {
-                merged.push(repeats);
+            if !attempts.merge_into(&mut merged) {
+                merged.push(attempts);
             }
         }
         let view = service.node.read()?;
         let mut entries = Vec::new();
-        let (mut successes, mut failures) = (0, 0);
-        for repeats in merged {
-            let MergedAttempts { attempt, .. } = repeats;
-            let count = if attempt.failure.is_some() {
-                &mut failures
-            } else {
-                &mut successes
+        let mut successes = 0;
+        let mut failures = 0;
+        for attempts in merged {
+            let count = match attempts.attempt.failure {
+                Some(_) => &mut failures,
+                None => &mut successes,
             };
             *count += 1;
-            if *count > RecentLogins::OF_ACCOUNT_MAX {
-                continue;
+            if *count <= RecentLogins::OF_ACCOUNT_MAX {
+                entries.push(entry(&view, attempts)?);
             }
-            entries.push(entry(&view, repeats)?);
         }
         let recent = RecentLogins {
             login_name: reader.login_name,
@@ -170,10 +168,7 @@ impl<'a> Logins<'a> {
     ) -> Result<AtRevision<HourlyLogins>, ServiceError> {
         let service = self.service;
         service.refresh_permissions(caller).await?;
-        service
-            .permissions()
-            .authorize(caller, Action::ReadHistory(None), "counting logins")
-            .await?;
+        service.authorize_auditor(caller, "counting logins").await?;
         let (others, missing_servers) = self.ask_others(None).await;
         let mut all = self.table().hours();
         all.extend(others.iter().flat_map(peers::hours));
@@ -202,6 +197,7 @@ impl<'a> Logins<'a> {
     ) -> Result<LoginReader, ServiceError> {
         let service = self.service;
         let found = service.node.read()?.find(named)?;
+        let permissions = service.permissions();
         let mut principal = None;
         if caller.has_login() {
             let own = service.authenticator().authenticate(caller).await?;
@@ -210,10 +206,8 @@ impl<'a> Logins<'a> {
             // does not exist.
             let is_allowed = found.as_ref().map_or(true, |account| {
                 let action = Action::RevokeTokens(account);
-                service
-                    .permissions()
-                    .check_permission(caller, &view, &own, action)
-                    .is_ok()
+                let permission = permissions.check_permission(caller, &view, &own, action);
+                permission.is_ok()
             });
             principal = is_allowed.then_some(own);
         }
@@ -221,13 +215,13 @@ impl<'a> Logins<'a> {
             Some(principal) => principal,
             None => {
                 let action = Action::ReadHistory(found.as_ref().ok().map(|account| account.id));
-                service
-                    .permissions()
+                permissions
                     .authorize(caller, action, "reading logins")
                     .await?
             }
         };
-        let (view, revision) = (service.node.read()?, service.node.applied());
+        let view = service.node.read()?;
+        let revision = service.node.applied();
         let account = found.map_err(|missing| ServiceError::rejected(missing, revision))?;
         Ok(LoginReader {
             sees_addresses: principal.account() == Some(account.id)
@@ -238,30 +232,24 @@ impl<'a> Logins<'a> {
     }
 }
 
-fn entry(view: &ReadView, repeats: MergedAttempts) -> Result<LoginEntry, ServiceError> {
-    let attempt = repeats.attempt;
+fn entry(view: &ReadView, attempts: MergedAttempts) -> Result<LoginEntry, ServiceError> {
+    let attempt = attempts.attempt;
     let app = attempt.app.map(|id| {
         let name = view
             .object(&id)?
             .map(|app| to_sso_app(app).registration.name);
         Ok::<_, ServiceError>(name.unwrap_or_else(|| id.to_string()))
     });
-    let Attempt {
-        address,
-        way,
-        interface,
-        failure,
-        ..
-    } = attempt;
+
     Ok(LoginEntry {
-        time: repeats.last,
-        first_time: repeats.first,
-        count: repeats.count,
-        address,
-        way,
-        interface,
+        time: attempts.last,
+        first_time: attempts.first,
+        count: attempts.count,
+        address: attempt.address,
+        way: attempt.way,
+        interface: attempt.interface,
         app: app.transpose()?,
-        failure,
+        failure: attempt.failure,
     })
 }
 

@@ -25,18 +25,17 @@ impl Passwords<'_> {
         password: ClearTextPassword,
         stored_hash: Option<StoredHash>,
     ) -> Option<AtRevision<VisibleObject>> {
+        let pool = &self.state.passwords;
         let is_outdated = match self.service.sources().password_source(account).ok()? {
             Some(source) if source.ldap.stores_passwords => {
                 let scope = caller.scope(account.id.as_bytes());
-                let pool = &self.state.passwords;
                 let priority = PasswordHashPriority::Known;
-                !Box::pin(pool.verify(password.clone(), stored_hash, priority, scope))
-                    .await
-                    .ok()?
+                let check = pool.verify(password.clone(), stored_hash, priority, scope);
+                let is_stored = Box::pin(check).await.ok()?;
+                !is_stored
             }
             Some(_) => false,
-            None => stored_hash
-                .is_some_and(|stored_hash| !self.state.passwords.is_up_to_date(&stored_hash)),
+            None => stored_hash.is_some_and(|hash| !pool.is_up_to_date(&hash)),
         };
         if !is_outdated || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
             return None;
@@ -68,15 +67,9 @@ impl Passwords<'_> {
         let Some(version) = account.password_version else {
             return Ok(None);
         };
-        let verifier = self
-            .state
-            .passwords
-            .hash(
-                password,
-                PasswordHashPriority::Known,
-                caller.scope(account.id.as_bytes()),
-            )
-            .await?;
+        let scope = caller.scope(account.id.as_bytes());
+        let priority = PasswordHashPriority::Known;
+        let verifier = self.state.passwords.hash(password, priority, scope).await?;
         let operation = Operation::Change {
             target: ObjectSelector::AccountId(account.id),
             expected_version: None,
@@ -100,12 +93,9 @@ impl Passwords<'_> {
         caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
-        let permission = self.service.permissions().check_permission(
-            caller,
-            &self.service.node.read()?,
-            principal,
-            Action::Operate,
-        );
+        let permissions = self.service.permissions();
+        let view = self.service.node.read()?;
+        let permission = permissions.check_permission(caller, &view, principal, Action::Operate);
         let line = || refused(Action::Operate, "giving a password hash");
         self.service
             .audit()

@@ -114,12 +114,9 @@ impl Sessions<'_> {
         session: &PresentedToken,
     ) -> Result<Option<(AccountToken, SessionUser)>, ServiceError> {
         let view = self.service.node.read()?;
-        let verified = self.service.authenticator().verify_token_and_account(
-            &view,
-            None,
-            session,
-            TokenPurpose::Session,
-        )?;
+        let authenticator = self.service.authenticator();
+        let verified =
+            authenticator.verify_token_and_account(&view, session, TokenPurpose::Session)?;
         let Some((token, account)) = verified else {
             return Ok(None);
         };
@@ -166,10 +163,8 @@ impl Sessions<'_> {
         account: &ObjectId,
         cookie: &PresentedToken,
     ) -> Result<Option<TokenId>, ServiceError> {
-        let Some(session) = self
-            .cookie_session(cookie)?
-            .filter(|session| session.account == *account)
-        else {
+        let session = self.cookie_session(cookie)?;
+        let Some(session) = session.filter(|session| session.account == *account) else {
             return Ok(None);
         };
         let epoch = self.service.node.read()?.login_epoch()?;

@@ -80,12 +80,9 @@ pub struct TokenWithUsername {
 
 impl TokenWithUsername {
     fn read(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
-        let name = view.text_of(&token.account, LOGIN_NAME)?;
-        let username = name.unwrap_or_default();
-        Ok(Self {
-            token,
-            login_name: username,
-        })
+        let username = view.text_of(&token.account, LOGIN_NAME)?;
+        let login_name = username.unwrap_or_default();
+        Ok(Self { token, login_name })
     }
 }
 
@@ -114,27 +111,23 @@ impl Tokens<'_> {
         self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find(&new.account)?;
         let action = match &found {
-            Ok(account) => Action::CreateToken(account, new.purpose),
-            // The error that an account does not exist is shown only to clients that would have the
-            // right to manage it.
-            Err(_) => Action::Create(ObjectKind::Service, &[]),
+            Ok(account) => Some(Action::CreateToken(account, new.purpose)),
+            // The help desk may create password links, so it must learn of a mistyped username.
+            Err(_) if new.purpose == TokenPurpose::PasswordLink => None,
+            // Otherwise only clients that could manage the account learn that it is missing.
+            Err(_) => Some(Action::Create(ObjectKind::Service, &[])),
         };
-        // Accounts with the help desk role may also create password links. If the username in the
-        // request is mistyped, they get the error that there is no such account.
-        let is_mistyped = found.is_err() && new.purpose == TokenPurpose::PasswordLink;
-        let principal = if is_mistyped && caller.has_login() {
-            self.service.authenticator().authenticate(caller).await?
-        } else {
-            self.service
-                .permissions()
-                .authorize(caller, action, what)
-                .await?
-        };
+        let principal = self
+            .service
+            .permissions()
+            .authorize_for_account(caller, action, what)
+            .await?;
         let by = principal.actor();
         let (id, generated) = self.generate();
         let secret = new.secret.clone().unwrap_or(generated);
         let digest = secret.digest();
-        let (request, purpose) = (new.request, new.purpose.as_str());
+        let request = new.request;
+        let purpose = new.purpose.as_str();
         let operation = new.operation(id, &secret);
         let proposed = self
             .service
@@ -153,13 +146,15 @@ impl Tokens<'_> {
             let reused = Rejection::RequestReused { request };
             return Err(ServiceError::rejected(reused, created.revision));
         };
-        let (id, account) = (token.id, token.account);
+        let id = token.id;
+        let account = token.account;
         info!(event = "token_created", token = %id, purpose, %account, %by, "{by} created the token {id} for account {account}");
-        let source = view
-            .object(&account)?
-            .map(|account| PasswordSource::find(&view, &account));
+        let only_confirms = match view.object(&account)? {
+            Some(account) => PasswordSource::find(&view, &account)?.is_some(),
+            None => false,
+        };
         Ok(created.answer(NewTokenWithSecret {
-            only_confirms: source.transpose()?.flatten().is_some(),
+            only_confirms,
             text: secret.text(id),
             shown: TokenWithUsername::read(&view, token)?,
         }))
@@ -167,8 +162,8 @@ impl Tokens<'_> {
 
     /// Creates the random id and secret of a new token.
     pub(crate) fn generate(self) -> (TokenId, TokenSecret) {
-        let (mut id, mut random) = ([0; 8], Zeroizing::new([0; 32]));
-        self.service.entropy.fill(&mut id);
+        let id = self.service.random_bytes();
+        let mut random = Zeroizing::new([0; 32]);
         self.service.entropy.fill(random.as_mut_slice());
         (TokenId::from_bytes(id), TokenSecret::new(*random))
     }
@@ -198,16 +193,16 @@ impl Tokens<'_> {
             .await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;
-        let is_wanted = |token: &AccountToken| token.purpose == purpose;
+        let has_purpose = |token: &AccountToken| token.purpose == purpose;
         let (tokens, next) = match found {
             Some(Err(missing)) => return Err(ServiceError::rejected(missing, revision)),
             // An account never has more access tokens than fit on a page.
             Some(Ok(account)) => {
                 let mut tokens = view.tokens_of(&account.id)?;
-                tokens.retain(is_wanted);
+                tokens.retain(has_purpose);
                 (tokens, None)
             }
-            None => view.tokens(after, limit, SCAN_STEP_MAX, is_wanted)?,
+            None => view.tokens(after, limit, SCAN_STEP_MAX, has_purpose)?,
         };
         let shown = tokens
             .into_iter()
@@ -286,17 +281,17 @@ impl Tokens<'_> {
         };
         drop(view);
         let action = match (&account, tokens) {
-            (Some(account), _) => Action::RevokeTokens(account),
+            (Some(account), _) => Some(Action::RevokeTokens(account)),
             // The command is proposed although the token does not exist, because an earlier attempt
             // may have revoked it. Token ids are random, so the response reveals nothing.
-            (None, TokenSelector::Id(_)) if caller.has_login() => {
-                return self.service.authenticator().authenticate(caller).await;
+            (None, TokenSelector::Id(_)) => None,
+            (None, TokenSelector::AllOfAccount(_)) => {
+                Some(Action::Create(ObjectKind::Service, &[]))
             }
-            (None, _) => Action::Create(ObjectKind::Service, &[]),
         };
-        self.service
-            .permissions()
-            .authorize(caller, action, WHAT)
+        let permissions = self.service.permissions();
+        permissions
+            .authorize_for_account(caller, action, WHAT)
             .await
     }
 }

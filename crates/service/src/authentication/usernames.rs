@@ -118,14 +118,11 @@ pub(crate) fn find_by_any_name(
 ) -> Result<Option<DirectoryObject>, ServiceError> {
     let name = Username::parse(typed).ok();
     let normalized = name.as_ref().map_or(typed, Username::as_str);
-    let by_name = name
-        .clone()
-        .map(|name| view.find(&ObjectSelector::Username(name)));
-    let by_name = by_name.transpose()?.and_then(Result::ok);
-    if by_name
-        .as_ref()
-        .is_some_and(|found| found.username() == normalized)
-    {
+    let by_name = match name.clone() {
+        Some(name) => view.find(&ObjectSelector::Username(name))?.ok(),
+        None => None,
+    };
+    if matches!(&by_name, Some(account) if account.username() == normalized) {
         return Ok(by_name);
     }
     let key = |text: &str| UniqueValueKey {

@@ -25,7 +25,6 @@ impl Cluster<'_> {
             return Ok(());
         }
         service.read_barrier(caller).await?;
-        let mut operations = Vec::new();
         let apps = narrowings(&service.node.read()?)?;
         for narrowing in apps {
             let Some(flows) = narrowing.stated_flows() else {
@@ -34,7 +33,7 @@ impl Cluster<'_> {
             let values = flows
                 .iter()
                 .map(|flow| AttributeValue::Text(flow.to_string()));
-            operations.push(Operation::Change {
+            let operation = Operation::Change {
                 target: ObjectSelector::AccountId(narrowing.app.id),
                 expected_version: Some(narrowing.app.version),
                 edits: vec![AttributeEdit {
@@ -43,9 +42,7 @@ impl Cluster<'_> {
                 }],
                 verifier: HashChange::Keep,
                 members: None,
-            });
-        }
-        for operation in operations {
+            };
             service
                 .execute(caller, principal.clone(), None, operation)
                 .await?;

@@ -10,7 +10,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::ClientAddress;
-use quorid_runtime::audit::AuditLine;
 use tokio::time::Instant;
 use tracing::info;
 
@@ -114,17 +113,17 @@ impl OpenClusterInvitations {
         id: &InvitationId,
         waiting: PendingInviteeRequest,
     ) -> InvitationStatusForInvitee {
-        let mut all = self.0.lock();
-        let held = all.get_mut(id).filter(|held| held.until > Instant::now());
-        let Some(held) = held else {
+        let mut invitations = self.0.lock();
+        let invitation = invitations.get_mut(id);
+        let Some(invitation) = invitation.filter(|found| found.until > Instant::now()) else {
             return InvitationStatusForInvitee::default();
         };
-        let answered = held.answered.as_ref();
+        let answered = invitation.answered.as_ref();
         let answer = answered.filter(|exchange| exchange.request == waiting.request);
         let answer = answer.map(|exchange| exchange.answer.clone());
-        held.waiting = Some(waiting);
+        invitation.waiting = Some(waiting);
         InvitationStatusForInvitee {
-            held: held.is_open,
+            held: invitation.is_open,
             answer,
         }
     }
@@ -161,36 +160,18 @@ impl Invitations<'_> {
             .await?;
         let by = principal.actor();
         let status = self.service.invitations.hold(id, message);
-        let line = |action, added: Vec<String>| {
-            let line = self
-                .service
-                .audit()
-                .cluster_line(caller, &principal, action, "")?;
-            Some(AuditLine {
-                display_name: invited.to_owned(),
-                added,
-                ..line
-            })
-        };
-        let done = async || Ok(());
+        let audit = self.service.audit();
         if status.is_new {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
-            let line = line("invite", Vec::new());
-            self.service
-                .audit()
-                .execute(line, done(), |(), _| {})
-                .await?;
+            audit.record_admin_action(caller, &principal, "invite", invited, Vec::new());
         }
         if status.is_answered
             && let Some(PendingInviteeRequest { from, .. }) = &status.waiting
         {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered the request \
                 from {invited} at {from}");
-            let line = line("answer_invitation", vec![from.to_string()]);
-            self.service
-                .audit()
-                .execute(line, done(), |(), _| {})
-                .await?;
+            let added = vec![from.to_string()];
+            audit.record_admin_action(caller, &principal, "answer_invitation", invited, added);
         }
         Ok(status.waiting)
     }
@@ -205,10 +186,8 @@ impl Invitations<'_> {
     ) -> Result<InvitationStatusForInvitee, ServiceError> {
         self.service.node.check_leader()?;
         let from = caller.address.clone();
-        Ok(self
-            .service
-            .invitations
-            .take(id, PendingInviteeRequest { request, from }))
+        let pending = PendingInviteeRequest { request, from };
+        Ok(self.service.invitations.take(id, pending))
     }
 }
 

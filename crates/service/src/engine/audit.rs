@@ -52,7 +52,8 @@ impl RefusalAuditRateLimiter {
     /// none if the current request must not be logged either.
     fn next(&mut self, second: u64) -> Option<u64> {
         if self.second != second {
-            (self.second, self.logged) = (second, 0);
+            self.second = second;
+            self.logged = 0;
         }
         if self.logged == REFUSALS_MAX {
             self.left_out += 1;
@@ -152,6 +153,13 @@ impl Audit<'_> {
         result
     }
 
+    /// Writes a line with its outcome to the audit log, unless that is disabled.
+    pub(crate) fn record(self, line: Option<AuditLine>, outcome: AuditedRequestOutcome) {
+        if let (Some(audit), Some(line)) = (&self.state.queue, line) {
+            audit.add(AuditLine { outcome, ..line });
+        }
+    }
+
     /// Writes a request that was refused for lack of permissions to the audit log. `line` creates
     /// the audit line that describes the request.
     pub(crate) fn record_refusal<T>(
@@ -160,16 +168,11 @@ impl Audit<'_> {
         line: impl FnOnce() -> AuditLine,
         result: Result<T, ServiceError>,
     ) -> Result<T, ServiceError> {
-        let Some(audit) = &self.state.queue else {
-            return result;
-        };
-        let Err(error) = &result else {
-            return result;
-        };
-        if !is_permission_denied(error) {
-            return result;
-        }
-        if let Some(left_out) = self.admit_refusal() {
+        if let Some(audit) = &self.state.queue
+            && let Err(error) = &result
+            && is_permission_denied(error)
+            && let Some(left_out) = self.admit_refusal()
+        {
             let mut line = line();
             line.outcome = AuditedRequestOutcome::Refused;
             let reason = match line.reason.as_str() {
@@ -179,32 +182,41 @@ impl Audit<'_> {
             line.set_reason(&reason);
             line.left_out = left_out;
             line.address = caller.address.to_string();
-            match (&caller.admin, &caller.login) {
-                _ if !line.actor.is_empty() => {}
-                (Some(name), _) => line.actor = ChangeAuthor::Admin(name.clone()).to_string(),
-                (None, Some(login)) => {
-                    let username = login.username().filter(|name| self.is_known(name));
-                    line.actor_login_name = username.map(ToString::to_string).unwrap_or_default();
-                    match login {
-                        LoginCredentials::Token { token, .. } => line.token = token.id.to_string(),
-                        LoginCredentials::Verified {
-                            account,
-                            password_version,
-                        } => {
-                            let principal = Principal::Account {
-                                id: *account,
-                                password: *password_version,
-                            };
-                            line = with_actor(line, self.actor_line(&principal, ""));
-                        }
-                        LoginCredentials::Password { .. } => {}
-                    }
-                }
-                (None, None) => line.actor = ChangeAuthor::Unauthenticated.to_string(),
+            if line.actor.is_empty() {
+                line = self.with_claimed_actor(line, caller);
             }
             audit.add(line);
         }
         result
+    }
+
+    /// Adds the identity that a client claims, which may not have been verified.
+    fn with_claimed_actor(self, mut line: AuditLine, caller: &Caller) -> AuditLine {
+        match (&caller.admin, &caller.login) {
+            (Some(name), _) => line.actor = ChangeAuthor::Admin(name.clone()).to_string(),
+            (None, None) => line.actor = ChangeAuthor::Unauthenticated.to_string(),
+            (
+                None,
+                Some(LoginCredentials::Verified {
+                    account,
+                    password_version,
+                }),
+            ) => {
+                let principal = Principal::Account {
+                    id: *account,
+                    password: *password_version,
+                };
+                return with_actor(line, self.actor_line(&principal));
+            }
+            (None, Some(login)) => {
+                let username = login.username().filter(|name| self.is_known(name));
+                line.actor_login_name = username.map(ToString::to_string).unwrap_or_default();
+                if let LoginCredentials::Token { token, .. } = login {
+                    line.token = token.id.to_string();
+                }
+            }
+        }
+        line
     }
 
     /// Whether an account has this username. Any other text may be a mistyped password.
@@ -233,18 +245,38 @@ impl Audit<'_> {
         server: &str,
     ) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let mut line = self.actor_line(principal, action);
+        let mut line = self.actor_line(principal);
+        line.action = action;
         line.address = caller.address.to_string();
         if !server.is_empty() {
-            (line.kind, line.display_name) = ("server".to_owned(), server.to_owned());
+            line.kind = "server".to_owned();
+            line.display_name = server.to_owned();
         }
         Some(line)
+    }
+
+    /// Writes a completed action of an admin that needs no command, such as an invitation.
+    pub(crate) fn record_admin_action(
+        self,
+        caller: &Caller,
+        principal: &Principal,
+        action: &'static str,
+        subject: &str,
+        added: Vec<String>,
+    ) {
+        let line = self.cluster_line(caller, principal, action, "");
+        let line = line.map(|line| AuditLine {
+            display_name: subject.to_owned(),
+            added,
+            ..line
+        });
+        self.record(line, AuditedRequestOutcome::Done);
     }
 
     /// Creates the audit line for a replicated command. Returns none if the audit log is disabled.
     pub(crate) fn command_line(self, command: &Command) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let by = self.actor_line(&command.principal, "");
+        let line = operation_line(&command.operation, &self.service.objects().schema());
         let stamp = ChangeMetadata {
             time: command.time,
             actor: command.principal.actor(),
@@ -254,7 +286,7 @@ impl Audit<'_> {
             actor: stamp.author(),
             address: stamp.address().map(ToString::to_string).unwrap_or_default(),
             request_id: command.request.to_string(),
-            ..operation_line(&command.operation, &self.service.objects().schema(), by)
+            ..with_actor(line, self.actor_line(&command.principal))
         })
     }
 
@@ -265,12 +297,12 @@ impl Audit<'_> {
         principal: &Principal,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> AuditLine {
-        with_actor(claim_line(claim), self.actor_line(principal, ""))
+        with_actor(claim_line(claim), self.actor_line(principal))
     }
 
-    fn actor_line(self, principal: &Principal, action: &'static str) -> AuditLine {
+    /// Creates a line that has only the identity of a principal.
+    fn actor_line(self, principal: &Principal) -> AuditLine {
         let mut line = AuditLine {
-            action,
             actor: principal.actor().to_string(),
             ..AuditLine::default()
         };
@@ -297,7 +329,8 @@ impl Audit<'_> {
 pub(crate) fn describe_accepted(accepted: &AcceptedCommand, line: &mut AuditLine) {
     line.revision = accepted.revision.0;
     if let Effect::Object(change) = &accepted.effect {
-        (line.kind, line.id) = (change.kind.to_string(), change.id.to_string());
+        line.kind = change.kind.to_string();
+        line.id = change.id.to_string();
     }
     if let (Some(object), "") = (&accepted.object, line.display_name.as_str()) {
         line.display_name = object.name().to_owned();
@@ -327,7 +360,8 @@ pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
         Action::ReadInvitations => ("read_invitations", AuditLine::default()),
         Action::Operate => ("operate", AuditLine::default()),
     };
-    (line.action, line.reason) = (action, what.to_owned());
+    line.action = action;
+    line.reason = what.to_owned();
     line
 }
 
@@ -344,11 +378,16 @@ pub(crate) fn claim_line(claim: &AccountChangeToAuthorize<'_>) -> AuditLine {
 
 /// Creates the audit line for a replicated operation. The line has no attribute values, because the
 /// change history of the directory has them.
-fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> AuditLine {
+fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
     let attributes = |edits: &[AttributeEdit]| {
         // A request may contain the same attribute several times, so a set removes the duplicates.
         let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
         truncate_names(edited.iter().map(|attribute| schema.name(*attribute).name))
+    };
+    let creation = |kind, edits: &[AttributeEdit], has_password: bool| AuditLine {
+        attributes: attributes(edits),
+        password: if has_password { "set" } else { "" },
+        ..created(kind, edits)
     };
     let (action, line) = match operation {
         Operation::Create {
@@ -358,11 +397,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             verifier,
             members,
         } => {
-            let mut line = created(*kind, edits);
-            line.attributes = attributes(edits);
-            line.added = truncate_names(members.iter());
-            line.password = verifier.as_ref().map_or("", |_| "set");
-            ("create", line)
+            let line = creation(*kind, edits, verifier.is_some());
+            ("create", adding(truncate_names(members.iter()), line))
         }
         Operation::Change {
             target,
@@ -373,9 +409,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         } => {
             let mut line = selector_line(target);
             line.attributes = attributes(edits);
-            if let Some(GroupMemberEdits { add, remove }) = members {
-                (line.added, line.removed) =
-                    (truncate_names(add.iter()), truncate_names(remove.iter()));
+            if let Some(members) = members {
+                line = with_members(line, members);
             }
             line.password = match verifier {
                 HashChange::Keep => "",
@@ -396,10 +431,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             ("change_members", line)
         }
         Operation::ChangeSourceMembers(request) => {
-            let mut line = selector_line(&request.group);
-            line.added = truncate_names(request.members.add.iter());
-            line.removed = truncate_names(request.members.remove.iter());
-            ("change_members", line)
+            let line = selector_line(&request.group);
+            ("change_members", with_members(line, &request.members))
         }
         Operation::Join(joining) => {
             let line = selector_line(&ObjectSelector::GroupId(joining.group));
@@ -438,12 +471,10 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             ("tick_off", line)
         }
         Operation::StageMembers { step, members } => {
-            let mut line = selector_line(&ObjectSelector::GroupId(step.group));
-            line.added = truncate_names(members.add.iter());
-            line.removed = truncate_names(members.remove.iter());
-            ("stage_members", line)
+            let line = selector_line(&ObjectSelector::GroupId(step.group));
+            ("stage_members", with_members(line, members))
         }
-        Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema, by),
+        Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema),
         Operation::FinishStaged { change: _ } => ("finish_staged_members", AuditLine::default()),
         Operation::Lock { account, until: _ } => ("lock", account_id_line(*account)),
         Operation::Delete {
@@ -472,7 +503,9 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::RevokeTokens { tokens } => {
             let line = match tokens {
                 TokenSelector::Id(id) => removing(format!("token {id}"), AuditLine::default()),
-                TokenSelector::AllOfAccount(of) => removing("all tokens".into(), selector_line(of)),
+                TokenSelector::AllOfAccount(owner) => {
+                    removing("all tokens".into(), selector_line(owner))
+                }
             };
             ("revoke_tokens", line)
         }
@@ -551,10 +584,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
                 ImportedAccount::New {
                     edits, verifier, ..
                 } => {
-                    let mut line = adding(added, created(ObjectKind::User, edits));
-                    line.attributes = attributes(edits);
-                    line.password = verifier.as_ref().map_or("", |_| "set");
-                    ("create", line)
+                    let line = creation(ObjectKind::User, edits, verifier.is_some());
+                    ("create", adding(added, line))
                 }
                 ImportedAccount::Existing(account) => {
                     ("import_credentials", adding(added, selector_line(account)))
@@ -564,7 +595,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::Provider(step) => providers::line(step),
         Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
     };
-    with_actor(AuditLine { action, ..line }, by)
+    AuditLine { action, ..line }
 }
 
 fn named(display_name: &str) -> AuditLine {
@@ -583,6 +614,12 @@ fn removing(name: String, line: AuditLine) -> AuditLine {
         removed: vec![name],
         ..line
     }
+}
+
+fn with_members(mut line: AuditLine, members: &GroupMemberEdits) -> AuditLine {
+    line.added = truncate_names(members.add.iter());
+    line.removed = truncate_names(members.remove.iter());
+    line
 }
 
 /// Adds the length of a membership and its reason to a line.
@@ -607,12 +644,12 @@ fn created_token(purpose: TokenPurpose) -> &'static str {
 }
 
 /// Copies the identity of the client from one audit line to another.
-fn with_actor(line: AuditLine, by: AuditLine) -> AuditLine {
+fn with_actor(line: AuditLine, identity: AuditLine) -> AuditLine {
     AuditLine {
-        actor: by.actor,
-        actor_login_name: by.actor_login_name,
-        token: by.token,
-        token_label: by.token_label,
+        actor: identity.actor,
+        actor_login_name: identity.actor_login_name,
+        token: identity.token,
+        token_label: identity.token_label,
         ..line
     }
 }
@@ -644,20 +681,15 @@ fn created(kind: ObjectKind, edits: &[AttributeEdit]) -> AuditLine {
 }
 
 /// Describes an object for the audit log, by the name or id in the request.
-fn selector_line(named: &ObjectSelector) -> AuditLine {
-    let (id, display_name) = match named {
-        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => {
-            (id.to_string(), String::new())
-        }
-        ObjectSelector::Username(name) => (String::new(), name.to_string()),
-        ObjectSelector::GroupName(name) => (String::new(), name.to_string()),
-    };
-    AuditLine {
-        kind: named.kind().to_string(),
-        id,
-        display_name,
-        ..AuditLine::default()
+fn selector_line(selector: &ObjectSelector) -> AuditLine {
+    let mut line = AuditLine::default();
+    match selector {
+        ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => line.id = id.to_string(),
+        ObjectSelector::Username(name) => line.display_name = name.to_string(),
+        ObjectSelector::GroupName(name) => line.display_name = name.to_string(),
     }
+    line.kind = selector.kind().to_string();
+    line
 }
 
 fn account_id_line(id: ObjectId) -> AuditLine {

@@ -8,8 +8,7 @@ use quorid_directory::{DueTask, Operation, StateView as _};
 use tokio::time::sleep;
 use tracing::debug;
 
-use super::audit;
-use crate::{DirectoryService, ServiceError};
+use crate::{DirectoryService, IfNotLeader, ServiceError};
 
 /// Maximum time between two checks of the earliest deadline.
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
@@ -38,7 +37,8 @@ impl DirectoryService {
         if self.node.check_leader().is_err() {
             return Ok(POLL_INTERVAL);
         }
-        let (deadlines, now) = (self.node.read()?.deadlines(BATCH_SIZE)?, self.clock.now());
+        let deadlines = self.node.read()?.deadlines(BATCH_SIZE)?;
+        let now = self.clock.now();
         let wait = deadlines.first().map_or(POLL_INTERVAL, |deadline| {
             Duration::from_millis(deadline.time.0.saturating_sub(now.0))
         });
@@ -54,20 +54,15 @@ impl DirectoryService {
     }
 
     async fn pass_deadline(&self, task: DueTask) -> Result<(), ServiceError> {
-        let command = self.own_command(Operation::PassDeadline);
-        let is_change = matches!(
+        // Only tasks that change an object get an audit line.
+        if matches!(
             task,
             DueTask::EndMembership(_) | DueTask::PassValidity(_) | DueTask::ApplyRule(_)
-        );
-        let line = if is_change {
-            self.audit().command_line(&command)
-        } else {
-            None
-        };
-        let pass = self.propose_command(quorid_node::IfNotLeader::Refuse, command);
-        self.audit()
-            .execute(line, pass, audit::describe_accepted)
-            .await
-            .map(drop)
+        ) {
+            return self.propose_audited(Operation::PassDeadline).await;
+        }
+        let command = self.own_command(Operation::PassDeadline);
+        self.propose_command(IfNotLeader::Refuse, command).await?;
+        Ok(())
     }
 }

@@ -3,7 +3,9 @@
 //! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the
 //! answer comes from the same transaction as the data.
 
-use quorid_directory::{DirectorySetting, ObjectView as _, PlantedBug, Revision, is_planted};
+use quorid_directory::{
+    Action, DirectorySetting, ObjectView as _, PlantedBug, Principal, Revision, is_planted,
+};
 use quorid_node::{Freshness, IfNotLeader, ServerUnavailable};
 use quorid_runtime::{access::AccessDenied, traces::part};
 use quorid_state::ReadView;
@@ -40,15 +42,15 @@ impl DirectoryService {
             return Err(AccessDenied::LoginNeeded.into());
         }
         self.wait_until_fresh(caller, consistency).await?;
-        let (view, visibility) = if login_needed {
-            let principal = self.authenticator().authenticate(caller).await?;
-            let view = self.node.read()?;
-            let visibility = self.permissions().visibility(caller, &view, &principal)?;
-            (view, visibility)
+        let principal = if login_needed {
+            Some(self.authenticator().authenticate(caller).await?)
         } else {
-            let view = self.node.read()?;
-            let visibility = Visibility::without_roles(view.schema(), caller.admin.is_some());
-            (view, visibility)
+            None
+        };
+        let view = self.node.read()?;
+        let visibility = match principal {
+            Some(principal) => self.permissions().visibility(caller, &view, &principal)?,
+            None => Visibility::without_roles(view.schema(), caller.admin.is_some()),
         };
         // The client may see that its intended change is already made, and take that as an
         // acknowledgement. So wait until the change is visible at all servers.
@@ -70,6 +72,17 @@ impl DirectoryService {
         Ok(self.node.read()?)
     }
 
+    /// Checks that the client may read the whole history, using this server's own state. `what`
+    /// describes the read in errors.
+    pub(crate) async fn authorize_auditor(
+        &self,
+        caller: &Caller,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        let action = Action::ReadHistory(None);
+        self.permissions().authorize(caller, action, what).await
+    }
+
     /// Waits until every server with a read lease has all changes that this server has exposed. A
     /// request that succeeds because there is nothing left to do calls this before it answers,
     /// since its answer acknowledges another request's change.
@@ -88,11 +101,8 @@ impl DirectoryService {
             // The client has chosen this server, so without a lease, ask the leader instead of
             // redirecting the client.
             ReadConsistency::Leased => {
-                part(
-                    "read_barrier",
-                    self.barrier(caller, IfNotLeader::Forward, Freshness::Leased),
-                )
-                .await
+                let barrier = self.barrier(caller, IfNotLeader::Forward, Freshness::Leased);
+                part("read_barrier", barrier).await
             }
             ReadConsistency::AtLeast(revision) => Ok(self.node.wait_applied(revision).await?),
             ReadConsistency::Stale => Ok(()),
@@ -117,6 +127,8 @@ impl DirectoryService {
         }
     }
 
+    /// Like [`read_barrier`](Self::read_barrier), with another policy and freshness than the
+    /// client's.
     pub(crate) async fn barrier(
         &self,
         caller: &Caller,
@@ -134,6 +146,15 @@ impl DirectoryService {
         }
     }
 
+    /// Waits until this server has applied everything that is committed, without relying on a
+    /// lease.
+    pub(crate) async fn await_committed(&self, policy: IfNotLeader) -> Result<(), ServiceError> {
+        self.node
+            .read_barrier_anywhere(policy, Freshness::Committed)
+            .await?;
+        Ok(())
+    }
+
     /// Looks up a session or a grant. A read lease does not cover new ones, so a local miss is not
     /// final: the server then passes a read barrier and looks again.
     pub(crate) async fn find_login<T>(
@@ -148,11 +169,7 @@ impl DirectoryService {
         {
             return Ok(result);
         }
-        Box::pin(
-            self.node
-                .read_barrier_anywhere(IfNotLeader::Forward, Freshness::Committed),
-        )
-        .await?;
+        Box::pin(self.await_committed(IfNotLeader::Forward)).await?;
         find()
     }
 

@@ -55,10 +55,8 @@ impl DirectoryService {
         object: DirectoryObject,
     ) -> Result<VisibleObject, ServiceError> {
         let visibility = if self.permissions().sees_all(principal) {
-            Visibility::without_roles(
-                &self.objects().schema(),
-                matches!(principal, Principal::Admin(_)),
-            )
+            let has_certificate = matches!(principal, Principal::Admin(_));
+            Visibility::without_roles(&self.objects().schema(), has_certificate)
         } else {
             self.permissions()
                 .visibility(caller, &self.node.read()?, principal)?
@@ -89,6 +87,17 @@ impl DirectoryService {
     ) -> Result<AcceptedCommand, ServiceError> {
         self.check_before_proposal(caller, request).await?;
         self.execute(caller, principal, request, operation).await
+    }
+
+    /// Like [`propose_any`](Self::propose_any), for a request that has no id.
+    pub(crate) async fn submit(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        operation: Operation,
+    ) -> Result<AcceptedCommand, ServiceError> {
+        self.check_before_proposal(caller, None).await?;
+        self.execute(caller, principal, None, operation).await
     }
 
     /// Checks that the client is an admin, and proposes its command. Also returns the admin, for
@@ -200,10 +209,26 @@ impl DirectoryService {
         Ok(())
     }
 
+    /// Like [`propose_own`](Self::propose_own), but writes the command to the audit log, and
+    /// returns a rejection as an error.
+    pub(crate) async fn propose_audited(&self, operation: Operation) -> Result<(), ServiceError> {
+        let command = self.own_command(operation);
+        let line = self.audit().command_line(&command);
+        let propose = Box::pin(self.propose_command(IfNotLeader::Refuse, command));
+        self.audit()
+            .execute(line, propose, audit::describe_accepted)
+            .await
+            .map(drop)
+    }
+
     /// Creates a command on behalf of this server, not of a client.
     pub(crate) fn own_command(&self, operation: Operation) -> Command {
-        let server = ClientAddress::server();
-        self.command(&server, Principal::Unauthenticated, None, operation)
+        self.anonymous_command(&ClientAddress::server(), operation)
+    }
+
+    /// Creates a command that needs no permission, for a request from this address.
+    pub(crate) fn anonymous_command(&self, from: &ClientAddress, operation: Operation) -> Command {
+        self.command(from, Principal::Unauthenticated, None, operation)
     }
 
     /// Creates a command with this server's time. Without `request`, the command gets a new request
@@ -233,20 +258,15 @@ impl DirectoryService {
     ) -> Result<(), ServiceError> {
         self.node.wait_for_leader(caller.if_not_leader).await?;
         let applied = self.node.applied();
-        let id_check = match request.map(|request| request.made_at()) {
-            Some(RequestEpoch::Revision(seen)) => Retention::STANDARD.check_revision(seen, applied),
-            // The expiry of a request id that contains a time cannot be checked without reading the
-            // state. The state machine checks it when it applies the command.
-            Some(RequestEpoch::Time(_)) | None => Ok(()),
-        };
-        match id_check {
-            Err(rejection @ Rejection::RequestExpired { .. }) => {
-                Err(ServiceError::rejected(rejection, applied))
-            }
-            // Errors of a request id other than expiry depend on the command's position in the Raft
-            // log, so the state machine detects them when it applies the command.
-            Ok(()) | Err(_) => Ok(()),
+        // Only the state machine can check an id that contains a time, and detect errors other than
+        // expiry, which depend on the command's position in the Raft log.
+        if let Some(RequestEpoch::Revision(seen)) = request.map(|request| request.made_at())
+            && let Err(rejection @ Rejection::RequestExpired { .. }) =
+                Retention::STANDARD.check_revision(seen, applied)
+        {
+            return Err(ServiceError::rejected(rejection, applied));
         }
+        Ok(())
     }
 
     pub(crate) fn new_request_id(&self) -> RequestId {

@@ -18,7 +18,8 @@ use quorid_storage::Fault;
 pub use self::emails::{GroupEmail, Topic};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, SsoApp,
-    apps::sso::to_sso_app, model::objects::find_existing,
+    apps::sso::to_sso_app,
+    model::objects::{find_existing, or_rejected},
 };
 
 /// Maximum number of members on a page. The first page may add as many that are due for review.
@@ -154,16 +155,12 @@ impl Delegation<'_> {
         approves: bool,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
-        self.propose_delegation(
-            caller,
-            Step::Answer {
-                group,
-                account,
-                approves,
-            },
-            request,
-        )
-        .await
+        let step = Step::Answer {
+            group,
+            account,
+            approves,
+        };
+        self.propose_delegation(caller, step, request).await
     }
 
     async fn propose_delegation(
@@ -213,12 +210,10 @@ impl Delegation<'_> {
             }
             groups.extend(delegation::owned_groups(&view, own)?);
         }
-        if self
-            .service
-            .permissions()
-            .check_permission(caller, &view, &principal, Action::ReadHistory(None))
-            .is_ok()
-        {
+        let permissions = self.service.permissions();
+        let may_read_all =
+            permissions.check_permission(caller, &view, &principal, Action::ReadHistory(None));
+        if may_read_all.is_ok() {
             groups = delegation::requestable_groups(&view)?;
         }
         for id in groups {
@@ -267,10 +262,8 @@ impl Delegation<'_> {
         let mut ids = delegation::requestable_groups(&view)?;
         ids.retain(|id| own_groups.binary_search(id).is_err());
         if let Some(app) = app {
-            let app_groups = view.indexed(&SearchKey::new(
-                OPENS_APP,
-                &AttributeValue::Text(app.to_string()),
-            ))?;
+            let value = AttributeValue::Text(app.to_string());
+            let app_groups = view.indexed(&SearchKey::new(OPENS_APP, &value))?;
             ids.retain(|id| app_groups.binary_search(id).is_ok());
         }
         Ok(summaries(&view, ids)?)
@@ -304,14 +297,13 @@ impl Delegation<'_> {
         turn(&SEARCHES, caller.source()).await;
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        let revision = view.revision()?;
         let visibility = self
             .service
             .permissions()
             .visibility(caller, &view, &principal)?;
         let group = find_existing(&view, &visibility, &ObjectSelector::GroupId(group))?;
-        let authority = delegation::authority(&view, now, &principal, &group)?
-            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let authority = delegation::authority(&view, now, &principal, &group)?;
+        let authority = or_rejected(&view, authority)?;
         let review = Review::for_group(&group);
         let after = after.map(|(kind, member)| GroupMembership {
             group: group.id,
@@ -320,11 +312,8 @@ impl Delegation<'_> {
         });
         let step = view.members_step(&group.id, after.as_ref(), MEMBERS_MAX)?;
         let mut ends = BTreeMap::new();
-        for membership in step.members {
-            ends.insert(
-                membership.member,
-                view.membership_end(&group.id, &membership.member)?,
-            );
+        for GroupMembership { member, .. } in step.members {
+            ends.insert(member, view.membership_end(&group.id, &member)?);
         }
         if after.is_none() {
             let due = due_members(&view, now, &group)?
@@ -334,17 +323,15 @@ impl Delegation<'_> {
         }
         let mut members = Vec::new();
         for (id, end) in ends {
-            members.extend(view.object(&id)?.map(|member| {
-                RosterEntry {
-                    id,
-                    kind: member.kind,
-                    name: member.name().to_owned(),
-                    real_name: member.text(REAL_NAME).to_owned(),
-                    end,
-                    is_due: review
-                        .zip(end)
-                        .is_some_and(|(review, end)| review.is_due(end, now)),
-                }
+            let is_due =
+                matches!((review, end), (Some(review), Some(end)) if review.is_due(end, now));
+            members.extend(view.object(&id)?.map(|member| RosterEntry {
+                id,
+                kind: member.kind,
+                name: member.name().to_owned(),
+                real_name: member.text(REAL_NAME).to_owned(),
+                end,
+                is_due,
             }));
         }
         members.sort_by_cached_key(|member| (!member.is_due, member.name.to_lowercase()));

@@ -109,7 +109,8 @@ impl Groups<'_> {
             debug!("the leader finishes a staged change later: {error}");
         }
         // Settling has given the group a later version, which the client needs for its next change.
-        let (committed, view) = (committed?, self.service.node.read()?);
+        let committed = committed?;
+        let view = self.service.node.read()?;
         match view.object(&step.group)? {
             Some(group) => {
                 AtRevision::read_from(&view, self.service.show_changed(caller, &principal, group)?)
@@ -176,14 +177,9 @@ impl Groups<'_> {
         if_not_leader: IfNotLeader,
         change: StagedChangeId,
     ) -> Result<(), ServiceError> {
-        while self
-            .service
-            .node
-            .read()?
-            .staged_changes()?
-            .iter()
-            .any(|staged| staged.id == change)
-        {
+        let node = &self.service.node;
+        let is_this = |staged: &StagedChange| staged.id == change;
+        while node.read()?.staged_changes()?.iter().any(is_this) {
             let command = self.service.own_command(Operation::FinishStaged { change });
             self.service.propose_command(if_not_leader, command).await?;
         }
@@ -194,21 +190,16 @@ impl Groups<'_> {
     /// unless this server is the Raft leader.
     pub(crate) async fn finish_interrupted_changes(self) -> Result<(), ServiceError> {
         let changes = self.service.node.read()?.staged_changes()?;
-        for StagedChange {
-            id,
-            group,
-            stamp,
-            phase,
-        } in changes
-        {
-            if matches!(phase, StagedChangePhase::Open { .. }) {
-                if self.service.clock.now().0.abs_diff(stamp.time.0) <= OPEN_IDLE_MAX_MS {
+        for change in changes {
+            let group = change.group;
+            if matches!(change.phase, StagedChangePhase::Open { .. }) {
+                if self.service.clock.now().0.abs_diff(change.stamp.time.0) <= OPEN_IDLE_MAX_MS {
                     continue;
                 }
                 info!(event = "staged_change_abandoned", %group, "discarding an interrupted \
                     membership change for group {group}");
             }
-            self.finish_staged(IfNotLeader::Refuse, id).await?;
+            self.finish_staged(IfNotLeader::Refuse, change.id).await?;
         }
         Ok(())
     }
@@ -231,10 +222,9 @@ fn members_of(operation: &Operation) -> [&[ObjectSelector]; 2] {
 
 /// Divides members into accounts and groups.
 fn split_by_kind(members: GroupMemberEdits) -> (GroupMemberEdits, GroupMemberEdits) {
-    let [(add, add_groups), (remove, remove_groups)] = [members.add, members.remove].map(|all| {
-        all.into_iter()
-            .partition(|member: &ObjectSelector| member.kind().is_account())
-    });
+    let is_account = |member: &ObjectSelector| member.kind().is_account();
+    let (add, add_groups) = members.add.into_iter().partition(is_account);
+    let (remove, remove_groups) = members.remove.into_iter().partition(is_account);
     let groups = GroupMemberEdits {
         add: add_groups,
         remove: remove_groups,

@@ -48,7 +48,7 @@ impl Groups<'_> {
     pub async fn join(self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         self.service
-            .propose_any(caller, principal, None, Operation::Join(joining))
+            .submit(caller, principal, Operation::Join(joining))
             .await
             .map(drop)
     }
@@ -58,12 +58,11 @@ impl Groups<'_> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
         let user_id = &user.account.id;
-        let (mut ids, mut joinable) = (BTreeSet::new(), Vec::new());
+        let mut ids = BTreeSet::new();
+        let mut joinable = Vec::new();
         for group in view.all_groups_of(user_id)? {
-            ids.extend(view.indexed(&SearchKey::new(
-                MAY_JOIN,
-                &AttributeValue::Text(group.to_string()),
-            ))?);
+            let value = AttributeValue::Text(group.to_string());
+            ids.extend(view.indexed(&SearchKey::new(MAY_JOIN, &value))?);
         }
         let own_groups = view.groups_of(user_id)?;
         for id in ids {
@@ -72,11 +71,10 @@ impl Groups<'_> {
                 && (end.is_some() || !own_groups.contains(&id))
                 && let Some(latest) = latest_end(&view, &group, user_id, now)?
             {
-                let (name, longest_ms) = (group.group_name().to_owned(), latest.0 - now.0);
                 joinable.push(JoinableGroup {
                     id,
-                    name,
-                    longest_ms,
+                    name: group.group_name().to_owned(),
+                    longest_ms: latest.0 - now.0,
                     end,
                 });
             }
@@ -91,11 +89,8 @@ impl Groups<'_> {
         if !has_confirmed_factor(&view.tokens_at(&user.account.id, None)?) {
             return Ok(Some(JoinObstacle::NoConfirmedFactor));
         }
-        let is_fresh = has_fresh_factor(
-            &view,
-            (user.logged_in, user.login),
-            self.service.clock.now(),
-        )?;
+        let now = self.service.clock.now();
+        let is_fresh = has_fresh_factor(&view, (user.logged_in, user.login), now)?;
         Ok((!is_fresh).then_some(JoinObstacle::StaleLogin))
     }
 }

@@ -33,6 +33,7 @@ pub use self::search::{ChangeSearch, FoundChanges};
 use crate::{
     AtRevision, Caller, History, ReadConsistency, ServiceError,
     authentication::{bare_password::usable_roles, by_token},
+    model::objects::or_rejected,
 };
 /// Position at which the next page of an object's change history starts.
 pub use quorid_state::ObjectHistoryCursor;
@@ -82,13 +83,7 @@ impl VisibleChange {
         revision: Revision,
         record: HistoryRecord,
     ) -> Result<Self, Fault> {
-        let visibility = ChangeHistoryVisibility {
-            addresses: true,
-            secret_paths: true,
-            own: None,
-            member_names: usize::MAX,
-        };
-        client_view(view, visibility, revision, record)
+        client_view(view, ChangeHistoryVisibility::ALL, revision, record)
     }
 }
 
@@ -146,6 +141,15 @@ struct ChangeHistoryVisibility {
     own: Option<ObjectId>,
     /// Maximum number of members whose names are read for each change.
     member_names: usize,
+}
+
+impl ChangeHistoryVisibility {
+    const ALL: Self = Self {
+        addresses: true,
+        secret_paths: true,
+        own: None,
+        member_names: usize::MAX,
+    };
 }
 
 /// State of a client's subscription to changes of the directory.
@@ -291,13 +295,13 @@ impl History<'_> {
         changes: &[VisibleChange],
     ) -> Result<BTreeSet<Revision>, ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
-        let (view, mut revertible) = (self.service.node.read()?, BTreeSet::new());
+        let view = self.service.node.read()?;
+        let mut revertible = BTreeSet::new();
         let mut members_left = TRIED_MEMBERS_MAX;
-        for VisibleChange {
-            revision, record, ..
-        } in changes
-        {
-            let Some(record) = record.object().filter(|change| change.may_be_reverted()) else {
+        for change in changes {
+            let revision = change.revision;
+            let record = change.record.object();
+            let Some(record) = record.filter(|record| record.may_be_reverted()) else {
                 continue;
             };
             let Some(left) = members_left.checked_sub(record.members.len()) else {
@@ -305,21 +309,17 @@ impl History<'_> {
             };
             members_left = left;
             turn(&SEARCHES, caller.source()).await;
-            let operation = Operation::Revert {
-                revision: *revision,
-            };
+            let operation = Operation::Revert { revision };
             // A new request id may have a later revision than the view, which would refuse it.
-            let request = RequestId::new(
-                view.revision()?,
-                u64::from_be_bytes(self.service.random_bytes()),
-            );
+            let random = u64::from_be_bytes(self.service.random_bytes());
+            let request = RequestId::new(view.revision()?, random);
             let command =
                 self.service
                     .command(&caller.address, principal.clone(), Some(request), operation);
             if !self.is_forbidden_rename(&view, &principal, record)?
                 && view.dry_run(&command)?.outcome.result.is_ok()
             {
-                revertible.insert(*revision);
+                revertible.insert(revision);
             }
         }
         Ok(revertible)
@@ -334,12 +334,9 @@ impl History<'_> {
         record: &ChangeRecord,
     ) -> Result<bool, ServiceError> {
         let is_itself = principal.actor() == ChangeAuthor::Account(record.id);
-        Ok(is_itself
-            && record.attributes.contains_key(&LOGIN_NAME)
-            && !self
-                .service
-                .permissions()
-                .may_rename_itself(view, &record.id)?)
+        let renames = record.attributes.contains_key(&LOGIN_NAME);
+        let permissions = self.service.permissions();
+        Ok(is_itself && renames && !permissions.may_rename_itself(view, &record.id)?)
     }
 
     /// Returns changes of an account or group, the newest first, and no more than fit into one
@@ -358,8 +355,7 @@ impl History<'_> {
             .authorize_changes(caller, id.as_ref().ok().copied())
             .await?;
         let view = self.service.node.read()?;
-        let revision = view.revision()?;
-        let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
+        let id = or_rejected(&view, id)?;
         let history = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
         let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
@@ -371,14 +367,12 @@ impl History<'_> {
             yield_if_large(&record, caller.source()).await;
             changes.push(client_view(&view, visibility, revision, record)?);
         }
-        Ok(AtRevision {
-            value: ObjectChangesPage {
-                changes,
-                next: history.next,
-                older_are_gone: history.is_truncated,
-            },
-            revision,
-        })
+        let page = ObjectChangesPage {
+            changes,
+            next: history.next,
+            older_are_gone: history.is_truncated,
+        };
+        AtRevision::read_from(&view, page)
     }
 
     /// Starts a subscription to changes of the directory for a client.
@@ -437,20 +431,17 @@ impl History<'_> {
         }
         // Check the permission for each message, so that the subscription ends when the client
         // loses it.
+        let ChangeSubscription {
+            caller, principal, ..
+        } = &*watch;
         self.service.permissions().check_permission(
-            &watch.caller,
+            caller,
             &view,
-            &watch.principal,
+            principal,
             Action::ReadHistory(None),
         )?;
         let page = self
-            .page(
-                &view,
-                &watch.principal,
-                &watch.caller,
-                watch.last,
-                usize::MAX,
-            )
+            .page(&view, principal, caller, watch.last, usize::MAX)
             .await?;
         watch.is_new = false;
         watch.last = page.revision;
@@ -553,12 +544,7 @@ impl History<'_> {
         principal: &Principal,
     ) -> Result<ChangeHistoryVisibility, ServiceError> {
         if matches!(principal, Principal::Admin(_)) {
-            return Ok(ChangeHistoryVisibility {
-                addresses: true,
-                secret_paths: true,
-                own: None,
-                member_names: usize::MAX,
-            });
+            return Ok(ChangeHistoryVisibility::ALL);
         }
         let roles = usable_roles(caller, view, principal)?;
         let reads_all = roles.iter().any(|role| role.includes(Role::Auditor));
@@ -580,12 +566,9 @@ pub(crate) fn check_since(
     since: Revision,
     floor: Revision,
 ) -> Result<(), ServiceError> {
-    let oldest_available = match view.first_after_skipped(since)? {
-        Some(before) => Some(before),
-        None => (since < floor).then_some(floor),
-    };
-    match oldest_available {
+    match view.first_after_skipped(since)? {
         Some(floor) => Err(ServiceError::ChangesGone { since, floor }),
+        None if since < floor => Err(ServiceError::ChangesGone { since, floor }),
         None => Ok(()),
     }
 }
@@ -606,6 +589,7 @@ async fn yield_if_large(record: &HistoryRecord, from: Option<SourceAddress>) {
     }
 }
 
+/// Reduces a change to the parts that the client may see, and adds the names for its ids.
 fn client_view(
     view: &ReadView,
     visibility: ChangeHistoryVisibility,
@@ -629,16 +613,16 @@ fn client_view(
         Ok(object.map_or_else(String::new, |object| object.name().to_owned()))
     };
     let object_change = record.object();
-    let members = object_change.iter().flat_map(|record| &record.members);
-    let members = members
-        .take(visibility.member_names)
-        .map(|change| name(&change.member));
-    let members = members.collect::<Result<_, _>>()?;
-    let ends = object_change.iter().flat_map(|record| &record.ends);
-    let ends = ends
-        .take(visibility.member_names)
-        .map(|change| name(&change.member));
-    let ends = ends.collect::<Result<_, _>>()?;
+    let mut members = Vec::new();
+    let mut ends = Vec::new();
+    if let Some(record) = object_change {
+        for change in record.members.iter().take(visibility.member_names) {
+            members.push(name(&change.member)?);
+        }
+        for change in record.ends.iter().take(visibility.member_names) {
+            ends.push(name(&change.member)?);
+        }
+    }
     let actor = match &record.stamp().actor {
         ChangeAuthor::Account(id) => name(id)?,
         ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => String::new(),

@@ -87,15 +87,13 @@ impl History<'_> {
             // Only clients that may read the history learn that there is no such deleted object.
             Err(_) => Action::ReadHistory(None),
         };
-        let allows_anonymous = self.service.access.anonymous_can_write();
+        let is_open = self.service.access.anonymous_can_write();
         let what = "restoring a deleted object";
-        let authorized = self.service.permissions().authorize_or_anonymous(
-            caller,
-            action,
-            what,
-            allows_anonymous,
-        );
-        let principal = authorized.await?;
+        let principal = self
+            .service
+            .permissions()
+            .authorize_or_anonymous(caller, action, what, is_open)
+            .await?;
         let by = principal.actor();
         let operation = Operation::Restore { target };
         let restored = self
@@ -123,7 +121,8 @@ impl History<'_> {
         let Effect::Object(change) = purged.effect else {
             return Ok(purged.answer(None));
         };
-        let (id, revision) = (change.id, purged.revision.0);
+        let id = change.id;
+        let revision = purged.revision.0;
         info!(event = "purged", %id, %by, revision, "{by} permanently deleted the object {id}");
         Ok(purged.answer(Some(change.kind)))
     }
@@ -178,10 +177,6 @@ impl History<'_> {
         consistency: ReadConsistency,
     ) -> Result<Principal, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let action = Action::ReadHistory(None);
-        self.service
-            .permissions()
-            .authorize(caller, action, READING)
-            .await
+        self.service.authorize_auditor(caller, READING).await
     }
 }

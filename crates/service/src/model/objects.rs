@@ -7,6 +7,7 @@ use quorid_directory::{
 };
 use quorid_runtime::{access::AccessDenied, seams::BoxFuture};
 use quorid_state::ReadView;
+use quorid_storage::Fault;
 
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups,
@@ -119,12 +120,9 @@ impl<'a> Objects<'a> {
             {
                 let what = "changing your own username";
                 let refused = Err(AccessDenied::AdminNeeded { what }.into());
-                let line = || {
-                    self.service
-                        .audit()
-                        .account_line(&authorization.principal, &claim)
-                };
-                return self.service.audit().record_refusal(caller, line, refused);
+                let audit = self.service.audit();
+                let line = || audit.account_line(&authorization.principal, &claim);
+                return audit.record_refusal(caller, line, refused);
             }
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
                 self.service
@@ -246,26 +244,18 @@ impl<'a> Objects<'a> {
     ) -> Result<AtRevision<ObjectWithParentGroups>, ServiceError> {
         let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
         let object = find_existing(&view, &visibility, named)?;
-        let groups = if with_groups {
-            visibility.groups_of(&view, &object.id)?
-        } else {
-            Vec::new()
+        let mut result = ObjectWithParentGroups {
+            shown: visibility.show(object).with_references(&view)?,
+            groups: Vec::new(),
+            last_login: None,
         };
-        let groups = groups.into_iter().map(|(_, name)| name).collect();
-        let last_login = if with_groups {
-            visibility.last_login(&view, &object.id)?
-        } else {
-            None
-        };
-        let shown = visibility.show(object).with_references(&view)?;
-        AtRevision::read_from(
-            &view,
-            ObjectWithParentGroups {
-                shown,
-                groups,
-                last_login,
-            },
-        )
+        if with_groups {
+            let id = &result.shown.object.id;
+            let groups = visibility.groups_of(&view, id)?;
+            result.groups = groups.into_iter().map(|(_, name)| name).collect();
+            result.last_login = visibility.last_login(&view, id)?;
+        }
+        AtRevision::read_from(&view, result)
     }
 
     /// Returns the account whose password is changed; `None` if there is no such account.
@@ -284,13 +274,13 @@ impl<'a> Objects<'a> {
     pub(crate) fn new_object_id(self) -> ObjectId {
         let mut random = self.service.random_bytes();
         let now = self.service.clock.now().0;
-        let mut last = self.state.last_object_id.lock();
-        let counter = if last.0 == now {
-            last.1.wrapping_add(1)
+        let (last_ms, counter) = &mut *self.state.last_object_id.lock();
+        *counter = if *last_ms == now {
+            counter.wrapping_add(1)
         } else {
             0
         };
-        *last = (now, counter);
+        *last_ms = now;
         random[..2].copy_from_slice(&counter.to_be_bytes());
         ObjectId::new(uuid::Builder::from_unix_timestamp_millis(now, &random).into_uuid())
     }
@@ -302,9 +292,28 @@ pub(crate) fn find_existing(
     visibility: &Visibility,
     named: &ObjectSelector,
 ) -> Result<DirectoryObject, ServiceError> {
-    match visibility.find(view, named)? {
-        Ok(object) => Ok(object),
+    or_rejected(view, visibility.find(view, named)?)
+}
+
+/// Converts a rejection by the state in `view` to the error for the client.
+pub(crate) fn or_rejected<T>(
+    view: &ReadView,
+    result: Result<T, Rejection>,
+) -> Result<T, ServiceError> {
+    match result {
+        Ok(value) => Ok(value),
         Err(rejection) => Err(ServiceError::rejected(rejection, view.revision()?)),
+    }
+}
+
+/// The object with this id, or its last version if it is deleted and can be restored.
+pub(crate) fn object_or_deleted(
+    view: &ReadView,
+    id: &ObjectId,
+) -> Result<Option<DirectoryObject>, Fault> {
+    match view.object(id)? {
+        None => Ok(view.tombstone(id)?.map(|tombstone| tombstone.object)),
+        object => Ok(object),
     }
 }
 

@@ -10,10 +10,10 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 use quorid_directory::{
     AttributeNumber, AttributeValue, ChangeAuthor, ClientAddress, DirectoryObject, FeatureLevel,
     GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Revision,
-    Schema, SearchFilter, Time, referenced_account,
+    Schema, SearchFilter, StateView as _, Time, referenced_account,
 };
 use quorid_runtime::{
-    source,
+    source::SourceAddress,
     turns::{PAGES, SEARCHES, turn},
 };
 use quorid_state::{ReadView, SearchCandidateSource, SearchPageLimits};
@@ -64,7 +64,7 @@ pub struct Reader {
     pub(crate) visibility: Visibility,
     revision: Revision,
     now: Time,
-    from: Option<source::SourceAddress>,
+    source: Option<SourceAddress>,
     address: ClientAddress,
     positions: Arc<RecentListPositions>,
     slow_searches: Arc<SlowSearches>,
@@ -120,15 +120,13 @@ impl Objects<'_> {
             visibility,
             revision,
             now: self.service.clock.now(),
-            from: caller.source(),
+            source: caller.source(),
             address: caller.address.clone(),
             positions: Arc::clone(&self.state.list_positions),
             slow_searches: Arc::clone(&self.state.slow_searches),
         })
     }
-}
 
-impl Objects<'_> {
     /// Returns a page of accounts that follow `cursor`, with at most `limit` accounts.
     ///
     /// The page has only accounts of the given kinds that match the filter. It may have fewer
@@ -146,12 +144,9 @@ impl Objects<'_> {
         convert: impl Fn(&VisibleObject) -> A,
     ) -> Result<AtRevision<ListPage<A, AccountCursor>>, ServiceError> {
         let reader = self.reading(caller, consistency).await?;
-        let filter = SearchFilter::And(
-            [SearchFilter::Kinds(kinds)]
-                .into_iter()
-                .chain(filter)
-                .collect(),
-        );
+        let mut conditions = vec![SearchFilter::Kinds(kinds)];
+        conditions.extend(filter);
+        let filter = SearchFilter::And(conditions);
         let denial = reader.visibility.denial(&reader.view, &filter)?;
         let after = cursor.map(|cursor| cursor.after);
         let mut search = reader.search(filter, after).await?;
@@ -161,7 +156,7 @@ impl Objects<'_> {
             // While this request waits for the searches of other clients, it does not hold the
             // object ids of its own search, to save memory.
             let filter = search.into_filter();
-            turn = Some(pages.turn(reader.from).await);
+            turn = Some(pages.turn(reader.source).await);
             search = reader.search(filter, after).await?;
         }
         let mut accounts = Vec::new();
@@ -172,18 +167,14 @@ impl Objects<'_> {
             // Requests for long pages of accounts are queued. Admins, and clients that want only
             // a few accounts, skip this queue.
             if step == 1 && limit > FIRST_STEP_OBJECTS && turn.is_none() && caller.admin.is_none() {
-                turn = Some(pages.turn(reader.from).await);
+                turn = Some(pages.turn(reader.source).await);
             }
             let found = reader.next(&mut search, limit - accounts.len()).await?;
-            let mut since = Instant::now();
+            let mut resumed_at = Instant::now();
             for account in found {
-                accounts.push(convert(
-                    &reader
-                        .visibility
-                        .show(account)
-                        .with_references(&reader.view)?,
-                ));
-                reader.yield_after_long_work(&mut since).await;
+                let account = reader.visibility.show(account);
+                accounts.push(convert(&account.with_references(&reader.view)?));
+                reader.yield_after_long_work(&mut resumed_at).await;
             }
         }
         if cursor.is_none() && accounts.len() < limit {
@@ -294,10 +285,7 @@ impl Reader {
 
     /// Returns the account or group with this id, if it exists.
     pub fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, ServiceError> {
-        let found = self
-            .view
-            .object(id)?
-            .filter(|object| self.visibility.shows_object(object.kind, id));
+        let found = self.visibility.object(&self.view, id)?;
         Ok(found.map(|object| self.visibility.redact(&object).into_owned()))
     }
 
@@ -363,7 +351,8 @@ impl Reader {
             .view
             .objects(&search.source, search.after, limits, count_and_match);
         let (mut found, next) = found?;
-        (search.has_ended, search.after) = (next.is_none(), next);
+        search.has_ended = next.is_none();
+        search.after = next;
         if !was_slow && search.misses >= MISSES_MAX {
             self.report_slow(&search.filter)?;
         }
@@ -410,14 +399,14 @@ impl Reader {
             && filter.matches(&self.view, &self.visibility.redact(object))?)
     }
 
-    /// Lets other tasks run if processing search results has taken long. `since` is the time at
-    /// which the processing started or was last resumed, and is updated. Returns true if other
+    /// Lets other tasks run if processing search results has taken long. `resumed_at` is the time
+    /// at which the processing started or was last resumed, and is updated. Returns true if other
     /// tasks could run.
-    pub async fn yield_after_long_work(&self, since: &mut Instant) -> bool {
-        let is_long = since.elapsed() > YIELD_AFTER;
+    pub async fn yield_after_long_work(&self, resumed_at: &mut Instant) -> bool {
+        let is_long = resumed_at.elapsed() > YIELD_AFTER;
         if is_long {
             self.wait_for_turn().await;
-            *since = Instant::now();
+            *resumed_at = Instant::now();
         }
         is_long
     }
@@ -425,7 +414,7 @@ impl Reader {
     /// Waits until it is this client's turn to search the directory. After that, the caller should
     /// read for a millisecond at most before it waits again.
     pub async fn wait_for_turn(&self) {
-        turn(&SEARCHES, self.from).await;
+        turn(&SEARCHES, self.source).await;
     }
 
     /// Returns up to `limit` search results whose value of a unique or indexed attribute starts
@@ -438,7 +427,7 @@ impl Reader {
         prefix: &str,
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
-        let mut found = Vec::new();
+        let mut found: Vec<DirectoryObject> = Vec::new();
         if !self.visibility.shows_of_all(attribute) {
             return Ok(found);
         }
@@ -451,13 +440,8 @@ impl Reader {
             }
             // The index of unique values may lead to an object that was deleted or has another
             // value now.
-            let object = self.object(&id)?;
-            let object = object.filter(|object| {
-                found
-                    .iter()
-                    .all(|known: &DirectoryObject| known.id != object.id)
-            });
-            if let Some(object) = object
+            if let Some(object) = self.object(&id)?
+                && found.iter().all(|earlier| earlier.id != object.id)
                 && search.filter.matches(&self.view, &object)?
             {
                 found.push(object);
@@ -473,9 +457,7 @@ impl Reader {
         group: &ObjectId,
         member: &ObjectId,
     ) -> Result<Option<Time>, ServiceError> {
-        Ok(quorid_directory::StateView::membership_end(
-            &self.view, group, member,
-        )?)
+        Ok(self.view.membership_end(group, member)?)
     }
 
     /// Returns why a direct member is in a group; nothing unless the client has a role.

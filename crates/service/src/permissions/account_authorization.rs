@@ -206,9 +206,7 @@ impl Permissions<'_> {
         account: &DirectoryObject,
         is_retry: bool,
     ) -> Result<Option<Principal>, ServiceError> {
-        let password = claim
-            .current_password
-            .or(self.own_password(caller, account)?);
+        let password = self.sent_password(caller, claim, account)?;
         let (Some(login), None) = (&caller.login, &password) else {
             return Ok(None);
         };
@@ -237,21 +235,24 @@ impl Permissions<'_> {
         }
     }
 
-    /// Returns the password of a client's login. None if the login is for another account or uses a
-    /// token.
-    fn own_password<'c>(
+    /// Returns the account's password as the client has sent it: in the request, or else in a login
+    /// to that account.
+    fn sent_password<'c>(
         self,
         caller: &'c Caller,
+        claim: &AccountChangeToAuthorize<'c>,
         account: &DirectoryObject,
     ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
-        let Some(LoginCredentials::Password {
-            login_name: username,
-            password,
-        }) = &caller.login
-        else {
-            return Ok(None);
-        };
-        Ok(is_name_of(&self.service.node.read()?, username, account)?.then_some(password))
+        if claim.current_password.is_none()
+            && let Some(LoginCredentials::Password {
+                login_name,
+                password,
+            }) = &caller.login
+            && is_name_of(&self.service.node.read()?, login_name, account)?
+        {
+            return Ok(Some(password));
+        }
+        Ok(claim.current_password)
     }
 
     fn load_change_target(
@@ -292,8 +293,8 @@ impl Permissions<'_> {
         verifier: Option<StoredHash>,
         is_retry: bool,
     ) -> Result<(), ServiceError> {
-        let own = self.own_password(caller, account)?;
-        let current = claim.current_password.or(own);
+        let current = self.sent_password(caller, claim, account)?;
+        // The first attempt of a retried request may have set the new password already.
         let new = match claim.change {
             PasswordChange::Set(password) if is_retry => Some(password),
             PasswordChange::Set(_)

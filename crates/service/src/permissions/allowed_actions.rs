@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     Action, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME,
-    ObjectView as _, PasswordAction, Principal, TokenPurpose, WriteAccess, authorize,
+    ObjectView as _, PasswordAction, Principal, Time, TokenPurpose, authorize,
 };
+use quorid_state::ReadView;
+use quorid_storage::Fault;
 
 use crate::{Caller, Permissions, ServiceError};
 
@@ -46,76 +48,80 @@ impl Permissions<'_> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        let may = |action: Action<'_>| authorize(&view, now, &principal, action);
+        let may = |action: Action<'_>| {
+            authorize(&view, now, &principal, action).map(|decision| decision.is_ok())
+        };
         let is_itself = principal.account() == Some(object.id);
         let may_rename = !is_itself || self.may_rename_itself(&view, &object.id)?;
-        let own_account = match principal.account() {
-            Some(id) => view.object(&id)?,
-            None => None,
-        };
-        // A user without a password confirms by a new login instead, so the session is judged as if
-        // it had just begun.
-        let session_start = match &principal {
-            Principal::Token { id, .. } => view.token(id)?.map(|token| token.created.time),
-            Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
-        };
-        let confirmed = own_account.map(|own_account| match own_account.password_version {
-            Some(password) => (
-                Principal::Account {
-                    id: own_account.id,
-                    password,
-                },
-                now,
-            ),
-            None => (principal.clone(), session_start.unwrap_or(now)),
-        });
-        let create = Action::CreateToken(object, TokenPurpose::Program);
-        let history = may(Action::ReadHistory(Some(object.id)))?.is_ok();
-        let sessions = object.kind.is_account() && may(Action::RevokeTokens(object))?.is_ok();
-        let password = !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?.is_ok();
+
+        let may_read_history = may(Action::ReadHistory(Some(object.id)))?;
+        let may_revoke = object.kind.is_account() && may(Action::RevokeTokens(object))?;
+        let may_reset = !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?;
         let has_source = self.service.sources().password_source(object)?.is_some();
-        let mut allowed = AllowedObjectActions {
-            tokens: match confirmed {
-                Some((principal, time)) => authorize(&view, time, &principal, create)?.is_ok(),
-                None => false,
-            },
-            attributes: BTreeSet::new(),
-            password: password && !has_source,
-            confirmation_link: password && has_source,
-            factors: !is_itself && may(Action::ChangeFactors(object))?.is_ok(),
-            members: may(Action::ChangeMembers(object))?.is_ok(),
-            delete: (!is_itself || self.service.access.anonymous_can_write())
-                && may(Action::Delete(object))?.is_ok(),
-            history,
-            logins: sessions || (history && object.kind.is_account()),
-            sessions,
-        };
         // Whether a user may change an attribute depends only on the roles that may change it, and
         // on whether it is the username. So one check for each combination is enough.
-        let mut decisions: Vec<((WriteAccess, bool), bool)> = Vec::new();
+        let mut attributes = BTreeSet::new();
+        let mut allowed_rules = Vec::new();
+        let mut denied_rules = Vec::new();
         for row in view.schema().rows() {
-            if !row.kinds.contains(&object.kind) || (row.number == LOGIN_NAME && !may_rename) {
+            let is_username = row.number == LOGIN_NAME;
+            if !row.kinds.contains(&object.kind) || (is_username && !may_rename) {
                 continue;
             }
-            let rule = (row.changed_by, row.number == LOGIN_NAME);
-            let cached = decisions.iter().find(|(checked, _)| *checked == rule);
-            let is_allowed = match cached {
-                Some((_, is_allowed)) => *is_allowed,
-                None => {
-                    let edit = AttributeEdit {
-                        attribute: row.number,
-                        action: EditAction::Clear,
-                    };
-                    let change = Action::Change(object, &[edit], PasswordAction::Keep);
-                    let is_allowed = may(change)?.is_ok();
-                    decisions.push((rule, is_allowed));
-                    is_allowed
+            let rule = (row.changed_by, is_username);
+            if !allowed_rules.contains(&rule) && !denied_rules.contains(&rule) {
+                let edit = AttributeEdit {
+                    attribute: row.number,
+                    action: EditAction::Clear,
+                };
+                if may(Action::Change(object, &[edit], PasswordAction::Keep))? {
+                    allowed_rules.push(rule);
+                } else {
+                    denied_rules.push(rule);
                 }
-            };
-            if is_allowed {
-                allowed.attributes.insert(row.number);
+            }
+            if allowed_rules.contains(&rule) {
+                attributes.insert(row.number);
             }
         }
-        Ok(allowed)
+        Ok(AllowedObjectActions {
+            attributes,
+            password: may_reset && !has_source,
+            confirmation_link: may_reset && has_source,
+            factors: !is_itself && may(Action::ChangeFactors(object))?,
+            members: may(Action::ChangeMembers(object))?,
+            delete: (!is_itself || self.service.access.anonymous_can_write())
+                && may(Action::Delete(object))?,
+            history: may_read_history,
+            logins: may_revoke || (may_read_history && object.kind.is_account()),
+            sessions: may_revoke,
+            tokens: may_create_token(&view, now, &principal, object)?,
+        })
     }
+}
+
+/// Whether a user could create a token for `owner` after re-authenticating.
+fn may_create_token(
+    view: &ReadView,
+    now: Time,
+    principal: &Principal,
+    owner: &DirectoryObject,
+) -> Result<bool, Fault> {
+    let Some(id) = principal.account() else {
+        return Ok(false);
+    };
+    let Some(user) = view.object(&id)? else {
+        return Ok(false);
+    };
+    let create = Action::CreateToken(owner, TokenPurpose::Program);
+    if let Some(password) = user.password_version {
+        return Ok(authorize(view, now, &Principal::Account { id, password }, create)?.is_ok());
+    }
+    // A user without a password logs in again instead, so judge the session as if it had just
+    // begun.
+    let session_start = match principal {
+        Principal::Token { id, .. } => view.token(id)?.map(|token| token.created.time),
+        Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
+    };
+    Ok(authorize(view, session_start.unwrap_or(now), principal, create)?.is_ok())
 }

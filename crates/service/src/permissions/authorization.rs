@@ -2,8 +2,8 @@
 //! does this.
 
 use quorid_directory::{
-    Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectView as _,
-    Operation, Principal, Role, StateView as _, authorize, roles_of,
+    Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectKind,
+    ObjectView as _, Operation, Principal, Role, StateView as _, authorize, roles_of,
 };
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
@@ -13,6 +13,7 @@ use crate::{
     Caller, Permissions, ServiceError,
     authentication::bare_password::{self, usable_roles},
     engine::audit::refused,
+    model::objects::or_rejected,
 };
 
 impl Permissions<'_> {
@@ -45,7 +46,8 @@ impl Permissions<'_> {
         action: Action<'_>,
         what: &'static str,
     ) -> Result<Principal, ServiceError> {
-        self.authorize_or_anonymous(caller, action, what, false)
+        let allows_anonymous = false;
+        self.authorize_or_anonymous(caller, action, what, allows_anonymous)
             .await
     }
 
@@ -63,18 +65,11 @@ impl Permissions<'_> {
             (Some(name), _) => Ok(Principal::Admin(name.clone())),
             (None, None) if allows_anonymous => Ok(Principal::Unauthenticated),
             (None, None) => Err(AccessDenied::AdminNeeded { what }.into()),
-            (None, Some(_)) => self
-                .service
-                .authenticator()
-                .authenticate(caller)
-                .await
-                .and_then(|principal| {
-                    match self.check_permission(
-                        caller,
-                        &self.service.node.read()?,
-                        &principal,
-                        action,
-                    ) {
+            (None, Some(_)) => {
+                let authenticated = self.service.authenticator().authenticate(caller).await;
+                authenticated.and_then(|principal| {
+                    let view = self.service.node.read()?;
+                    match self.check_permission(caller, &view, &principal, action) {
                         Ok(()) => Ok(principal),
                         Err(refused) if refused.is_out_of_scope() => Err(refused),
                         Err(ServiceError::Rejected { .. }) if allows_anonymous => {
@@ -82,11 +77,27 @@ impl Permissions<'_> {
                         }
                         Err(refused) => Err(refused),
                     }
-                }),
+                })
+            }
         };
         self.service
             .audit()
             .record_refusal(caller, || refused(action, what), principal)
+    }
+
+    /// Authorizes an action on an account. `action` is `None` if the account does not exist: every
+    /// client that has logged in may learn that, because it may read the directory.
+    pub(crate) async fn authorize_for_account(
+        self,
+        caller: &Caller,
+        action: Option<Action<'_>>,
+        what: &'static str,
+    ) -> Result<Principal, ServiceError> {
+        if action.is_none() && caller.has_login() {
+            return self.service.authenticator().authenticate(caller).await;
+        }
+        let action = action.unwrap_or(Action::Create(ObjectKind::Service, &[]));
+        self.authorize(caller, action, what).await
     }
 
     /// Returns an error if the principal may not execute the action in this state of the directory.
@@ -99,9 +110,8 @@ impl Permissions<'_> {
         principal: &Principal,
         action: Action<'_>,
     ) -> Result<(), ServiceError> {
-        let revision = view.revision()?;
-        authorize(view, self.service.clock.now(), principal, action)?
-            .map_err(|rejection| ServiceError::rejected(rejection, revision))?;
+        let now = self.service.clock.now();
+        or_rejected(view, authorize(view, now, principal, action)?)?;
         bare_password::check_action(caller, view, principal, action)
     }
 
@@ -126,18 +136,14 @@ impl Permissions<'_> {
         } else {
             None
         };
-        // A retry only gets its first outcome again.
-        if deleted == Some(own)
-            && self
-                .service
-                .node
-                .read()?
-                .outcome(&command.request)?
-                .is_none()
-        {
-            return Err(AccessDenied::OwnDeletion.into());
+        if deleted != Some(own) {
+            return Ok(());
         }
-        Ok(())
+        // A retry only gets its first outcome again.
+        match self.service.node.read()?.outcome(&command.request)? {
+            Some(_) => Ok(()),
+            None => Err(AccessDenied::OwnDeletion.into()),
+        }
     }
 
     /// Whether an account may change its own username. Accounts with the admin role always
@@ -168,14 +174,11 @@ impl Permissions<'_> {
         view: &ReadView,
         principal: &Principal,
     ) -> Result<Visibility, ServiceError> {
-        Ok(if self.sees_all(principal) {
-            Visibility::without_roles(view.schema(), matches!(principal, Principal::Admin(_)))
-        } else {
-            Visibility::of_account(
-                view,
-                principal.account(),
-                &usable_roles(caller, view, principal)?,
-            )?
-        })
+        if self.sees_all(principal) {
+            let has_certificate = matches!(principal, Principal::Admin(_));
+            return Ok(Visibility::without_roles(view.schema(), has_certificate));
+        }
+        let roles = usable_roles(caller, view, principal)?;
+        Ok(Visibility::of_account(view, principal.account(), &roles)?)
     }
 }

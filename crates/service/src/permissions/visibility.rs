@@ -168,12 +168,17 @@ impl Visibility {
         view: &ReadView,
         named: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        let visible = |id: &ObjectId| {
-            Ok(view
-                .object(id)?
-                .filter(|object| self.shows_object(object.kind, id)))
-        };
-        named.find_in(view, visible)
+        named.find_in(view, |id| self.object(view, id))
+    }
+
+    /// Reads an object with all its attributes; `None` if it is hidden.
+    pub(crate) fn object(
+        &self,
+        view: &ReadView,
+        id: &ObjectId,
+    ) -> Result<Option<DirectoryObject>, Fault> {
+        let object = view.object(id)?;
+        Ok(object.filter(|object| self.shows_object(object.kind, id)))
     }
 
     /// The visible groups that contain an object, directly or through other groups, with their
@@ -237,20 +242,14 @@ impl Visibility {
                 },
                 Some(visible),
             ) => {
-                let member = view
-                    .object(&member)?
-                    .filter(|member| self.shows_object(member.kind, &member.id));
-                let groups = match (member, at_any_depth) {
+                let member = self.object(view, &member)?;
+                let mut groups = match (member, at_any_depth) {
                     (None, _) => Vec::new(),
                     (Some(member), true) => view.all_groups_of(&member.id)?,
                     (Some(member), false) => view.groups_of(&member.id)?,
                 };
-                SearchFilter::Ids(
-                    groups
-                        .into_iter()
-                        .filter(|group| visible.contains(group))
-                        .collect(),
-                )
+                groups.retain(|group| visible.contains(group));
+                SearchFilter::Ids(groups.into_iter().collect())
             }
             (
                 filter @ (SearchFilter::Equal { attribute, .. }

@@ -75,20 +75,13 @@ impl Providers<'_> {
         if link.owner(&self.service.node.read()?)?.is_none() {
             match self.adopt(caller, provider, identity, link).await {
                 Err(Error::Refused(Refusal::NotLinked)) if provider.settings.creates => {
-                    let (id, edits) = (
-                        self.service.objects().new_object_id(),
-                        new_user(&provider.settings, identity)?,
-                    );
-                    self.propose_link(
-                        caller,
-                        provider.principal()?,
-                        Step::Create {
-                            link: link.clone(),
-                            id,
-                            edits,
-                        },
-                    )
-                    .await?;
+                    let step = Step::Create {
+                        link: link.clone(),
+                        id: self.service.objects().new_object_id(),
+                        edits: new_user(&provider.settings, identity)?,
+                    };
+                    self.propose_link(caller, provider.principal()?, step)
+                        .await?;
                 }
                 adopted => adopted?,
             }
@@ -109,6 +102,7 @@ impl Providers<'_> {
         Ok(account)
     }
 
+    /// Links the existing account that `provider_links_by` matches.
     async fn adopt(
         self,
         caller: &Caller,
@@ -116,12 +110,7 @@ impl Providers<'_> {
         identity: &Identity,
         link: &Link,
     ) -> Result<(), Error> {
-        let claim = provider
-            .settings
-            .links_by
-            .split_once('=')
-            .map(|(claim, _)| claim);
-        let Some(claim) = claim else {
+        let Some((claim, _)) = provider.settings.links_by.split_once('=') else {
             return Err(Error::Refused(Refusal::NotLinked));
         };
         match identity.text(claim) {
@@ -173,23 +162,16 @@ impl Providers<'_> {
         link: &Link,
         account: &DirectoryObject,
     ) -> Result<(), Error> {
-        let changes = membership_changes(
-            &self.service.node.read()?,
-            &provider.account,
-            identity,
-            &account.id,
-        )?;
+        let view = self.service.node.read()?;
+        let changes = membership_changes(&view, &provider.account, identity, &account.id)?;
+        drop(view);
         for (group, is_member) in changes {
-            self.propose(
-                caller,
-                provider.principal()?,
-                Step::Follow {
-                    link: link.clone(),
-                    group,
-                    is_member,
-                },
-            )
-            .await?;
+            let step = Step::Follow {
+                link: link.clone(),
+                group,
+                is_member,
+            };
+            self.propose(caller, provider.principal()?, step).await?;
         }
         Ok(())
     }
@@ -282,39 +264,28 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
     let names = names.map(|name| name.split('@').next().unwrap_or_default());
     let first_valid = |attribute, texts: &[&str]| {
         let syntax = Schema::builtin().by_number(attribute)?.syntax;
-        Some(AttributeEdit::set(
-            attribute,
-            texts.iter().find_map(|text| syntax.parse(text).ok())?,
-        ))
+        let value = texts.iter().find_map(|text| syntax.parse(text).ok())?;
+        Some(AttributeEdit::set(attribute, value))
     };
-    let is_not_system_name = |name: &&str| {
-        !Username::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()))
-    };
-    let Some(username) = first_valid(
-        LOGIN_NAME,
-        &names
-            .into_iter()
-            .filter(is_not_system_name)
-            .collect::<Vec<_>>(),
-    ) else {
+    let is_reserved =
+        |name: &str| Username::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()));
+    let mut usernames = names.to_vec();
+    usernames.retain(|name| !is_reserved(name));
+    let Some(username) = first_valid(LOGIN_NAME, &usernames) else {
         return invalid(
             "the identity provider sent neither a preferred_username nor a verified email address \
              from which a valid username can be derived",
         );
     };
-    let (given, family) = (identity.text("given_name"), identity.text("family_name"));
+    let given = identity.text("given_name");
+    let family = identity.text("family_name");
     let full_name = format!("{given} {family}");
-    let others = [
-        first_valid(
-            REAL_NAME,
-            &[&[identity.text("name"), &full_name][..], &names].concat(),
-        ),
-        first_valid(GIVEN_NAME, &[given]),
-        first_valid(FAMILY_NAME, &[family]),
-        first_valid(MAIL, &[email]),
-    ];
-    Ok([username]
-        .into_iter()
-        .chain(others.into_iter().flatten())
-        .collect())
+    let mut full_names = vec![identity.text("name"), &full_name];
+    full_names.extend(names);
+    let mut edits = vec![username];
+    edits.extend(first_valid(REAL_NAME, &full_names));
+    edits.extend(first_valid(GIVEN_NAME, &[given]));
+    edits.extend(first_valid(FAMILY_NAME, &[family]));
+    edits.extend(first_valid(MAIL, &[email]));
+    Ok(edits)
 }

@@ -47,7 +47,8 @@ impl Providers<'_> {
             .factors()
             .readable_account(caller, named, consistency)
             .await?;
-        let (view, now) = (self.service.node.read()?, self.service.clock.now());
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
         let mut shown = Vec::new();
         for link in links(&account) {
             let provider = view.object(&link.provider)?;
@@ -85,14 +86,8 @@ impl Providers<'_> {
             .permissions()
             .authorize(caller, Action::ChangeFactors(&account), "removing a link")
             .await?;
-        self.propose(
-            caller,
-            principal,
-            Step::Unlink {
-                account: ObjectSelector::AccountId(account.id),
-                provider,
-            },
-        )
-        .await
+        let account = ObjectSelector::AccountId(account.id);
+        let step = Step::Unlink { account, provider };
+        self.propose(caller, principal, step).await
     }
 }

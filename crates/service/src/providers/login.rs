@@ -107,7 +107,7 @@ impl Providers<'_> {
         intent: Intent<'_>,
         next: &str,
     ) -> Result<Departure, Error> {
-        let provider = self.active(caller, name).await?;
+        let provider = self.active_provider(caller, name).await?;
         let (linker, is_fresh) = match intent {
             Intent::LogIn { is_fresh, .. } => (None, is_fresh),
             // Users choose the account to link, instead of linking whichever one the browser has
@@ -116,13 +116,12 @@ impl Providers<'_> {
             Intent::Accept(link) => (Some((link.id, link.account.id)), false),
         };
         let mut login = self.new_login(is_fresh);
-        login.chooses_account = matches!(
-            intent,
-            Intent::LogIn {
-                chooses_account: true,
-                ..
-            }
-        );
+        if let Intent::LogIn {
+            chooses_account, ..
+        } = intent
+        {
+            login.chooses_account = chooses_account;
+        }
         let attempt = Attempt {
             provider: *provider.account.id.as_bytes(),
             login,
@@ -132,7 +131,7 @@ impl Providers<'_> {
             next: next.to_owned(),
             next_digest: None,
         };
-        self.depart(&provider, attempt).await
+        self.redirect_to_provider(&provider, attempt).await
     }
 
     /// Decrypts an attempt. Returns `None` if it has expired, or if `state` or `long_next` does not
@@ -153,14 +152,10 @@ impl Providers<'_> {
             }
             attempt.next = long_next;
         }
-        let expires_ms = attempt
-            .login
-            .began_ms()
-            .saturating_add(Attempt::LIFETIME_MS);
-        if self.service.clock.now().0 >= expires_ms {
-            return None;
-        }
-        if attempt.login.state() != state {
+        let began_ms = attempt.login.began_ms();
+        let is_expired =
+            self.service.clock.now().0 >= began_ms.saturating_add(Attempt::LIFETIME_MS);
+        if is_expired || attempt.login.state() != state {
             return None;
         }
         Some(attempt)
@@ -175,7 +170,7 @@ impl Providers<'_> {
         attempt: &Attempt,
         browser: &BrowserStateAtLogin,
     ) -> Result<Outcome, Error> {
-        let provider = self.active(caller, name).await?;
+        let provider = self.active_provider(caller, name).await?;
         if attempt.provider != *provider.account.id.as_bytes() {
             return invalid(
                 "the login began at a different identity provider than the one that this redirect URI belongs to",
@@ -188,7 +183,10 @@ impl Providers<'_> {
                     is_repeated: true,
                     ..attempt.clone()
                 };
-                return self.depart(&provider, again).await.map(Outcome::Repeat);
+                return self
+                    .redirect_to_provider(&provider, again)
+                    .await
+                    .map(Outcome::Repeat);
             }
             identity => identity?,
         };
@@ -207,15 +205,13 @@ impl Providers<'_> {
             });
         }
         if let Some((token, account)) = attempt.linker {
-            let (id, account) = (TokenId::from_bytes(token), ObjectId::from_bytes(account));
+            let id = TokenId::from_bytes(token);
+            let account = ObjectId::from_bytes(account);
             // An earlier callback may have made the link, and used up a password link.
             if link.owner(&self.service.node.read()?)? != Some(account) {
-                self.propose_link(
-                    caller,
-                    Principal::Token { id, account },
-                    Step::Link(link.clone()),
-                )
-                .await?;
+                let principal = Principal::Token { id, account };
+                self.propose_link(caller, principal, Step::Link(link.clone()))
+                    .await?;
             }
         }
         let account = self.account(caller, &provider, &identity, &link).await?;
@@ -239,7 +235,7 @@ impl Providers<'_> {
 
     /// Finds an active provider after a read barrier, so that no code is redeemed while there is no
     /// leader.
-    async fn active(self, caller: &Caller, name: &str) -> Result<Provider, Error> {
+    async fn active_provider(self, caller: &Caller, name: &str) -> Result<Provider, Error> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         let provider =
@@ -248,36 +244,32 @@ impl Providers<'_> {
     }
 
     fn new_login(self, is_fresh: bool) -> Login {
-        Login::new(
-            self.service.random_bytes(),
-            self.service.clock.now().0,
-            is_fresh,
-        )
+        let now_ms = self.service.clock.now().0;
+        Login::new(self.service.random_bytes(), now_ms, is_fresh)
     }
 
-    async fn depart(self, provider: &Provider, mut attempt: Attempt) -> Result<Departure, Error> {
+    async fn redirect_to_provider(
+        self,
+        provider: &Provider,
+        mut attempt: Attempt,
+    ) -> Result<Departure, Error> {
         let mut long_next = String::new();
         if attempt.next.len() > NEXT_BYTES_MAX {
             long_next = std::mem::take(&mut attempt.next);
             attempt.next_digest = Some(digest(&long_next));
         }
-        let (settings, documents) = (
-            &provider.settings,
-            self.documents(Source::Provider(provider)).await?,
-        );
+        let settings = &provider.settings;
+        let metadata = &self.documents(Source::Provider(provider)).await?.metadata;
         let json = serde_json::to_vec(&attempt).expect("an attempt has texts as names");
+        let redirect_uri = self.redirect_uri(&settings.name)?;
+        let issuer = self.issuer()?;
         Ok(Departure {
-            url: attempt.login.authorization_url(
-                settings,
-                &documents.metadata,
-                &self.redirect_uri(&settings.name)?,
-            ),
+            url: attempt
+                .login
+                .authorization_url(settings, metadata, &redirect_uri),
             state: attempt.login.state(),
             long_next,
-            attempt: self
-                .issuer()?
-                .secret
-                .seal(ATTEMPT_LABEL, self.service.random_bytes(), &json),
+            attempt: self.service.sso().seal(&issuer, ATTEMPT_LABEL, &json),
         })
     }
 
@@ -288,14 +280,12 @@ impl Providers<'_> {
         login: &Login,
         query: &[u8],
     ) -> Result<Identity, Error> {
-        let (settings, remote) = (&provider.settings, &self.service.providers);
+        let settings = &provider.settings;
+        let remote = &self.service.providers;
         let metadata = &self.documents(Source::Provider(provider)).await?.metadata;
         let code = Login::code(settings, metadata, query)?;
-        let encrypted = provider
-            .secret()?
-            .credential
-            .as_ref()
-            .ok_or(Error::Unknown)?;
+        let credential = provider.secret()?.credential.as_ref();
+        let encrypted = credential.ok_or(Error::Unknown)?;
         let secret = self.issuer()?.decrypt(SECRET, &encrypted.verifier);
         let Some(secret) = secret
             .as_ref()
@@ -306,13 +296,8 @@ impl Providers<'_> {
                  again",
             );
         };
-        let request = login.token_request(
-            settings,
-            metadata,
-            &self.redirect_uri(&settings.name)?,
-            secret,
-            &code,
-        );
+        let redirect_uri = self.redirect_uri(&settings.name)?;
+        let request = login.token_request(settings, metadata, &redirect_uri, secret, &code);
         let (status, answer) = remote.send(request).await?;
         let tokens = Tokens::parse(status, &answer)?;
         let mut claims = if settings.preset == Preset::Github {

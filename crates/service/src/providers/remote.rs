@@ -120,6 +120,10 @@ fn failure(url: &str, why: &http_client::Error) -> String {
     format!("the request to {url} failed: {why}")
 }
 
+fn bad_status(url: &str, status: u16) -> String {
+    format!("{url} returned status {status}")
+}
+
 impl Remote {
     pub(crate) fn new(client: Client) -> Self {
         Self {
@@ -158,10 +162,8 @@ impl Remote {
             }),
             (200, Err(why @ http_client::Error::TooLarge)) => invalid(failure(url, &why)),
             (200, Err(why)) => Err(Error::Unreachable(failure(url, &why))),
-            (status @ (404 | 410), _) => invalid(format!("{url} returned status {status}")),
-            (status, _) => Err(Error::Unreachable(format!(
-                "{url} returned status {status}"
-            ))),
+            (status @ (404 | 410), _) => invalid(bad_status(url, status)),
+            (status, _) => Err(Error::Unreachable(bad_status(url, status))),
         }
     }
 
@@ -170,9 +172,7 @@ impl Remote {
         let url = request.url.clone();
         match self.send(request).await? {
             (200, body) => Ok(body.to_vec()),
-            (status, _) => Err(Error::Unreachable(format!(
-                "{url} returned status {status}"
-            ))),
+            (status, _) => Err(Error::Unreachable(bad_status(&url, status))),
         }
     }
 
@@ -205,16 +205,13 @@ impl Remote {
 
     fn cached(&self, source: Source<'_>) -> Cached {
         let origin = Some(source.origin());
-        let cached = self
-            .cache
-            .lock()
-            .get(&source.key())
-            .filter(|cached| cached.origin == origin)
-            .cloned();
-        cached.unwrap_or(Cached {
-            origin,
-            ..Cached::default()
-        })
+        match self.cache.lock().get(&source.key()) {
+            Some(cached) if cached.origin == origin => cached.clone(),
+            Some(_) | None => Cached {
+                origin,
+                ..Cached::default()
+            },
+        }
     }
 }
 
@@ -245,15 +242,16 @@ impl Providers<'_> {
             Err(ProtocolError::UnknownKey) => {}
             result => return Ok(result?),
         }
-        let (remote, id) = (&self.service.providers, source.key());
+        let remote = &self.service.providers;
+        let id = source.key();
         let entry = remote.fetching.entry(id);
         let _guard = entry.acquire().await;
-        let (mut cached, now) = (remote.cached(source), self.service.clock.now());
-        let documents = if cached
-            .refetched
-            .is_some_and(|at| now < at.after(REFETCH_PAUSE_MS))
-        {
-            cached.documents.ok_or(ProtocolError::UnknownKey)?.0
+        let mut cached = remote.cached(source);
+        let now = self.service.clock.now();
+        let is_paused = matches!(cached.refetched, Some(at) if now < at.after(REFETCH_PAUSE_MS));
+        let documents = if is_paused {
+            let (documents, _) = cached.documents.ok_or(ProtocolError::UnknownKey)?;
+            documents
         } else {
             // Record the attempt before fetching, because the client can cancel the request during
             // the fetch.
@@ -285,7 +283,8 @@ impl Providers<'_> {
         let now = self.service.clock.now();
         match &fetched {
             Ok(documents) => {
-                (cached.documents, cached.failure) = (Some((Arc::clone(documents), now)), None)
+                cached.documents = Some((Arc::clone(documents), now));
+                cached.failure = None;
             }
             Err(why) => cached.failure = Some((why.to_string(), now)),
         }

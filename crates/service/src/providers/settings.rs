@@ -84,7 +84,7 @@ impl Providers<'_> {
     ) -> Result<AtRevision<Vec<Status>>, Error> {
         let view = self.service.read_as_admin(caller, MANAGING).await?;
         let providers = match name {
-            Some(name) => Provider::find(&view, name)?.into_iter().collect::<Vec<_>>(),
+            Some(name) => Provider::find(&view, name)?.into_iter().collect(),
             None => Provider::all(&view)?,
         };
         let statuses = providers
@@ -123,17 +123,12 @@ impl Providers<'_> {
         }
         // Edit the quirks only if they change, because even clearing the attribute requires its
         // feature level.
-        if settings.quirks
-            != stored
-                .as_ref()
-                .map_or(&[][..], |provider| &provider.settings.quirks)
-        {
-            let names: Vec<_> = settings
-                .quirks
-                .iter()
-                .map(|quirk| quirk.as_str().to_owned())
-                .collect();
-            edits.push(edit(PROVIDER_QUIRK, &names)?);
+        let stored_quirks = stored
+            .as_ref()
+            .map_or(&[][..], |provider| &provider.settings.quirks);
+        if settings.quirks != stored_quirks {
+            let names = settings.quirks.iter().map(|quirk| quirk.as_str());
+            edits.push(edit(PROVIDER_QUIRK, names)?);
         }
         // Another issuer must not get the secret of the former one.
         let has_secret = stored.as_ref().is_some_and(|stored| {
@@ -156,28 +151,22 @@ impl Providers<'_> {
         }
         let saved = match stored {
             Some(stored) => {
+                let target = ObjectSelector::AccountId(stored.account.id);
                 service
                     .objects()
-                    .modify(
-                        caller,
-                        ChangeRequest::new(ObjectSelector::AccountId(stored.account.id), edits),
-                    )
-                    .await?
+                    .modify(caller, ChangeRequest::new(target, edits))
             }
-            None => {
-                service
-                    .objects()
-                    .create(caller, CreateRequest::new(ObjectKind::Service, edits))
-                    .await?
-            }
+            None => service
+                .objects()
+                .create(caller, CreateRequest::new(ObjectKind::Service, edits)),
         };
+        let saved = saved.await?;
         if !secret.is_empty() {
+            let (token, _) = service.tokens().generate();
             let step = Step::SetSecret {
                 provider: saved.value.object.id,
-                token: service.tokens().generate().0,
-                secret: sso
-                    .secret
-                    .wrap(SECRET, service.random_bytes(), secret.as_bytes()),
+                token,
+                secret: service.sso().encrypt(&sso, SECRET, secret.as_bytes()),
             };
             self.propose(caller, admin, step).await?;
         }
@@ -211,6 +200,8 @@ impl Providers<'_> {
 
     fn status(self, provider: Provider) -> Result<Status, Error> {
         let prefix = Link::prefix(&provider.account);
+        let view = self.service.node.read()?;
+        let links = view.holders_with_prefix(PROVIDER_LINK, &prefix, Status::LINKS_MAX)?;
         let encrypted = provider
             .secret
             .as_ref()
@@ -230,12 +221,7 @@ impl Providers<'_> {
             redirect_uri: self
                 .redirect_uri(&provider.settings.name)
                 .unwrap_or_default(),
-            links: self
-                .service
-                .node
-                .read()?
-                .holders_with_prefix(PROVIDER_LINK, &prefix, Status::LINKS_MAX)?
-                .len(),
+            links: links.len(),
             settings: provider.settings,
         })
     }
@@ -265,18 +251,18 @@ pub fn check_settings(settings: &Settings) -> Result<(), Error> {
 
 /// Validates a client secret. The error never contains the secret.
 fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<(), Error> {
-    match (settings.client_id.is_empty(), secret.is_empty()) {
-        (false, true) if !is_stored => invalid("the client secret is missing"),
-        (true, false) => invalid("a client secret requires a client id"),
-        _ if secret.len() > SECRET_BYTES_MAX
-            || !secret
-                .bytes()
-                .all(|byte| byte == b' ' || byte.is_ascii_graphic()) =>
-        {
-            invalid("the client secret must be one line of up to 2,048 ASCII characters")
-        }
-        _ => Ok(()),
+    let has_client_id = !settings.client_id.is_empty();
+    if has_client_id && secret.is_empty() && !is_stored {
+        return invalid("the client secret is missing");
     }
+    if !has_client_id && !secret.is_empty() {
+        return invalid("a client secret requires a client id");
+    }
+    let is_printable = |byte: u8| byte == b' ' || byte.is_ascii_graphic();
+    if secret.len() > SECRET_BYTES_MAX || !secret.bytes().all(is_printable) {
+        return invalid("the client secret must be one line of up to 2,048 ASCII characters");
+    }
+    Ok(())
 }
 
 /// Reads the settings in the attributes of a provider.
@@ -308,14 +294,13 @@ pub(super) fn from_account(account: &DirectoryObject) -> Settings {
 /// feature level.
 fn permission_edits(
     stored: Option<&Provider>,
-    wanted: &[Permission],
+    permissions: &[Permission],
 ) -> Result<Vec<AttributeEdit>, Error> {
     let mut edits = Vec::new();
     for permission in Permission::ALL {
-        let is_wanted = wanted.contains(&permission);
-        if is_wanted != stored.is_some_and(|provider| permission.is_set_on(&provider.account)) {
-            let value = is_wanted.then(|| "true".to_owned());
-            edits.push(edit(permission.attribute(), value.as_slice())?);
+        let is_set = permissions.contains(&permission);
+        if is_set != stored.is_some_and(|provider| permission.is_set_on(&provider.account)) {
+            edits.push(edit(permission.attribute(), is_set.then_some("true"))?);
         }
     }
     Ok(edits)
@@ -335,46 +320,37 @@ fn edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
              `-`",
         );
     }
-    let one = |text: &str| {
-        (!text.is_empty())
-            .then(|| text.to_owned())
-            .into_iter()
-            .collect::<Vec<_>>()
-    };
-    [
-        (LOGIN_NAME, one(name)),
-        (APP_NAME, one(&settings.label)),
-        (
-            PROVIDER_PRESET,
-            one(if settings.preset == Preset::Oidc {
-                ""
-            } else {
-                settings.preset.as_str()
-            }),
-        ),
-        (PROVIDER_ISSUER, one(&settings.issuer)),
-        (PROVIDER_CLIENT_ID, one(&settings.client_id)),
-        (PROVIDER_SCOPE, settings.scopes.clone()),
-        (PROVIDER_ADMITS, settings.admits.clone()),
-        (
-            PROVIDER_CREATES,
-            one(if settings.creates { "true" } else { "" }),
-        ),
-        (PROVIDER_LINKS_BY, one(&settings.links_by)),
-        (PROVIDER_TRUSTED_AMR, settings.trusted_amr.clone()),
-        (PROVIDER_KEYS, one(&settings.keys.replace('\r', ""))),
-    ]
-    .into_iter()
-    .map(|(attribute, texts)| edit(attribute, &texts))
-    .collect()
+    // An empty text clears its attribute.
+    let single = |attribute, text: &str| edit(attribute, (!text.is_empty()).then_some(text));
+    let preset = (settings.preset != Preset::Oidc).then(|| settings.preset.as_str());
+    Ok(vec![
+        single(LOGIN_NAME, name)?,
+        single(APP_NAME, &settings.label)?,
+        edit(PROVIDER_PRESET, preset)?,
+        single(PROVIDER_ISSUER, &settings.issuer)?,
+        single(PROVIDER_CLIENT_ID, &settings.client_id)?,
+        edit(PROVIDER_SCOPE, &settings.scopes)?,
+        edit(PROVIDER_ADMITS, &settings.admits)?,
+        edit(PROVIDER_CREATES, settings.creates.then_some("true"))?,
+        single(PROVIDER_LINKS_BY, &settings.links_by)?,
+        edit(PROVIDER_TRUSTED_AMR, &settings.trusted_amr)?,
+        single(PROVIDER_KEYS, &settings.keys.replace('\r', ""))?,
+    ])
 }
 
-fn edit(attribute: AttributeNumber, texts: &[String]) -> Result<AttributeEdit, Error> {
+/// The edit that gives an attribute these values, or clears it if there are none.
+fn edit(
+    attribute: AttributeNumber,
+    texts: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Result<AttributeEdit, Error> {
     let row = Schema::builtin()
         .by_number(attribute)
         .expect("the attribute is built in");
-    let values: Result<Vec<_>, _> = texts.iter().map(|text| row.syntax.parse(text)).collect();
-    let values = values.or_else(|why| invalid(format!("{}: {why}", row.name)))?;
+    let mut values = Vec::new();
+    for text in texts {
+        let value = row.syntax.parse(text.as_ref());
+        values.push(value.or_else(|why| invalid(format!("{}: {why}", row.name)))?);
+    }
     let action = if values.is_empty() {
         EditAction::Clear
     } else {

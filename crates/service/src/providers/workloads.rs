@@ -20,11 +20,14 @@ impl Workload<'_> {
     /// Id by which access tokens name this credential. It changes with the provider's issuer, which
     /// invalidates those tokens.
     fn id(&self) -> String {
-        let named = format!(
+        let Provider {
+            account, settings, ..
+        } = &self.provider;
+        let digest = Sha256::digest(format!(
             "{} {} {}",
-            self.provider.account.id, self.provider.settings.issuer, self.subject
-        );
-        format!("workload-{}", HEXLOWER.encode(&Sha256::digest(named)[..12]))
+            account.id, settings.issuer, self.subject
+        ));
+        format!("workload-{}", HEXLOWER.encode(&digest[..12]))
     }
 }
 
@@ -49,13 +52,11 @@ impl Providers<'_> {
             }
             let verify =
                 |keys: &_| token.verify(settings, keys, &sso.issuer, self.service.clock.now().0);
-            let Err(why) = self
-                .with_keys(Source::Provider(&workload.provider), verify)
-                .await
-            else {
-                return Ok(workload.id());
-            };
-            refusal = why.for_client("The workload token");
+            let source = Source::Provider(&workload.provider);
+            match self.with_keys(source, verify).await {
+                Ok(_) => return Ok(workload.id()),
+                Err(why) => refusal = why.for_client("The workload token"),
+            }
         }
         Err(refusal.into())
     }
@@ -68,11 +69,9 @@ impl Providers<'_> {
         service: &DirectoryObject,
         id: &str,
     ) -> Result<Option<Time>, Fault> {
-        Ok(self
-            .workloads(view, service)?
-            .iter()
-            .find(|workload| workload.id() == id)
-            .map(|workload| workload.provider.account.expires()))
+        let workloads = self.workloads(view, service)?;
+        let workload = workloads.iter().find(|workload| workload.id() == id);
+        Ok(workload.map(|workload| workload.provider.account.expires()))
     }
 
     /// The workloads of a service whose providers are in use.

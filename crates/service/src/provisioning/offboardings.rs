@@ -45,33 +45,33 @@ struct Departures {
     /// `None` until the checklists have been read.
     revision: Option<Revision>,
     /// The versions of the services and targets against which the departures were examined.
-    setup: Vec<(ObjectId, Revision)>,
+    versions: Vec<(ObjectId, Revision)>,
     times: BTreeMap<ObjectId, Time>,
     /// The departures that are not known to be complete.
     candidates: BTreeSet<OffboardingCursor>,
 }
 
 impl Departures {
-    /// Marks a user for re-examination. `left` is the time of departure, or `None` if the user has
-    /// not left.
-    fn update(&mut self, user: ObjectId, left: Option<Time>) {
+    /// Marks a user for re-examination. `left_at` is `None` if the user has not left.
+    fn update(&mut self, user: ObjectId, left_at: Option<Time>) {
         if let Some(time) = self.times.remove(&user) {
             self.candidates.remove(&(time, user));
         }
-        if let Some(time) = left {
+        if let Some(time) = left_at {
             self.times.insert(user, time);
             self.candidates.insert((time, user));
         }
     }
 
     /// Marks all users for re-examination if the apps have changed.
-    fn set_setup(&mut self, setup: Vec<(ObjectId, Revision)>) {
-        if self.setup != setup {
-            self.setup = setup;
+    fn set_versions(&mut self, versions: Vec<(ObjectId, Revision)>) {
+        if self.versions != versions {
+            self.versions = versions;
             self.candidates = self.times.iter().map(|(id, time)| (*time, *id)).collect();
         }
     }
 
+    /// The latest candidate that precedes a cursor.
     fn before(&self, cursor: Option<OffboardingCursor>) -> Option<OffboardingCursor> {
         match cursor {
             Some(cursor) => self.candidates.range(..cursor).next_back().copied(),
@@ -92,8 +92,8 @@ impl Deliveries<'_> {
         self.authorize_status(caller).await?;
         let mut cache = self.service.departures.0.lock().await;
         self.catch_up(caller, &mut cache).await?;
-        // The setup is read first, so that the next request notices a change in between.
-        cache.set_setup(self.setup()?);
+        // The versions are read first, so that the next request notices a change in between.
+        cache.set_versions(self.versions()?);
         let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
         let mut page = Offboardings::default();
         let mut examined = 0;
@@ -139,17 +139,17 @@ impl Deliveries<'_> {
     }
 
     /// The versions of everything whose change can give tasks to many users at once.
-    fn setup(self) -> Result<Vec<(ObjectId, Revision)>, ServiceError> {
+    fn versions(self) -> Result<Vec<(ObjectId, Revision)>, ServiceError> {
         let view = self.service.node.read()?;
-        let mut setup: Vec<_> = apps(&view)?
+        let mut versions: Vec<_> = apps(&view)?
             .iter()
             .map(|app| (app.id, app.version))
             .collect();
         for target in self.views(&view)? {
-            setup.push((target.app.id, target.app.version));
-            setup.push((target.app.id, target.target.version));
+            versions.push((target.app.id, target.app.version));
+            versions.push((target.app.id, target.target.version));
         }
-        Ok(setup)
+        Ok(versions)
     }
 
     /// Applies the changes since the last request, or else reads all checklists.

@@ -56,12 +56,8 @@ impl Deliveries<'_> {
         let after = Some(after).filter(|after| !after.is_empty());
         let preview = match protocol {
             Protocol::Scim => {
-                view.preview_scim(
-                    caller,
-                    after.map(str::parse).transpose().map_err(|_| invalid())?,
-                    lists_namesakes,
-                )
-                .await?
+                let after = after.map(str::parse).transpose().map_err(|_| invalid())?;
+                view.preview_scim(caller, after, lists_namesakes).await?
             }
             Protocol::Webhook if lists_namesakes => Preview::default(),
             Protocol::Webhook => {
@@ -130,6 +126,7 @@ impl TargetView {
         Ok(namesakes)
     }
 
+    /// The [`Intention::action`] of a step; `None` if it would send nothing.
     fn action(&self, step: &Step) -> Option<&'static str> {
         let copy = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
         Some(match step.wanted {
@@ -153,23 +150,17 @@ impl TargetView {
             name: name.to_owned(),
             detail: revision.to_string(),
         };
-        let intentions = match self.backlog(
-            after.map_or(self.target.progress.cursor, Revision),
-            PAGE_SIZE,
-        )? {
-            Backlog::Lost(floor) => vec![intention("gap", "", floor)],
+        let cursor = after.map_or(self.target.progress.cursor, Revision);
+        let mut intentions = Vec::new();
+        match self.backlog(cursor, PAGE_SIZE)? {
+            Backlog::Lost(floor) => intentions.push(intention("gap", "", floor)),
             Backlog::Changes(changes) => {
-                let all = changes.iter();
-                all.map(|(revision, record)| {
-                    intention(
-                        "send",
-                        record.object().map_or("", |change| &change.name),
-                        *revision,
-                    )
-                })
-                .collect()
+                for (revision, record) in changes {
+                    let name = record.object().map_or("", |change| &change.name);
+                    intentions.push(intention("send", name, revision));
+                }
             }
-        };
+        }
         let next = intentions
             .last()
             .map(|intention| intention.detail.clone())

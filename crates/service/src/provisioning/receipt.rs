@@ -7,9 +7,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorid_directory::{
-    Action, ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, LOGIN_NAME,
-    LOGOUT_NOTICE_ADDRESS, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation,
-    REDIRECT_URI, RequestId, Revision, StateView as _, Time,
+    ChangeAuthor, DirectoryHistoryReader as _, DirectoryObject, LOGIN_NAME, LOGOUT_NOTICE_ADDRESS,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, REDIRECT_URI, RequestId,
+    Revision, StateView as _, Time,
     access::{OpenTo, open_to},
     app::is_behind_proxy,
     is_app,
@@ -22,8 +22,8 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::{Instant, sleep};
 
-use super::{Deliveries, Error, State, TargetView};
-use crate::{AtRevision, Caller, ServiceError};
+use super::{Deliveries, Error, State, TargetView, invalid};
+use crate::{AtRevision, Caller, ServiceError, model::objects::or_rejected};
 
 /// Longest time for which one request waits.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -147,9 +147,7 @@ impl Deliveries<'_> {
     /// Checks that the client may read the deprovisioning status of all users.
     pub(super) async fn authorize_status(self, caller: &Caller) -> Result<(), ServiceError> {
         let what = "reading the deprovisioning status";
-        let action = Action::ReadHistory(None);
-        let permissions = self.service.permissions();
-        permissions.authorize(caller, action, what).await.map(drop)
+        self.service.authorize_auditor(caller, what).await.map(drop)
     }
 
     /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait`
@@ -173,20 +171,15 @@ impl Deliveries<'_> {
                     && (asks_anew || matches!(line.answer, Answer::Unasked { .. }))
             });
             let apps: Vec<_> = unasked.map(|line| line.app_id).collect();
-            let asked = self.ask(account.id, apps).await;
+            let query_result = self.ask(account.id, apps).await;
             if std::mem::take(&mut asks_anew) {
-                asked?;
+                query_result?;
                 continue;
             }
             // Without a leader, the line stays pending.
             let remaining = deadline.saturating_duration_since(Instant::now());
-            if remaining.is_zero()
-                || !receipt
-                    .value
-                    .confirmations
-                    .iter()
-                    .any(Confirmation::is_pending)
-            {
+            let lines = &receipt.value.confirmations;
+            if remaining.is_zero() || !lines.iter().any(Confirmation::is_pending) {
                 break (receipt, checklist);
             }
             sleep(PAUSE).await;
@@ -208,48 +201,37 @@ impl Deliveries<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<DeprovisioningStatus>, Error> {
         self.service.read_barrier(caller).await?;
-        let principal = self
-            .service
-            .permissions()
-            .authorize(
-                caller,
-                Action::ReadHistory(None),
-                "marking offboarding tasks as done",
-            )
-            .await?;
-        let receipt = self
-            .receipt(caller, account, Duration::ZERO, false)
-            .await?
-            .value;
+        let what = "marking offboarding tasks as done";
+        let principal = self.service.authorize_auditor(caller, what).await?;
+        let wait = Duration::ZERO;
+        let asks_anew = false;
+        let receipt = self.receipt(caller, account, wait, asks_anew).await?.value;
         let view = self.service.node.read()?;
         let (user, _) = find_account(&view, account)?;
-        let app = view
-            .find(app)?
-            .map_err(|why| ServiceError::rejected(why, self.service.revision()))?;
+        let app = or_rejected(&view, view.find(app)?)?;
         drop(view);
+        let username = user.username();
         if !receipt.has_left {
-            return Err(Error::Invalid(format!(
-                "{} is not a disabled, expired or deleted user",
-                user.username()
-            )));
+            return invalid(format!(
+                "{username} is not a disabled, expired or deleted user"
+            ));
         }
         let mut lines = receipt.confirmations.iter().chain(&receipt.by_hand);
         if !lines.any(|line| line.app_id == app.id) {
-            return Err(Error::Invalid(format!(
-                "the deprovisioning status of {} has no entry for {}",
-                user.username(),
+            return invalid(format!(
+                "the deprovisioning status of {username} has no entry for {}",
                 app.username()
-            )));
+            ));
         }
-        let mark = Tick {
+        let tick = Tick {
             account: user.id,
             app: app.id,
             is_done,
         };
         self.service
-            .propose_any(caller, principal, request, Operation::MarkDone(mark))
+            .propose_any(caller, principal, request, Operation::MarkDone(tick))
             .await?;
-        Ok(self.receipt(caller, account, Duration::ZERO, false).await?)
+        Ok(self.receipt(caller, account, wait, asks_anew).await?)
     }
 
     /// Makes the leader query these apps about a user.
@@ -292,18 +274,13 @@ impl Deliveries<'_> {
                 Protocol::Webhook => target.webhook_answer(revision)?,
             };
             if let Some(answer) = answer {
+                let app = &target.app;
                 let line = if has_left {
-                    checklist.line(&target.app.id)
+                    checklist.line(&app.id)
                 } else {
                     None
                 };
-                confirmations.push(confirmation(
-                    &view,
-                    &target.app,
-                    Some(protocol),
-                    answer,
-                    line,
-                )?);
+                confirmations.push(confirmation(&view, app, Some(protocol), answer, line)?);
             }
         }
         confirmations.sort_by(|a, b| a.app.cmp(&b.app));
@@ -341,13 +318,8 @@ impl Deliveries<'_> {
             let Some(advice) = manual_step(&app, line) else {
                 continue;
             };
-            lines.push(confirmation(
-                view,
-                &app,
-                None,
-                Answer::Open(advice.to_owned()),
-                Some(line),
-            )?);
+            let answer = Answer::Open(advice.to_owned());
+            lines.push(confirmation(view, &app, None, answer, Some(line))?);
         }
         lines.sort_by(|a, b| a.app.cmp(&b.app));
         Ok(lines)
@@ -453,9 +425,10 @@ impl TargetView {
     /// `None` if the target was added after the change at `revision`.
     fn webhook_answer(&self, revision: Revision) -> Result<Option<Answer>, Fault> {
         let progress = &self.target.progress;
-        Ok(Some(if revision <= self.target.since {
+        if revision <= self.target.since {
             return Ok(None);
-        } else if progress.lost_after < revision && revision <= progress.lost_until {
+        }
+        let answer = if progress.lost_after < revision && revision <= progress.lost_until {
             Answer::Open(
                 "changes from that time were skipped, or were no longer in the history".to_owned(),
             )
@@ -463,7 +436,8 @@ impl TargetView {
             Answer::Confirmed(String::new())
         } else {
             self.unconfirmed_answer(None)?
-        }))
+        };
+        Ok(Some(answer))
     }
 
     /// `None` if the target has nothing to do with the account.
@@ -473,7 +447,8 @@ impl TargetView {
         checklist: &Checklist,
         had_access: bool,
     ) -> Result<Option<Answer>, Fault> {
-        let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.target.progress);
+        let plan = self.scope()?.plan(&account.id)?;
+        let progress = &self.target.progress;
         // A step that exists only for the checklist is useless if there is nothing to confirm.
         let is_needless = plan.is_for_receipt && plan.evidence_after.is_none();
         let account_step = if is_needless { None } else { plan.own() };

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use zeroize::Zeroizing;
 
 use super::{Deliveries, SECRET};
-use crate::{ServiceError, SsoAvailability, VisibleChange};
+use crate::{ServiceError, SsoAvailability, VisibleChange, model::objects::object_or_deleted};
 
 /// Maximum size of the changes that are read at once, in bytes as stored.
 const PAGE_BYTES_MAX: u64 = 256 * 1024;
@@ -86,7 +86,8 @@ impl Deliveries<'_> {
     pub fn outlook(self, seen: Option<Revision>) -> Result<Outlook, ServiceError> {
         let node = &self.service.node;
         node.check_leader()?;
-        let (view, term) = (node.read()?, node.cluster().borrow().term);
+        let view = node.read()?;
+        let term = node.cluster().borrow().term;
         let revision = view.revision()?;
         let mut outlook = Outlook {
             term,
@@ -96,16 +97,14 @@ impl Deliveries<'_> {
             urgent: Vec::new(),
             asked: Revision(0),
         };
-        for target in self
-            .views(&view)?
-            .into_iter()
-            .filter(|target| target.stopped().is_none())
-        {
-            outlook.targets.push((
-                target.target.id,
-                target.target.version.max(target.app.version),
-            ));
-            outlook.asked = outlook.asked.max(target.target.asked);
+        for running in self.views(&view)? {
+            if running.stopped().is_none() {
+                let TargetView { app, target, .. } = running;
+                outlook
+                    .targets
+                    .push((target.id, target.version.max(app.version)));
+                outlook.asked = outlook.asked.max(target.asked);
+            }
         }
         if !outlook.targets.is_empty() {
             // A new leader also checks its predecessor's last changes for urgent ones.
@@ -114,12 +113,9 @@ impl Deliveries<'_> {
             ));
             view.changes(seen, |revision, record| {
                 outlook.changes += 1;
-                outlook.urgent.extend(
-                    record
-                        .into_object()
-                        .filter(is_urgent)
-                        .map(|change| (revision, change)),
-                );
+                if let Some(change) = record.into_object().filter(is_urgent) {
+                    outlook.urgent.push((revision, change));
+                }
                 if outlook.changes == OUTLOOK_CHANGES_MAX {
                     outlook.seen = revision;
                 }
@@ -158,25 +154,19 @@ impl Deliveries<'_> {
         view: &ReadView,
         target: ProvisioningTarget,
     ) -> Result<Option<TargetView>, Fault> {
-        let (app, now) = (view.object(&target.id.app)?, self.service.clock.now());
+        let app = view.object(&target.id.app)?;
         Ok(app.map(|app| TargetView {
             view: view.clone(),
             app,
             target,
-            now,
+            now: self.service.clock.now(),
         }))
     }
 
     /// Decrypts the secrets of a target. The inner error tells the admin why that is impossible.
     pub fn target(self, view: &TargetView) -> Result<Result<Target, &'static str>, ServiceError> {
-        let ProvisioningTarget {
-            id,
-            secrets,
-            secret_set,
-            header,
-            ..
-        } = &view.target;
-        if secrets.is_empty() {
+        let stored = &view.target;
+        if stored.secrets.is_empty() {
             return Ok(Err("the SCIM target or webhook has no secret; set one"));
         }
         let SsoAvailability::Ready(issuer) = self.service.sso().availability()? else {
@@ -184,37 +174,34 @@ impl Deliveries<'_> {
                 "this server does not have the cluster secret, which decrypts the SCIM or webhook secret",
             ));
         };
-        let expiries = [Time(u64::MAX), secret_set.after(OVERLAP_MS)];
-        let decrypt = |bytes| {
-            Some(Zeroizing::new(
-                std::str::from_utf8(&issuer.decrypt(SECRET, bytes)?)
-                    .ok()?
-                    .to_owned(),
-            ))
+        let decrypt = |bytes: &[u8]| {
+            let plain = issuer.decrypt(SECRET, bytes)?;
+            Some(Zeroizing::new(str::from_utf8(&plain).ok()?.to_owned()))
         };
-        let secrets = secrets
-            .iter()
-            .zip(expiries)
-            .map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
-        let header = if header.is_empty() {
+        // The current secret is first, and the one that it has replaced follows.
+        let expiries = [Time::NEVER, stored.secret_set.after(OVERLAP_MS)];
+        let secrets = stored.secrets.iter().zip(expiries);
+        let secrets = secrets.map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
+        let header = if stored.header.is_empty() {
             Some(Zeroizing::default())
         } else {
-            decrypt(header)
+            decrypt(&stored.header)
         };
         let Some(header) = header else {
             return Ok(Err("the header cannot be decrypted; set it again"));
         };
         let target = Target {
-            id: *id,
+            id: stored.id,
             options: Options::for_app(&view.app),
             header,
-            address: view.app.text(id.protocol.address()).to_owned(),
+            address: view.app.text(stored.id.protocol.address()).to_owned(),
             secrets: secrets.collect(),
             cluster: self.service.node.cluster().borrow().cluster_id.clone(),
         };
-        Ok(Some(target)
-            .filter(|target| !target.secrets.is_empty())
-            .ok_or("the secret cannot be decrypted; set it again"))
+        if target.secrets.is_empty() {
+            return Ok(Err("the secret cannot be decrypted; set it again"));
+        }
+        Ok(Ok(target))
     }
 
     /// Fails if this server knows that it no longer leads.
@@ -235,18 +222,15 @@ impl Deliveries<'_> {
     /// Stores a report. Returns the target's new `revision`, or `None` if somebody else has changed
     /// it first.
     pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
-        let (service, id) = (self.service, report.receiver);
+        let service = self.service;
+        let id = report.receiver;
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
-        let revision = service
+        let accepted = service
             .propose_command(IfNotLeader::Refuse, command)
-            .await?
-            .revision;
-        Ok(service
-            .node
-            .read()?
-            .provisioning_target(&id)?
-            .map(|target| target.revision)
-            .filter(|stored| *stored == revision))
+            .await?;
+        let target = service.node.read()?.provisioning_target(&id)?;
+        let revision = target.map(|target| target.revision);
+        Ok(revision.filter(|revision| *revision == accepted.revision))
     }
 }
 
@@ -266,7 +250,8 @@ impl TargetView {
         if after < floor {
             return Ok(Backlog::Lost(floor));
         }
-        let (mut changes, mut bytes) = (Vec::new(), 0);
+        let mut changes = Vec::new();
+        let mut bytes = 0;
         self.view.changes(after, |revision, record| {
             bytes += record.bytes();
             changes.push((revision, record));
@@ -376,12 +361,8 @@ impl TargetView {
 
     /// Whether this is the id of a user, or of a deleted one that can be restored.
     pub fn is_user(&self, id: &ObjectId) -> Result<bool, Fault> {
-        let deleted = self.view.tombstone(id)?.map(|tombstone| tombstone.object);
-        Ok(self
-            .view
-            .object(id)?
-            .or(deleted)
-            .is_some_and(|object| object.kind == ObjectKind::User))
+        let object = object_or_deleted(&self.view, id)?;
+        Ok(object.is_some_and(|object| object.kind == ObjectKind::User))
     }
 
     /// Up to `limit` items that are due for a retry, each with its retry time, the earliest first.

@@ -2,14 +2,18 @@
 //! answer.
 
 use quorid_directory::{
-    ObjectId, ObjectSelector, ObjectView as _, StateView as _, Time,
+    Action, ObjectId, ObjectSelector, StateView as _, Time,
     provisioning::{Features, Options, Pause, Progress, TargetId},
 };
 use quorid_storage::Fault;
 use strum::IntoStaticStr;
 
 use super::{Deliveries, TargetView};
-use crate::{AtRevision, Caller, ServiceError};
+use crate::{
+    AtRevision, Caller, ServiceError,
+    model::objects::{object_or_deleted, or_rejected},
+    secret_fingerprint,
+};
 
 /// Maximum number of failed items in the status of one app.
 const FAILED_MAX: usize = 100;
@@ -143,41 +147,31 @@ impl Deliveries<'_> {
         app: Option<&ObjectSelector>,
     ) -> Result<AtRevision<Vec<Status>>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
+        let what = "reading the provisioning status";
         self.service
             .permissions()
-            .authorize(
-                caller,
-                quorid_directory::Action::Operate,
-                "reading the provisioning status",
-            )
+            .authorize(caller, Action::Operate, what)
             .await?;
         let view = self.service.node.read()?;
-        let app = app
-            .map(|selector| view.find(selector))
-            .transpose()?
-            .transpose();
-        let app = app
-            .map_err(|why| ServiceError::rejected(why, self.service.revision()))?
-            .map(|app| app.id);
+        let app = match app {
+            Some(selector) => Some(or_rejected(&view, view.find(selector)?)?.id),
+            None => None,
+        };
         let mut all = Vec::new();
-        for target_view in self
-            .views(&view)?
-            .iter()
-            .filter(|target| app.is_none_or(|app| app == target.app.id))
-        {
-            let target = self.target(target_view)?.ok();
-            let secret = target.as_ref().and_then(|target| target.secrets.first());
-            all.push(Status {
-                secret_fingerprint: secret
-                    .map(|(secret, _)| crate::secret_fingerprint(secret.as_bytes()))
-                    .unwrap_or_default(),
-                header_fingerprint: target
-                    .as_ref()
-                    .filter(|target| !target.header.is_empty())
-                    .map(|target| crate::secret_fingerprint(target.header.as_bytes()))
-                    .unwrap_or_default(),
-                ..target_view.status(app.map_or(0, |_| FAILED_MAX))?
-            });
+        for target_view in self.views(&view)? {
+            if app.is_some_and(|app| app != target_view.app.id) {
+                continue;
+            }
+            let mut status = target_view.status(app.map_or(0, |_| FAILED_MAX))?;
+            if let Ok(target) = self.target(&target_view)? {
+                if let Some((secret, _)) = target.secrets.first() {
+                    status.secret_fingerprint = secret_fingerprint(secret.as_bytes());
+                }
+                if !target.header.is_empty() {
+                    status.header_fingerprint = secret_fingerprint(target.header.as_bytes());
+                }
+            }
+            all.push(status);
         }
         all.sort_by(|a, b| a.app.cmp(&b.app));
         AtRevision::read_from(&view, all)
@@ -194,37 +188,36 @@ impl Deliveries<'_> {
 }
 
 impl TargetView {
+    /// The reason why nothing is sent to the target; `None` if it is running.
     pub(super) fn stopped(&self) -> Option<State> {
-        let is_disabled = !self.app.may_log_in(self.now);
-        let paused = self.target.pause.map(State::Paused);
-        paused.or(is_disabled.then_some(State::Disabled)).or(self
-            .target
-            .secrets
-            .is_empty()
-            .then_some(State::NoSecret))
+        match self.target.pause {
+            Some(pause) => Some(State::Paused(pause)),
+            None if !self.app.may_log_in(self.now) => Some(State::Disabled),
+            None if self.target.secrets.is_empty() => Some(State::NoSecret),
+            None => None,
+        }
     }
 
+    /// Returns the target's status, with up to `failed_max` failed items.
     pub(super) fn status(&self, failed_max: usize) -> Result<Status, Fault> {
-        let (target, progress) = (&self.target, &self.target.progress);
+        let target = &self.target;
+        let progress = &target.progress;
         let mut oldest = progress.failing_since.unwrap_or(self.now);
         self.view.changes(progress.cursor, |_, record| {
             oldest = oldest.min(record.stamp().time);
             Ok(false)
         })?;
         let lag_ms = self.now.0.saturating_sub(oldest.0);
-        let states = [
-            (progress.failing_since.is_some(), State::Failing),
-            (
-                progress.held > progress.allowed
-                    || progress.held_creations > progress.allowed_creations,
-                State::Held,
-            ),
-            (progress.is_comparing, State::Comparing),
-            (lag_ms >= BEHIND_MS, State::Behind),
-        ];
-        let first_applicable = states
-            .into_iter()
-            .find_map(|(applies, state)| applies.then_some(state));
+        let is_held = progress.held > progress.allowed
+            || progress.held_creations > progress.allowed_creations;
+        let state = match self.stopped() {
+            Some(state) => state,
+            None if progress.failing_since.is_some() => State::Failing,
+            None if is_held => State::Held,
+            None if progress.is_comparing => State::Comparing,
+            None if lag_ms >= BEHIND_MS => State::Behind,
+            None => State::Current,
+        };
         Ok(Status {
             id: target.id,
             app: self.app.username().to_owned(),
@@ -233,10 +226,7 @@ impl TargetView {
             header_fingerprint: String::new(),
             lacks: Options::for_app(&self.app).lacks.union(progress.lacks),
             namesakes: target.namesakes,
-            state: self
-                .stopped()
-                .or(first_applicable)
-                .unwrap_or(State::Current),
+            state,
             lag_ms,
             progress: progress.clone(),
             accounts: target.accounts,
@@ -252,23 +242,16 @@ impl TargetView {
             return Ok(items);
         }
         for (retry, item) in self.due(SCANNED_MAX)? {
-            let copy = self
-                .view
-                .copies_of(self.target.since, &item.object)?
-                .remove(&item);
-            if let Some(error) = copy
-                .map(|copy| copy.error)
-                .filter(|error| !error.is_empty())
+            let mut copies = self.view.copies_of(self.target.since, &item.object)?;
+            if let Some(copy) = copies.remove(&item)
+                && !copy.error.is_empty()
             {
-                let (name, group) = (
-                    self.name(&item.object)?,
-                    item.group.map(|group| self.name(&group)).transpose()?,
-                );
+                let group = item.group.map(|group| self.name(&group)).transpose()?;
                 items.push(FailedItem {
                     id: item.object,
-                    name,
+                    name: self.name(&item.object)?,
                     group: group.unwrap_or_default(),
-                    error,
+                    error: copy.error,
                     retry,
                 });
             }
@@ -279,16 +262,9 @@ impl TargetView {
         Ok(items)
     }
 
+    /// The name of a user or a group, or its id after a purge.
     pub(super) fn name(&self, id: &ObjectId) -> Result<String, Fault> {
-        let deleted = || {
-            self.view
-                .tombstone(id)
-                .map(|found| found.map(|tombstone| tombstone.object))
-        };
-        let object = self
-            .view
-            .object(id)?
-            .map_or_else(deleted, |object| Ok(Some(object)))?;
+        let object = object_or_deleted(&self.view, id)?;
         Ok(object.map_or_else(|| id.to_string(), |object| object.name().to_owned()))
     }
 }

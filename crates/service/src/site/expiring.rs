@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     AttributeValue, ClientAddress, CommonName, DirectoryObject, Expiring, HolderName, ObjectKind,
-    ROLE, Role, SearchFilter, StateView as _, Time, TokenPurpose,
+    ObjectView as _, ROLE, Role, SearchFilter, StateView as _, Time, TokenPurpose,
 };
 use quorid_net::certs::facts;
 use quorid_saml::Certificate;
@@ -42,11 +42,8 @@ impl ClusterCertificates<'_> {
                 fix: "quorid acme show, which explains why it was not renewed".to_owned(),
             });
         }
-        for key in view
-            .sso_configuration()?
-            .into_iter()
-            .flat_map(|sso| sso.saml_keys)
-        {
+        let configuration = view.sso_configuration()?;
+        for key in configuration.into_iter().flat_map(|sso| sso.saml_keys) {
             let Ok(facts) = facts(&key.public) else {
                 continue;
             };
@@ -67,7 +64,7 @@ impl ClusterCertificates<'_> {
             let Some(last) = last.filter(|last| last.expires > Some(self.service.time())) else {
                 continue;
             };
-            let app = quorid_directory::ObjectView::object(&view, &client.app.id)?;
+            let app = view.object(&client.app.id)?;
             let name = app.as_ref().map_or("", DirectoryObject::username);
             all.push(Expiring {
                 item: format!("the client secret for {name}"),

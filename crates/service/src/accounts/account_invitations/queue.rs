@@ -4,7 +4,6 @@ use quorid_directory::{
     AccountInvitation, InvitationDelivery, InvitationLink, InvitationStage, InvitationStep,
     ObjectId, ObjectView as _, Operation, StateView as _, Time, TokenId, TokenSecret,
 };
-use quorid_node::IfNotLeader;
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 use zeroize::Zeroizing;
@@ -12,7 +11,6 @@ use zeroize::Zeroizing;
 use super::AccountInvitations;
 use crate::{
     DomainChange, Issuer, Recipient, ServiceError, accounts::domain_change::has_lost_passkeys,
-    engine::audit,
 };
 
 /// Contents of an invitation that the leader has to email. It has a secret, and so no `Debug`
@@ -61,7 +59,8 @@ impl AccountInvitations<'_> {
     /// Stores a new link for each account, and returns the emails for the links that the state
     /// machine accepted.
     pub async fn issue(self, accounts: &[ObjectId]) -> Result<Vec<InvitationEmail>, ServiceError> {
-        let (mut links, mut secrets) = (Vec::new(), Vec::new());
+        let mut links = Vec::new();
+        let mut secrets = Vec::new();
         for &account in accounts {
             let (id, secret) = self.service.tokens().generate();
             let digest = secret.digest();
@@ -88,14 +87,8 @@ impl AccountInvitations<'_> {
     }
 
     async fn propose(self, step: InvitationStep) -> Result<(), ServiceError> {
-        let service = self.service;
-        let command = service.own_command(Operation::Invitations(step));
-        let line = service.audit().command_line(&command);
-        let propose = Box::pin(service.propose_command(IfNotLeader::Refuse, command));
-        let audited = service
-            .audit()
-            .execute(line, propose, audit::describe_accepted);
-        audited.await.map(drop)
+        let operation = Operation::Invitations(step);
+        self.service.propose_audited(operation).await
     }
 }
 

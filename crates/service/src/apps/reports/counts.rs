@@ -42,11 +42,8 @@ pub(super) fn read(
             resource: Some(ObjectSelector::AccountId(*id)),
             ..Query::default()
         };
-        let report = Report::new(
-            query,
-            timeline.at(revision, now),
-            timeline.at(revision, now),
-        )?;
+        let present = || timeline.at(revision, now);
+        let report = Report::new(query, present(), present())?;
         let (Ok(report), Some(service)) = (report, view.object(id)?) else {
             continue;
         };

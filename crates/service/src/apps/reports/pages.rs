@@ -42,16 +42,9 @@ impl Row for Entry {
             .iter()
             .flat_map(|admission| admission.roles.iter().chain(&admission.scopes));
         let refusal = self.decision.as_ref().map_or(100, |_| 0);
-        refusal
-            + bytes(
-                &self.holder,
-                self.paths
-                    .iter()
-                    .flatten()
-                    .chain(permissions)
-                    .chain(&self.clients)
-                    .chain([&self.resource.name]),
-            )
+        let texts = self.paths.iter().flatten().chain(permissions);
+        let texts = texts.chain(&self.clients).chain([&self.resource.name]);
+        refusal + bytes(&self.holder, texts)
     }
 }
 
@@ -65,19 +58,12 @@ impl Row for Change {
             }) => 80 + author_name.len() + reason.len(),
             Some(Cause::Time(_)) | None => 40,
         };
-        cause
-            + bytes(
-                &self.holder,
-                self.paths
-                    .iter()
-                    .flatten()
-                    .chain(&self.gained)
-                    .chain(&self.lost)
-                    .chain([&self.resource.name]),
-            )
+        let texts = self.paths.iter().flatten().chain([&self.resource.name]);
+        cause + bytes(&self.holder, texts.chain(&self.gained).chain(&self.lost))
     }
 }
 
+/// Approximate size of a row with these texts.
 fn bytes<'a>(holder: &'a Holder, texts: impl Iterator<Item = &'a String>) -> usize {
     120 + texts
         .chain([&holder.login_name, &holder.real_name])
@@ -108,10 +94,9 @@ pub(super) fn read<T: Row>(
     let revision = view.revision()?;
     let report = report.map_err(|obstacle| obstacle_error(obstacle, revision))?;
     let mut candidates = report.candidates()?;
+    let is_about_past = request.time.or(since).is_some();
     let mut restores = view.restores()?;
-    restores.retain(|restore| {
-        request.time.or(since).is_some() && restore.overlaps(start.time, end.time)
-    });
+    restores.retain(|restore| is_about_past && restore.overlaps(start.time, end.time));
     if request.cursor.is_some() {
         candidates.purged.clear();
         restores.clear();
@@ -127,7 +112,7 @@ pub(super) fn read<T: Row>(
         .cursor
         .map_or(Bound::Unbounded, |cursor| Bound::Excluded(cursor.after));
     let mut accounts = candidates.accounts.range((after, Bound::Unbounded));
-    let bytes_max = if request.time.or(since).is_some() {
+    let bytes_max = if is_about_past {
         BYTES_MAX
     } else {
         PRESENT_BYTES_MAX
@@ -149,6 +134,7 @@ pub(super) fn read<T: Row>(
     Ok(page)
 }
 
+/// Returns the point of a report, or the end of its period.
 fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
     match (request.cursor, request.time, request.revision) {
         (Some(cursor), _, _) => Ok(cursor.point),

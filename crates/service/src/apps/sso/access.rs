@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use quorid_directory::{
-    API_ADDRESS, DirectoryObject, GROUP_FILTER, LoginMethod, MAPPED_CLAIM, ObjectId,
-    ObjectView as _, Time, ValidGrant,
+    API_ADDRESS, AccountToken, DirectoryObject, GROUP_FILTER, LoginMethod, MAPPED_CLAIM, ObjectId,
+    ObjectView as _, Time,
     access::{self, Refusal, Target},
     client::Flow,
     exchangeable_scopes,
@@ -58,27 +58,19 @@ pub(super) struct Access {
 impl Access {
     /// The access of a login before its API is decided.
     pub(super) fn of_grant(active: &ActiveGrant, scopes: OauthScopeSet) -> Self {
-        let ValidGrant {
-            admission,
-            session,
-            flow,
-            ..
-        } = &active.valid;
-        let session = if active.grant.outlives_session() {
-            None
-        } else {
-            session.as_ref()
-        };
-        let session_end = session.and_then(|session| session.expires);
+        let admission = &active.valid.admission;
+        let mut until = admission.until.min(expiry(&active.token));
+        if let Some(session) = &active.valid.session
+            && !active.grant.outlives_session()
+        {
+            until = until.min(expiry(session));
+        }
         Self {
             profile: Arc::clone(&active.profile),
             app: Arc::clone(&active.app),
             login: Some(active.token.login),
-            flow: *flow,
-            until: session_end
-                .into_iter()
-                .chain(active.token.expires)
-                .fold(admission.until, Time::min),
+            flow: active.valid.flow,
+            until,
             roles: admission.roles.clone(),
             session: Some(active.grant.session.to_string()),
             authentication: None,
@@ -160,13 +152,19 @@ impl Access {
                 .is_some_and(|call| call.api.id == client.app.id)
     }
 
+    /// The account's data as the app gets it.
+    pub(super) fn user_for_app(&self) -> OidcUserClaims {
+        self.profile.for_app(&self.app, &self.roles, &self.asked)
+    }
+
+    /// The account's data as the token's audience gets it.
     fn user(&self) -> OidcUserClaims {
         match &self.api {
             Some(scoped) => {
                 let readers = self.actors.iter().chain([&*self.app]);
                 self.profile.for_api(&scoped.api, &scoped.roles, readers)
             }
-            None => self.profile.for_app(&self.app, &self.roles, &self.asked),
+            None => self.user_for_app(),
         }
     }
 
@@ -181,13 +179,7 @@ impl Access {
         let mut user = self.user();
         user.chosen.remove("roles");
         // Hundreds of groups would not fit into a header.
-        user.claims(
-            &self
-                .scopes
-                .iter()
-                .filter(|scope| *scope != OauthScope::Groups)
-                .collect(),
-        )
+        user.claims(&without(self.scopes, OauthScope::Groups))
     }
 
     /// The account's claims inside the token, and the earliest expiry of a membership in the groups
@@ -210,17 +202,12 @@ impl Access {
             }
             // Hundreds of groups would not fit into a header.
             Some(scoped) if scoped.api.values(GROUP_FILTER).is_empty() => {
-                scopes = scopes
-                    .iter()
-                    .filter(|scope| *scope != OauthScope::Groups)
-                    .collect();
+                scopes = without(scopes, OauthScope::Groups);
             }
             Some(_) => {}
         }
-        (
-            user.claims(&scopes),
-            self.profile.claimed_until(user.claimed_groups(scopes)),
-        )
+        let claimed_until = self.profile.claimed_until(user.claimed_groups(scopes));
+        (user.claims(&scopes), claimed_until)
     }
 
     /// The claims of a token for this client. The caller must set the id and the timestamps.
@@ -284,23 +271,19 @@ impl Sso<'_> {
         let mut previous_api: Option<ScopedApi> = None;
         let earlier = access.actors.iter().map(|actor| (actor.clone(), None));
         for (api, scope_limit) in earlier.chain([(api, Some(&signed.scopes))]) {
-            let (call, mut wanted) = match &previous_api {
-                Some(previous_api) => {
-                    let scopes = exchangeable_scopes(&previous_api.api, &previous_api.scopes, &api);
-                    (
-                        access.exchange_by(&previous_api.api),
-                        ScopedApi::new(api, scopes),
-                    )
-                }
-                None => (
-                    access.first_call(),
-                    ScopedApi::new(api, Vec::new()).or_all_scopes(),
-                ),
-            };
-            wanted
-                .scopes
-                .retain(|scope| scope_limit.is_none_or(|scope_limit| scope_limit.contains(scope)));
-            let Ok(granted) = self.grant_scopes(view, call, wanted)? else {
+            let mut call = access.first_call();
+            let mut requested = ScopedApi::new(api, Vec::new());
+            if let Some(previous) = &previous_api {
+                call = access.exchange_by(&previous.api);
+                requested.scopes =
+                    exchangeable_scopes(&previous.api, &previous.scopes, &requested.api);
+            } else {
+                requested = requested.or_all_scopes();
+            }
+            if let Some(limit) = scope_limit {
+                requested.scopes.retain(|scope| limit.contains(scope));
+            }
+            let Ok(granted) = self.grant_scopes(view, call, requested)? else {
                 return Ok(None);
             };
             access.until = access.until.min(granted.until);
@@ -362,6 +345,17 @@ impl Sso<'_> {
     }
 }
 
-fn find_account(view: &ReadView, id: &str) -> Result<Option<DirectoryObject>, Fault> {
+/// The fixed expiry of a token. Unlike an idle timeout, no use of the token can postpone it.
+pub(super) fn expiry(token: &AccountToken) -> Time {
+    token.expires.unwrap_or(Time::NEVER)
+}
+
+/// Removes one scope from a set.
+pub(super) fn without(scopes: OauthScopeSet, removed: OauthScope) -> OauthScopeSet {
+    scopes.iter().filter(|scope| *scope != removed).collect()
+}
+
+/// Reads the account with an id from a token; `None` if the id is malformed.
+pub(super) fn find_account(view: &ReadView, id: &str) -> Result<Option<DirectoryObject>, Fault> {
     id.parse().map_or(Ok(None), |id| view.object(&id))
 }

@@ -15,7 +15,10 @@ use quorid_oidc::{ApiRequest, AuthorizationRequest, ChosenApi, OauthAuthorizatio
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{GrantError, Sso, SsoApp, apps::to_sso_app, keycloak::Requested, profile::Profile};
+use super::{
+    GrantError, Sso, SsoApp, access::find_account, apps::to_sso_app, keycloak::Requested,
+    profile::Profile,
+};
 use crate::ServiceError;
 
 /// An API with some of its scopes.
@@ -122,10 +125,7 @@ impl Sso<'_> {
                 Err(GrantError::NoKnownScope)
             };
         };
-        let is_named = request
-            .targets
-            .as_ref()
-            .is_ok_and(|targets| !targets.is_empty());
+        let is_named = matches!(&request.targets, Ok(targets) if !targets.is_empty());
         Ok(Some(ChosenApi {
             id: chosen.api.id.to_string(),
             is_optional: has_identity && !is_named && chosen.scopes.is_empty(),
@@ -188,12 +188,11 @@ impl Sso<'_> {
         let Some(chosen) = chosen else {
             return Ok(Ok(None));
         };
-        let granted = match chosen.id.parse().map_or(Ok(None), |id| view.object(&id))? {
-            Some(api) => self.grant_scopes(
-                view,
-                call,
-                ScopedApi::new(api, chosen.scopes.clone()).or_all_scopes(),
-            )?,
+        let granted = match find_account(view, &chosen.id)? {
+            Some(api) => {
+                let requested = ScopedApi::new(api, chosen.scopes.clone()).or_all_scopes();
+                self.grant_scopes(view, call, requested)?
+            }
             None => Err(Refusal::NotCalled),
         };
         Ok(if chosen.is_optional {
@@ -203,28 +202,24 @@ impl Sso<'_> {
         })
     }
 
-    /// Reduces the wanted scopes to those that the account has now.
+    /// Reduces the requested scopes to those that the account has now.
     pub(super) fn grant_scopes(
         self,
         view: &ReadView,
         call: ApiCall<'_>,
-        wanted: ScopedApi,
+        requested: ScopedApi,
     ) -> Result<Result<ScopedApi, Refusal>, Fault> {
         let target = Target::Api {
-            api: &wanted.api,
+            api: &requested.api,
             client: call.client,
             flow: call.flow,
             login: call.login,
-            scopes: &wanted.scopes,
+            scopes: &requested.scopes,
         };
-        let decision = access::decide(
-            view,
-            &call.profile.applicant,
-            target,
-            self.service.clock.now(),
-        )?;
+        let now = self.service.clock.now();
+        let decision = access::decide(view, &call.profile.applicant, target, now)?;
         Ok(decision.map(|admission| ScopedApi {
-            api: wanted.api,
+            api: requested.api,
             scopes: admission.scopes,
             roles: admission.roles,
             until: admission.until,
@@ -266,13 +261,12 @@ pub(super) fn choose_api(
 /// Returns the requested API scopes. Fails if one of them belongs to none of `apis`.
 fn known_scopes(request: &ApiRequest, apis: &[DirectoryObject]) -> Result<Vec<String>, GrantError> {
     let scopes = api_scopes(request);
-    match scopes
-        .iter()
-        .find(|scope| !apis.iter().any(|api| has_scope(api, scope)))
-    {
-        Some(unknown) => Err(GrantError::UnknownScope(unknown.clone())),
-        None => Ok(scopes),
+    for scope in &scopes {
+        if !apis.iter().any(|api| has_scope(api, scope)) {
+            return Err(GrantError::UnknownScope(scope.clone()));
+        }
     }
+    Ok(scopes)
 }
 
 fn has_scope(api: &DirectoryObject, scope: &str) -> bool {

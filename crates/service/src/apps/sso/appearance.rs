@@ -27,13 +27,13 @@ pub struct AppIconChange {
 impl AppIconChange {
     /// Validates an image file. An empty one removes the app's icon.
     pub fn parse(app: ObjectId, image: Vec<u8>) -> Result<Self, InvalidLoginPageAppearance> {
-        match image.len() {
-            bytes if bytes > LoginPageAppearance::ICON_BYTES_MAX => {
-                Err(InvalidLoginPageAppearance::IconSize { bytes })
-            }
-            _ if !is_image_or_empty(&image) => Err(InvalidLoginPageAppearance::IconType),
-            _ => Ok(Self { app, image }),
+        if image.len() > LoginPageAppearance::ICON_BYTES_MAX {
+            return Err(InvalidLoginPageAppearance::IconSize { bytes: image.len() });
         }
+        if !is_image_or_empty(&image) {
+            return Err(InvalidLoginPageAppearance::IconType);
+        }
+        Ok(Self { app, image })
     }
 }
 
@@ -150,20 +150,18 @@ impl LoginPageAppearanceChange {
 
     /// Applies this change to the login page's appearance.
     pub(super) fn apply(&self, appearance: &mut LoginPageAppearance) {
-        let Self {
-            name,
-            color,
-            logo,
-            dark_logo,
-            texts,
-        } = self.clone();
-        appearance.name = name.unwrap_or_else(|| std::mem::take(&mut appearance.name));
-        appearance.color = color.unwrap_or_else(|| std::mem::take(&mut appearance.color));
-        appearance.logo = logo.unwrap_or_else(|| std::mem::take(&mut appearance.logo));
-        appearance.dark_logo =
-            dark_logo.unwrap_or_else(|| std::mem::take(&mut appearance.dark_logo));
-        appearance.texts.extend(texts);
+        replace_if_set(&mut appearance.name, self.name.as_ref());
+        replace_if_set(&mut appearance.color, self.color.as_ref());
+        replace_if_set(&mut appearance.logo, self.logo.as_ref());
+        replace_if_set(&mut appearance.dark_logo, self.dark_logo.as_ref());
+        appearance.texts.extend(self.texts.iter().cloned());
         appearance.texts.retain(|_, value| !value.is_empty());
+    }
+}
+
+fn replace_if_set<T: Clone>(setting: &mut T, new: Option<&T>) {
+    if let Some(new) = new {
+        setting.clone_from(new);
     }
 }
 
@@ -210,25 +208,10 @@ fn check_logo(file: &[u8]) -> Result<(), InvalidLoginPageAppearance> {
 }
 
 fn is_image_or_empty(file: &[u8]) -> bool {
-    match file {
-        [] | [0x89, b'P', b'N', b'G', ..] | [0xff, 0xd8, 0xff, ..] => true,
-        [
-            b'R',
-            b'I',
-            b'F',
-            b'F',
-            _,
-            _,
-            _,
-            _,
-            b'W',
-            b'E',
-            b'B',
-            b'P',
-            ..,
-        ] => true,
-        _ => std::str::from_utf8(file).is_ok_and(is_svg),
-    }
+    let is_png = file.starts_with(b"\x89PNG");
+    let is_jpeg = file.starts_with(b"\xff\xd8\xff");
+    let is_webp = file.starts_with(b"RIFF") && matches!(file.get(8..12), Some(b"WEBP"));
+    file.is_empty() || is_png || is_jpeg || is_webp || std::str::from_utf8(file).is_ok_and(is_svg)
 }
 
 /// Whether a text is an SVG file. Comments and a declaration may precede its first element.

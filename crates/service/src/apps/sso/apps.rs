@@ -110,12 +110,9 @@ impl Reader {
                 SearchFilter::Kinds(ObjectKind::SERVICES),
                 SearchFilter::Present { attribute },
             ]);
-            found.extend(
-                self.all(filter, limit)
-                    .await?
-                    .into_iter()
-                    .map(|service| (service.id, service)),
-            );
+            for service in self.all(filter, limit).await? {
+                found.insert(service.id, service);
+            }
         }
         let listed = found.into_values().take(limit).map(|app| SsoAppListItem {
             is_active: self.lets_in(&app),
@@ -261,18 +258,18 @@ impl Sso<'_> {
         user: &ObjectId,
         limit: usize,
     ) -> Result<Vec<SsoApp>, ServiceError> {
-        let reading = self
+        let reader = self
             .service
             .objects()
             .reading(caller, ReadConsistency::Stale)
             .await?;
         let mut apps = Vec::new();
-        let view = &reading.view;
+        let view = &reader.view;
         let Some(user) = view.object(user)? else {
             return Ok(apps);
         };
         let profile = self.profile(view, user)?;
-        for SsoAppListItem { app, .. } in reading.apps(limit).await? {
+        for SsoAppListItem { app, .. } in reader.apps(limit).await? {
             if !app.address.is_empty()
                 && self
                     .decide_login(view, &app, Flow::AuthorizationCode, None, &profile)?
@@ -325,6 +322,7 @@ pub(super) fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {
 pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
     let app = Arc::new(app);
     let values_of = |attribute| app.texts(attribute).map(str::to_owned).collect();
+    let name = app.texts(APP_NAME).next().unwrap_or(app.username());
     let lifetime_ms = token_lifetime_ms(app.text(ID_TOKEN_LIFETIME));
     SsoApp {
         id: app.id,
@@ -333,11 +331,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
         needs_fresh_login: LoginRequirement::FreshLogin.is_set_by(&app),
         registration: OidcAppRegistration {
             client_id: usual_id(&app).to_owned(),
-            name: app
-                .texts(APP_NAME)
-                .next()
-                .unwrap_or(app.username())
-                .to_owned(),
+            name: name.to_owned(),
             redirect_uris: values_of(REDIRECT_URI),
             logout_uris: values_of(LOGOUT_URI),
             allows_path_wildcards: app.is_set(ALLOWS_PATH_WILDCARDS) && !is_agent(&app),

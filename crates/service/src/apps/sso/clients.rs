@@ -4,8 +4,8 @@ use data_encoding::HEXLOWER;
 use quorid_directory::{
     ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, AccountToken, Assertion, AttributeValue,
     CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectSelector,
-    ObjectView as _, Operation, PresentedToken, Principal, Revision, SearchKey, Time, TokenPurpose,
-    Username, is_app, is_oauth_client,
+    ObjectView as _, Operation, PresentedToken, Revision, SearchKey, Time, TokenPurpose, Username,
+    is_app, is_oauth_client,
 };
 use quorid_oidc::{
     ClientAssertion, JwtVerificationKey, OauthClientCredentials, ProofKey, RegistrationRequest,
@@ -41,9 +41,16 @@ impl Sso<'_> {
         Ok(client.filter(|client| is_app(&client.account)))
     }
 
+    /// Converts an account to an app, unless it may not log in now.
+    pub(super) fn enabled_app(self, account: Option<DirectoryObject>) -> Option<SsoApp> {
+        let account = account.filter(|account| self.service.passwords().may_log_in(account));
+        account.map(to_sso_app)
+    }
+
     /// Finds an enabled client.
     pub(super) fn client(self, view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
-        let (memo, revision) = (&self.service.sso.clients, view.revision()?);
+        let memo = &self.service.sso.clients;
+        let revision = view.revision()?;
         let mut client = memo.get(revision, client_id);
         if client.is_none() {
             client = find_client(view, client_id)?;
@@ -67,35 +74,27 @@ impl Sso<'_> {
             (self.client(&view, &sent.client_id)?, view.revision()?)
         };
         let app = app.ok_or(GrantError::UnknownClient)?;
+        let mut credential = None;
         let mut credential_until = Time::NEVER;
-        let credential = match &sent.assertion {
-            Some(assertion) => {
-                let id = Box::pin(self.use_assertion(caller, sso, &app, assertion)).await?;
-                let expiry = self.service.providers().workload_end(
-                    &self.service.node.read()?,
-                    &app.account,
-                    &id,
-                )?;
-                credential_until = expiry.unwrap_or(Time::NEVER);
-                Some(id)
-            }
-            None => match sent.secret_for(&app.registration)? {
-                Some(secret) => {
-                    let token = self
-                        .check_secret(caller, &app, secret.expose(), sent)
-                        .await?;
-                    credential_until = token.end();
-                    Some(token.id.to_string())
-                }
-                None => None,
-            },
-        };
+        if let Some(assertion) = &sent.assertion {
+            let id = Box::pin(self.use_assertion(caller, sso, &app, assertion)).await?;
+            let providers = self.service.providers();
+            let expiry = providers.workload_end(&self.service.node.read()?, &app.account, &id)?;
+            credential_until = expiry.unwrap_or(Time::NEVER);
+            credential = Some(id);
+        } else if let Some(secret) = sent.secret_for(&app.registration)? {
+            let token = self
+                .check_secret(caller, &app, secret.expose(), sent)
+                .await?;
+            credential_until = token.end();
+            credential = Some(token.id.to_string());
+        }
+        // Anybody can get the secret of a public app, so it proves nothing.
+        if app.registration.is_public {
+            credential = None;
+        }
         Ok(AuthenticatedClient {
-            credential: if app.registration.is_public {
-                None
-            } else {
-                credential
-            },
+            credential,
             credential_until,
             app,
             revision,
@@ -111,40 +110,36 @@ impl Sso<'_> {
         secret: &str,
         sent: &OauthClientCredentials,
     ) -> Result<AccountToken, GrantError> {
-        let wrong = || GrantError::WrongSecret {
-            app: app.login_name.clone(),
-        };
+        let authenticator = self.service.authenticator();
         let find = |presented: Option<PresentedToken>| -> Result<_, ServiceError> {
             let Some(presented) = presented else {
                 return Ok(None);
             };
-            let verified = self.service.authenticator().verify_token_only(
-                &self.service.node.read()?,
-                &presented,
-                TokenPurpose::ClientSecret,
-            )?;
+            let view = self.service.node.read()?;
+            let verified =
+                authenticator.verify_token_only(&view, &presented, TokenPurpose::ClientSecret)?;
             Ok(verified.filter(|token| token.account == app.id))
         };
         let generated = PresentedToken::parse(secret);
-        let verified = match find(generated)? {
-            None => find(PresentedToken::chosen(&app.id, secret))?,
-            found => found,
-        };
-        let verified = match (verified, &sent.verbatim_secret) {
-            (None, Some(secret)) => find(PresentedToken::chosen(&app.id, secret.expose()))?,
-            (found, _) => found,
-        };
+        let mut verified = find(generated)?;
+        if verified.is_none() {
+            verified = find(PresentedToken::chosen(&app.id, secret))?;
+        }
+        if verified.is_none()
+            && let Some(secret) = &sent.verbatim_secret
+        {
+            verified = find(PresentedToken::chosen(&app.id, secret.expose()))?;
+        }
         let Some(token) = verified else {
             if let Some(presented) = &generated {
                 // OAuth has one error for every wrong client secret, whether or not its sender must
                 // wait.
-                Box::pin(self.service.authenticator().reject_token(caller, presented)).await;
+                Box::pin(authenticator.reject_token(caller, presented)).await;
             }
-            return Err(wrong());
+            let app = app.login_name.clone();
+            return Err(GrantError::WrongSecret { app });
         };
-        self.service
-            .authenticator()
-            .accept_token(caller, &token, &app.account)?;
+        authenticator.accept_token(caller, &token, &app.account)?;
         Ok(token)
     }
 
@@ -157,40 +152,25 @@ impl Sso<'_> {
         app: &SsoApp,
         assertion: &ClientAssertion,
     ) -> Result<String, GrantError> {
+        let providers = self.service.providers();
         if let Some(token) = assertion.workload() {
-            return self
-                .service
-                .providers()
-                .verify_workload(sso, &app.account, &token)
-                .await;
+            return providers.verify_workload(sso, &app.account, &token).await;
         }
         let keys: Vec<_> = keys(&app.account).collect();
-        let (signed, credential) = match (
-            assertion.signed_with(&keys),
-            published_keys_id(&app.account),
-        ) {
-            (Ok((signed, key)), _) => (signed, key.id().to_owned()),
-            (Err(_), Some(id)) => (
-                self.service
-                    .providers()
-                    .verify_by_published_keys(&app.account, assertion)
-                    .await?,
-                id,
-            ),
-            (Err(error), None) => return Err(error.into()),
+        let (signed, credential) = match assertion.signed_with(&keys) {
+            Ok((signed, key)) => (signed, key.id().to_owned()),
+            Err(error) => {
+                let id = published_keys_id(&app.account).ok_or(error)?;
+                let signed = providers.verify_by_published_keys(&app.account, assertion);
+                (signed.await?, id)
+            }
         };
         let allows_endpoint = app.account.is_set(ALLOWS_ENDPOINT_AUDIENCE);
         let verified = signed.verify(&sso.issuer, allows_endpoint, self.service.clock.now().0)?;
         let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
-        self.service
-            .propose_any(
-                caller,
-                Principal::Unauthenticated,
-                None,
-                Operation::UseAssertion(assertion),
-            )
-            .await
-            .map_err(|error| GrantError::of_proposal(error, |_| GrantError::ReplayedAssertion))?;
+        let operation = Operation::UseAssertion(assertion);
+        self.use_up(caller, operation, |_| GrantError::ReplayedAssertion)
+            .await?;
         Ok(credential)
     }
 
@@ -203,13 +183,10 @@ impl Sso<'_> {
         id: &str,
     ) -> Result<bool, Fault> {
         let Ok(secret) = id.parse() else {
+            let providers = self.service.providers();
             return Ok(keys(machine).any(|key| key.id() == id)
                 || published_keys_id(machine).is_some_and(|own| own == id)
-                || self
-                    .service
-                    .providers()
-                    .workload_end(view, machine, id)?
-                    .is_some());
+                || providers.workload_end(view, machine, id)?.is_some());
         };
         let now = self.service.clock.now();
         Ok(view
@@ -225,18 +202,11 @@ impl Sso<'_> {
         request: &RegistrationRequest,
     ) -> Result<Value, GrantError> {
         let view = self.service.node.read()?;
-        let registration_key = SearchKey::new(
-            ALLOWS_REGISTRATION,
-            &AttributeValue::Text("true".to_owned()),
-        );
+        let is_set = AttributeValue::Text("true".to_owned());
         let mut apps = Vec::new();
-        for id in view.indexed(&registration_key)? {
-            let account = view
-                .object(&id)?
-                .filter(|account| self.service.passwords().may_log_in(account));
-            let app = account
-                .map(to_sso_app)
-                .filter(|app| app.saml_entity().is_none());
+        for id in view.indexed(&SearchKey::new(ALLOWS_REGISTRATION, &is_set))? {
+            let app = self.enabled_app(view.object(&id)?);
+            let app = app.filter(|app| app.saml_entity().is_none());
             apps.extend(app.map(|app| app.registration));
         }
         let app = request.choose(apps.iter())?;
@@ -278,10 +248,8 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
 /// which invalidates those tokens.
 fn published_keys_id(client: &DirectoryObject) -> Option<String> {
     let address = client.texts(CLIENT_KEYS_ADDRESS).next()?;
-    Some(format!(
-        "published-{}",
-        HEXLOWER.encode(&Sha256::digest(address)[..12])
-    ))
+    let digest = HEXLOWER.encode(&Sha256::digest(address)[..12]);
+    Some(format!("published-{digest}"))
 }
 
 fn keys(client: &DirectoryObject) -> impl Iterator<Item = JwtVerificationKey> {

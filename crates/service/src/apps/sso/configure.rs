@@ -140,11 +140,8 @@ impl Sso<'_> {
         self,
         caller: &Caller,
     ) -> Result<AtRevision<SsoConfigurationOverview>, ServiceError> {
-        self.service
-            .permissions()
-            .authorize_admin(caller, "reading the single sign-on configuration")
-            .await?;
-        self.service.read_barrier(caller).await?;
+        let what = "reading the single sign-on configuration";
+        self.service.read_as_admin(caller, what).await?;
         self.read_overview()
     }
 
@@ -158,17 +155,17 @@ impl Sso<'_> {
         // Only the leader can share a new cluster secret.
         let is_initial_setup =
             change.issuer.is_some() && matches!(self.availability()?, SsoAvailability::Off);
-        let principal = if is_initial_setup || change.renews_keys {
+        let principal = self
+            .service
+            .permissions()
+            .authorize_admin(caller, "changing the cluster")
+            .await?;
+        if is_initial_setup || change.renews_keys {
             self.service
-                .permissions()
-                .authorize_cluster_change(caller)
-                .await?
-        } else {
-            self.service
-                .permissions()
-                .authorize_admin(caller, "changing the cluster")
-                .await?
-        };
+                .node
+                .check_leader()
+                .map_err(ServiceError::from)?;
+        }
         for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
             let stored = self.service.node.read()?.sso_configuration()?;
@@ -178,7 +175,7 @@ impl Sso<'_> {
             }
             let operation = Operation::ConfigureSso(Box::new(new.clone()));
             self.service
-                .propose_any(caller, principal.clone(), None, operation)
+                .submit(caller, principal.clone(), operation)
                 .await?;
             // The update has no effect if a concurrent change came first, so read the result.
             let current = self.service.node.read()?.sso_configuration()?;
@@ -208,24 +205,22 @@ impl Sso<'_> {
         change: &SsoUpdate,
         threads: &Arc<dyn Executor>,
     ) -> Result<SsoConfiguration, SsoUpdateError> {
-        let (issuer, version, mut appearance) = match (&stored, &change.issuer) {
+        let issuer = match (&stored, &change.issuer) {
             (None, None) => return Err(SsoUpdateError::NoIssuer),
-            (None, Some(issuer)) => (
-                issuer.to_string(),
-                Revision(0),
-                LoginPageAppearance::default(),
-            ),
-            (Some(stored), wanted) => {
-                let wanted = wanted
-                    .as_ref()
-                    .map_or(stored.issuer.as_str(), OidcIssuerUrl::as_str);
-                if wanted != stored.issuer && !change.replaces_issuer {
-                    let issuer = stored.issuer.clone();
-                    return Err(SsoUpdateError::IssuerIsSet { issuer });
-                }
-                (wanted.to_owned(), stored.version, stored.appearance.clone())
+            (Some(stored), None) => stored.issuer.clone(),
+            (Some(stored), Some(new))
+                if new.as_str() != stored.issuer && !change.replaces_issuer =>
+            {
+                let issuer = stored.issuer.clone();
+                return Err(SsoUpdateError::IssuerIsSet { issuer });
             }
+            (_, Some(new)) => new.as_str().to_owned(),
         };
+        let version = stored.as_ref().map_or(Revision(0), |stored| stored.version);
+        let mut appearance = stored
+            .as_ref()
+            .map(|stored| stored.appearance.clone())
+            .unwrap_or_default();
         change.appearance.apply(&mut appearance);
         if let Some(icon) = &change.app_icon {
             self.set_icon(icon, &mut appearance)?;
@@ -250,11 +245,8 @@ impl Sso<'_> {
                     .retain(|key| Certificate(key.public.clone()).id() != change.removed_saml_key);
             }
             if current.saml_keys.len() < saml_keys_min {
-                let secret = self
-                    .service
-                    .node
-                    .secret(current.secret)
-                    .ok_or(ServiceError::SecretMissing)?;
+                let secret = self.service.node.secret(current.secret);
+                let secret = secret.ok_or(ServiceError::SecretMissing)?;
                 self.add_saml_keys(&mut current, saml_keys_min, &secret, threads)
                     .await?;
             }
@@ -412,22 +404,21 @@ impl Sso<'_> {
         let secret = configuration
             .as_ref()
             .and_then(|configuration| self.service.node.secret(configuration.secret));
-        Ok(AtRevision {
-            value: SsoConfigurationOverview {
-                has_secret: secret.is_some(),
-                configuration,
-            },
-            revision: view.revision()?,
-        })
+        let overview = SsoConfigurationOverview {
+            has_secret: secret.is_some(),
+            configuration,
+        };
+        AtRevision::read_from(&view, overview)
     }
 
     /// Whether an admin has replaced the keys within this time, in ms.
     pub fn has_keys_younger_than(self, age_ms: u64) -> bool {
         let replaced_at = || {
             let view = self.service.node.read().ok()?;
-            view.login_epoch()
-                .ok()
-                .filter(|epoch| *epoch > Revision(0))?;
+            // The epoch is 0 until the keys are replaced for the first time.
+            if view.login_epoch().ok()? == Revision(0) {
+                return None;
+            }
             Some(view.sso_configuration().ok()??.keys.first()?.published)
         };
         replaced_at().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
@@ -463,14 +454,15 @@ impl Sso<'_> {
         algorithm: JwtSigningAlgorithm,
         threads: &Arc<dyn Executor>,
     ) -> Result<(), ServiceError> {
-        let (name, now) = (algorithm.as_str(), self.service.clock.now());
+        let name = algorithm.as_str();
+        let now = self.service.clock.now();
         let Some(mut sso) = self.service.node.read()?.sso_configuration()? else {
             return Ok(());
         };
-        let (Some(step), Some(secret)) = (
-            sso.next_rotation_step(name, now),
-            self.service.node.secret(sso.secret),
-        ) else {
+        let Some(step) = sso.next_rotation_step(name, now) else {
+            return Ok(());
+        };
+        let Some(secret) = self.service.node.secret(sso.secret) else {
             return Ok(());
         };
         let what = match step {

@@ -42,8 +42,7 @@ impl ForwardAuth<'_> {
     #[must_use]
     pub fn seal_state(self, address: String, browser: &str) -> Option<String> {
         let state = if address.len() > PLAIN_BYTES_MAX {
-            self.sso.seal(
-                self.issuer,
+            self.seal(
                 COMPRESSED_LABEL,
                 &zstd::bulk::compress(address.as_bytes(), 1).ok()?,
             )
@@ -54,8 +53,7 @@ impl ForwardAuth<'_> {
                 since_ms: self.sso.service.clock.now().0,
                 has_nonce: true,
             };
-            self.sso
-                .seal(self.issuer, PLAIN_LABEL, &serde_json::to_vec(&plain).ok()?)
+            self.seal(PLAIN_LABEL, &serde_json::to_vec(&plain).ok()?)
         };
         (state.len() <= STATE_BYTES_MAX).then_some(state)
     }
@@ -89,10 +87,8 @@ impl ForwardAuth<'_> {
     ) -> Option<SecretFromOauthClient> {
         app.registration.needs_pkce.then(|| {
             let login = format!("{browser}{state}");
-            let bytes = self
-                .issuer
-                .secret
-                .derive("forward authentication verifier", login.as_bytes());
+            let secret = &self.issuer.secret;
+            let bytes = secret.derive("forward authentication verifier", login.as_bytes());
             SecretFromOauthClient::new(HEXLOWER.encode(&*bytes))
         })
     }
@@ -100,11 +96,11 @@ impl ForwardAuth<'_> {
     /// Returns the value of the cookie for a new grant.
     #[must_use]
     pub fn seal_grant(self, redeemed: &Redeemed) -> String {
-        self.sso.seal(
-            self.issuer,
-            GRANT_LABEL,
-            redeemed.active.token.id.as_bytes(),
-        )
+        self.seal(GRANT_LABEL, redeemed.active.token.id.as_bytes())
+    }
+
+    fn seal(self, label: &str, content: &[u8]) -> String {
+        self.sso.seal(self.issuer, label, content)
     }
 
     /// Finds the app's active grant that a cookie refers to.

@@ -13,8 +13,9 @@ use std::sync::Arc;
 
 use quorid_directory::{
     AccountToken, ApiAccess, DirectoryObject, InvalidGrant, NewTokenSpec, OauthAppGrant, ObjectId,
-    ObjectSelector, ObjectView as _, Operation, StateView as _, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecret, ValidGrant, access::Refusal, check_grant, client::Flow, lifetime,
+    ObjectSelector, ObjectView as _, Operation, Principal, RequestId, StateView as _, TokenId,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecret, ValidGrant, access::Refusal, check_grant,
+    client::Flow, lifetime,
 };
 use quorid_oidc::{
     ApiRequest, OauthGrantToRedeem, OauthScopeSet, OauthTokenResponse, OidcUserClaims,
@@ -71,28 +72,20 @@ impl Sso<'_> {
                 redirect_uri,
                 verifier,
             } => {
-                let mut code = self.verify_code(
-                    sso,
-                    app,
-                    code.expose(),
-                    redirect_uri.as_deref(),
-                    verifier.as_ref(),
-                )?;
+                let redirect_uri = redirect_uri.as_deref();
+                let mut code =
+                    self.verify_code(sso, app, code.expose(), redirect_uri, verifier.as_ref())?;
                 client.check_binding(code.proof_key.as_ref())?;
                 if app.registration.is_public {
                     code.bind(client.proof_key.clone());
                 }
-                let allowed: Vec<_> = code
-                    .api
-                    .iter()
-                    .chain(&code.further_apis)
-                    .filter_map(stored_access)
-                    .collect();
+                let apis = code.api.iter().chain(&code.further_apis);
+                let allowed: Vec<_> = apis.filter_map(stored_access).collect();
                 let target = self.target(client, request, allowed.iter())?;
                 let redeemed = Box::pin(self.redeem_code(caller, sso, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
                 if api.is_none() {
-                    self.target(client, request, [].into_iter())?;
+                    self.check_names_no_api(client, request)?;
                 }
                 (redeemed, api)
             }
@@ -139,11 +132,10 @@ impl Sso<'_> {
     ) -> Result<Option<&'a ApiAccess>, GrantError> {
         let view = self.service.node.read()?;
         let chosen = match named_api(&view, &client.app.account, request)? {
-            Some(api) => Some(
-                allowed
-                    .find(|access| access.api == api.id)
-                    .ok_or(GrantError::OtherTarget)?,
-            ),
+            Some(api) => {
+                let access = allowed.find(|access| access.api == api.id);
+                Some(access.ok_or(GrantError::OtherTarget)?)
+            }
             None => {
                 let scopes = api_scopes(request);
                 let has_scopes =
@@ -157,19 +149,76 @@ impl Sso<'_> {
         Ok(chosen)
     }
 
-    /// Time for which the tokens of a new login can be refreshed, in ms.
-    fn grant_lifetime_ms<'a>(
+    /// Fails if a request names an API, when the token that it gets is for none.
+    fn check_names_no_api(
+        self,
+        client: &AuthenticatedClient,
+        request: &ApiRequest,
+    ) -> Result<(), GrantError> {
+        self.target(client, request, [].into_iter()).map(drop)
+    }
+
+    /// Proposes a command that uses up a code, a refresh token or an assertion. `refused` builds
+    /// the error if the rules reject it.
+    pub(super) async fn use_up(
+        self,
+        caller: &Caller,
+        operation: Operation,
+        refused: fn(GrantRefusal) -> GrantError,
+    ) -> Result<(), GrantError> {
+        let result = self
+            .service
+            .submit(caller, Principal::Unauthenticated, operation)
+            .await;
+        result
+            .map(drop)
+            .map_err(|error| GrantError::of_proposal(error, refused))
+    }
+
+    /// Returns the token record of a new grant, with the time for which its tokens can be
+    /// refreshed.
+    fn refreshable_grant(
         self,
         app: &SsoApp,
-        grant: &OauthAppGrant,
-        apis: impl Iterator<Item = &'a ApiAccess>,
-    ) -> Result<Option<u64>, Fault> {
+        (id, secret): (TokenId, &TokenSecret),
+        grant: OauthAppGrant,
+        api: Option<ApiAccess>,
+    ) -> Result<NewTokenSpec, Fault> {
         let view = self.service.node.read()?;
-        let apis: Vec<_> = apis
-            .filter_map(|access| view.object(&access.api).transpose())
-            .collect::<Result<_, _>>()?;
+        let mut apis = Vec::new();
+        for access in api.iter().chain(&grant.further_apis) {
+            apis.extend(view.object(&access.api)?);
+        }
         let services: Vec<_> = apis.iter().chain([&*app.account]).collect();
-        lifetime::of_refresh_token(&view, &services, grant.outlives_session())
+        let lifetime_ms = lifetime::of_refresh_token(&view, &services, grant.outlives_session())?;
+        Ok(NewTokenSpec {
+            lifetime_ms,
+            api,
+            ..grant_token(app, id, secret, grant)
+        })
+    }
+
+    /// Stores a grant for the user of a session, and reads it back.
+    async fn store_grant(
+        self,
+        caller: &Caller,
+        (session, account): (TokenId, ObjectId),
+        request: Option<RequestId>,
+        token: NewTokenSpec,
+    ) -> Result<Arc<ActiveGrant>, GrantError> {
+        let id = token.id;
+        let principal = Principal::Token {
+            id: session,
+            account,
+        };
+        let account = ObjectSelector::AccountId(account);
+        let operation = Operation::CreateToken { account, token };
+        self.service
+            .propose_any(caller, principal, request, operation)
+            .await
+            .map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
+        let active = self.grant(&id).await?;
+        active.map_err(|invalid| GrantError::Code(invalid.into()))
     }
 
     /// Returns an API of a grant with the scopes that the user still has there, out of `narrowed`
@@ -185,7 +234,8 @@ impl Sso<'_> {
         let Some(allowed) = allowed else {
             return Ok(None);
         };
-        let (view, is_narrowed) = (self.service.node.read()?, narrowed.is_some());
+        let view = self.service.node.read()?;
+        let is_narrowed = narrowed.is_some();
         let scopes = narrowed.unwrap_or_else(|| allowed.scopes.clone());
         let granted = match view.object(&allowed.api)? {
             Some(api) => {
@@ -264,16 +314,13 @@ impl Sso<'_> {
             let grant = token.grant.as_ref();
             let has_scopes =
                 grant.is_some_and(|grant| scopes.is_subset(OauthScopeSet::parse(&grant.scopes)));
-            let has_api = apis.iter().all(|wanted| {
-                let allowed = token.apis().find(|access| access.api == wanted.api.id);
+            let has_apis = apis.iter().all(|LoginApi { api, scopes, .. }| {
+                let allowed = token.apis().find(|access| access.api == api.id);
                 allowed.is_some_and(|allowed| {
-                    wanted
-                        .scopes
-                        .iter()
-                        .all(|scope| allowed.scopes.contains(scope))
+                    scopes.iter().all(|scope| allowed.scopes.contains(scope))
                 })
             });
-            if has_scopes && has_api && self.active_grant(&view, &token.id)?.is_ok() {
+            if has_scopes && has_apis && self.active_grant(&view, &token.id)?.is_ok() {
                 return Ok(true);
             }
         }
@@ -323,9 +370,8 @@ impl Sso<'_> {
         let memo = &self.service.sso.grants;
         let revision = view.revision()?;
         let now = self.service.clock.now();
-        if let Some(active) = memo
-            .get(revision, id)
-            .filter(|active| now < active.valid.certain_until)
+        if let Some(active) = memo.get(revision, id)
+            && now < active.valid.certain_until
         {
             return Ok(Ok(active));
         }
@@ -340,12 +386,9 @@ impl Sso<'_> {
             Ok(valid) => valid,
             Err(invalid) => return Ok(Err(invalid)),
         };
+        let scopes = keycloak::words(&grant.scopes);
         let active = Arc::new(ActiveGrant {
-            user: profile.for_app(
-                &valid.app,
-                &valid.admission.roles,
-                &keycloak::words(&grant.scopes),
-            ),
+            user: profile.for_app(&valid.app, &valid.admission.roles, &scopes),
             app: Arc::new(valid.app.clone()),
             profile: Arc::new(profile),
             token,
@@ -367,26 +410,22 @@ const fn flow_of(grant: &OauthGrantToRedeem) -> Flow {
     }
 }
 
-/// Returns the operation that stores a new grant. `secret` is that of its refresh token.
-fn create_grant(
-    account: ObjectId,
+/// Returns the token record of a new grant, without an API or an expiry. `secret` is that of its
+/// refresh token.
+fn grant_token(
     app: &SsoApp,
     id: TokenId,
     secret: &TokenSecret,
     grant: OauthAppGrant,
-    api: Option<ApiAccess>,
-    lifetime_ms: Option<u64>,
-) -> Operation {
-    let token = NewTokenSpec {
+) -> NewTokenSpec {
+    NewTokenSpec {
         id,
         digest: secret.digest(),
         purpose: TokenPurpose::Grant,
         scope: TokenScope::Read,
         label: TokenLabel::parse(&app.login_name).unwrap_or_default(),
-        lifetime_ms,
+        lifetime_ms: None,
         grant: Some(grant),
-        api,
-    };
-    let account = ObjectSelector::AccountId(account);
-    Operation::CreateToken { account, token }
+        api: None,
+    }
 }

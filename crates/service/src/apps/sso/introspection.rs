@@ -2,7 +2,7 @@
 //! state, so the caller decides how fresh that must be.
 
 use quorid_directory::{InvalidGrant, PresentedToken, Time, client::Flow};
-use quorid_oidc::{OauthAccessTokenClaims, OauthScope};
+use quorid_oidc::{KeycloakClaims, OauthAccessTokenClaims, OauthScope};
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -13,14 +13,15 @@ use crate::ServiceError;
 
 impl Sso<'_> {
     /// Describes a valid token to the client that got it, or to its API. The scopes and claims are
-    /// the current ones, not those at the time of issue.
+    /// the current ones, not those at the time of issue. The inner error says why the token is
+    /// reported as inactive.
     pub async fn introspect(
         self,
         sso: &CurrentIssuer,
         client: &AuthenticatedClient,
-        text: &str,
+        token_text: &str,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
-        if let Some(refresh) = RefreshToken::parse(sso, text) {
+        if let Some(refresh) = RefreshToken::parse(sso, token_text) {
             if refresh.key.is_some() && client.credential.is_none() {
                 return Ok(Err(GrantRefusal::Bound));
             }
@@ -28,17 +29,17 @@ impl Sso<'_> {
                 .introspect_refresh_token(sso, client, &refresh.presented)
                 .await;
         }
-        let Ok(mut claims) = self.verify_access_token(sso, text) else {
+        let Ok(mut claims) = self.verify_access_token(sso, token_text) else {
             return Ok(Err(GrantRefusal::Invalid));
         };
         let Some(access) = self.access_of(&claims).await? else {
             return Ok(Err(GrantRefusal::Ended));
         };
-        let is_shared = claims
-            .keycloak
-            .as_ref()
-            .is_some_and(|signed| keycloak::may_introspect(client, &signed.audiences));
-        if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) && !is_shared {
+        let keycloak = claims.keycloak.as_ref();
+        let may_introspect = access.is_held_by(&client.app.id)
+            || access.is_addressed_to(client)
+            || keycloak.is_some_and(|token| keycloak::may_introspect(client, &token.audiences));
+        if !may_introspect {
             return Ok(Err(GrantRefusal::OtherAudience));
         }
         // Anybody can impersonate a public app, and would get claims for which userinfo requires a
@@ -46,25 +47,22 @@ impl Sso<'_> {
         if claims.key.is_some() && client.credential.is_none() {
             return Ok(Err(GrantRefusal::Bound));
         }
-        if let (Some(signed), Some(current)) = (&mut claims.api, &access.api) {
-            signed.scopes.clone_from(&current.scopes);
+        // Drop the scopes and audiences that the account has lost since the token was signed.
+        if let (Some(in_token), Some(current)) = (&mut claims.api, &access.api) {
+            in_token.scopes.clone_from(&current.scopes);
         }
-        if let Some(signed) = &mut claims.keycloak {
+        let user_claims = if let Some(KeycloakClaims { audiences, scopes }) = &mut claims.keycloak {
             let Some(current) = access.keycloak_claims(&self.service.node.read()?)? else {
                 return Ok(Err(GrantRefusal::Ended));
             };
-            signed.scopes.retain(|scope| current.scopes.contains(scope));
-            signed
-                .audiences
-                .retain(|audience| current.audiences.contains(audience));
-        }
-        let data = if claims.keycloak.is_some() {
+            scopes.retain(|scope| current.scopes.contains(scope));
+            audiences.retain(|audience| current.audiences.contains(audience));
             access.claims_for_apis()
         } else {
             access.account_claims()
         };
         let username = access.profile.account().username();
-        Ok(Ok(claims.introspection(&sso.issuer, username, data)))
+        Ok(Ok(claims.introspection(&sso.issuer, username, user_claims)))
     }
 
     async fn introspect_refresh_token(
@@ -81,10 +79,10 @@ impl Sso<'_> {
         if active.grant.app != client.app.id {
             return Ok(Err(GrantRefusal::OtherApp));
         }
-        if let Err(refusal) =
-            Flow::RefreshToken.check_in(&self.service.node.read()?, &active.app)?
-        {
-            return Ok(Err(InvalidGrant::Refused(refusal.into()).into()));
+        let may_refresh = Flow::RefreshToken.check_in(&self.service.node.read()?, &active.app)?;
+        if let Err(refusal) = may_refresh {
+            let invalid = InvalidGrant::Refused(refusal.into());
+            return Ok(Err(GrantRefusal::Grant(invalid)));
         }
         let mut apis = Vec::new();
         for allowed in active.token.apis() {
@@ -95,12 +93,8 @@ impl Sso<'_> {
             }
         }
         let api_scopes = apis.iter().flat_map(|api| &api.scopes).map(String::as_str);
-        let scopes: Vec<_> = active
-            .grant
-            .scopes
-            .split_whitespace()
-            .chain(api_scopes)
-            .collect();
+        let identity_scopes = active.grant.scopes.split_whitespace();
+        let scopes: Vec<_> = identity_scopes.chain(api_scopes).collect();
         let mut answer = json!({
             "active": true,
             "client_id": client.app.registration.client_id,

@@ -74,15 +74,12 @@ impl Issuer {
     /// Name of the organisation for authenticator apps and passkeys: that of the login page, or
     /// else the issuer's host.
     pub fn organisation(&self) -> &str {
-        match self.appearance.name.as_str() {
-            "" => self
-                .issuer
-                .as_str()
-                .split(['/', ':'])
-                .nth(3)
-                .unwrap_or_default(),
-            name => name,
+        if !self.appearance.name.is_empty() {
+            return &self.appearance.name;
         }
+        // In `https://host:port`, the host follows the third separator.
+        let mut parts = self.issuer.as_str().split(['/', ':']);
+        parts.nth(3).unwrap_or_default()
     }
 
     /// The host at which a passkey or a link was made, by the time of its creation.
@@ -247,8 +244,14 @@ impl Sso<'_> {
         Ok(SsoAvailability::Ready(issuer))
     }
 
+    /// Encrypts a secret for the replicated state. [`Issuer::decrypt`] reverses it.
+    pub(crate) fn encrypt(self, sso: &Issuer, purpose: &str, secret: &[u8]) -> Vec<u8> {
+        let salt = self.service.random_bytes();
+        sso.secret.wrap(purpose, salt, secret)
+    }
+
     /// Encrypts content that a browser or an app will send back.
-    pub(super) fn seal(self, sso: &Issuer, purpose: &str, content: &[u8]) -> String {
+    pub(crate) fn seal(self, sso: &Issuer, purpose: &str, content: &[u8]) -> String {
         sso.secret
             .seal(purpose, self.service.random_bytes(), content)
     }
@@ -287,17 +290,11 @@ fn decrypt_issuer(
             .map(|key| decrypt(key, algorithm))
             .transpose()
     };
-    let saml_key = |key: &SsoSigningKey| {
-        Ok((
-            Certificate(key.public.clone()),
-            decrypt(key, JwtSigningAlgorithm::Rs256)?,
-        ))
-    };
-    let saml_keys = stored
-        .saml_keys
-        .iter()
-        .map(saml_key)
-        .collect::<Result<_, IssuerError>>()?;
+    let mut saml_keys = Vec::new();
+    for key in &stored.saml_keys {
+        let private = decrypt(key, JwtSigningAlgorithm::Rs256)?;
+        saml_keys.push((Certificate(key.public.clone()), private));
+    }
     let rs256_key = signing_key(JwtSigningAlgorithm::Rs256)?;
     let es256_key = signing_key(JwtSigningAlgorithm::Es256)?;
     let public = stored

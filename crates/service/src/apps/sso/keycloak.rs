@@ -12,7 +12,11 @@ use quorid_oidc::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{AuthenticatedClient, GrantError, Sso, SsoApp, access::Access, profile::Profile};
+use super::{
+    AuthenticatedClient, GrantError, Sso, SsoApp,
+    access::{Access, without},
+    profile::Profile,
+};
 
 /// Maximum number of clients that are read to find a realm.
 const CLIENTS_MAX: usize = 1_000;
@@ -42,32 +46,27 @@ impl Requested {
             values.map(|value| split_condition(value).1)
         };
         let is_custom = |name: &str| OauthScopeSet::parse(name).is_empty();
+        let is_own = |name: &str| {
+            names(DEFAULT_SCOPE)
+                .chain(names(OPTIONAL_SCOPE))
+                .any(|own| own == name)
+        };
         let mut rest = request.clone();
         let mut optional = rest.scopes.clone();
         optional.retain(|scope| is_custom(scope) && names(OPTIONAL_SCOPE).any(|own| own == scope));
         optional.sort();
         optional.dedup();
-        rest.scopes.retain(|scope| {
-            !is_custom(scope)
-                || names(DEFAULT_SCOPE)
-                    .chain(names(OPTIONAL_SCOPE))
-                    .all(|own| own != scope)
-        });
+        rest.scopes
+            .retain(|scope| !(is_custom(scope) && is_own(scope)));
         let defaults = names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
         // Other scopes would release more data than Keycloak's scopes of the same names.
         let defaults = defaults.filter(|scope| {
             [OauthScope::Profile, OauthScope::Email, OauthScope::Phone].contains(scope)
         });
-        let is_assigned = |scope: &OauthScope| {
-            let mut own = names(DEFAULT_SCOPE).chain(names(OPTIONAL_SCOPE));
-            *scope == OauthScope::Openid || own.any(|name| name == scope.as_str())
-        };
-        let identity = request
-            .identity_scopes()
-            .iter()
-            .filter(is_assigned)
-            .chain(defaults)
-            .collect();
+        let is_assigned =
+            |scope: &OauthScope| *scope == OauthScope::Openid || is_own(scope.as_str());
+        let assigned = request.identity_scopes().iter().filter(is_assigned);
+        let identity = assigned.chain(defaults).collect();
         Self {
             identity: app.registration.possible_scopes(identity),
             optional,
@@ -77,9 +76,9 @@ impl Requested {
 
     /// Fails if the scopes are too long to be stored in a grant.
     pub(super) fn check_length(&self) -> Result<(), GrantError> {
-        let most = OauthAppGrant::SCOPES_BYTES_MAX;
-        if join_scopes(self.identity, &self.optional).len() > most {
-            let text = format!("The scopes exceed {most} bytes.");
+        let limit = OauthAppGrant::SCOPES_BYTES_MAX;
+        if join_scopes(self.identity, &self.optional).len() > limit {
+            let text = format!("The scopes exceed {limit} bytes.");
             return Err(OauthError::new(OauthErrorCode::InvalidScope, &text).into());
         }
         Ok(())
@@ -132,14 +131,13 @@ impl Sso<'_> {
         let offline = OauthScope::OfflineAccess;
         if identity.contains(offline) && has_keycloak_format(&app.account) {
             let view = self.service.node.read()?;
-            let profile = view.object(user)?.map(|user| self.profile(&view, user));
-            let is_allowed = profile
-                .transpose()?
-                .is_some_and(|profile| may_be_offline(&profile, &app.account));
-            identity = identity
-                .iter()
-                .filter(|scope| is_allowed || *scope != offline)
-                .collect();
+            let is_allowed = match view.object(user)? {
+                Some(user) => may_be_offline(&self.profile(&view, user)?, &app.account),
+                None => false,
+            };
+            if !is_allowed {
+                identity = without(identity, offline);
+            }
         }
         Ok(join_scopes(identity, optional))
     }

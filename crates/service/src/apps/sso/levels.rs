@@ -52,11 +52,9 @@ impl Sso<'_> {
         let amr = self.authentication_methods(app, user.login, &user.account.id);
         let mut strength = Strength::of_methods(&amr);
         // Whoever knows the password can add an unconfirmed passkey.
+        let factors = self.service.factors();
         if strength == Strength::Passkey
-            && !matches!(
-                self.service.factors().are_confirmed(&user.account.id),
-                Ok(true)
-            )
+            && !factors.are_confirmed(&user.account.id).unwrap_or(false)
         {
             strength = Strength::Mfa;
         }
@@ -64,6 +62,7 @@ impl Sso<'_> {
         if user.logged_in.0 >= pending.received_at_ms {
             age_ms = age_ms.saturating_sub(CONSENT_MS);
         }
+        // A factor that the user did not present at this login is never recent enough.
         let age_s = |strength| {
             let is_skipped = user.login.is_silent()
                 || (user.login.is_remembered() && strength > Strength::Password);

@@ -32,11 +32,8 @@ impl Sso<'_> {
         limit: usize,
     ) -> Result<Vec<BackchannelLogout>, ServiceError> {
         self.service.node.check_leader()?;
-        Ok(self
-            .service
-            .node
-            .read()?
-            .backchannel_logouts(after, limit)?)
+        let view = self.service.node.read()?;
+        Ok(view.backchannel_logouts(after, limit)?)
     }
 
     /// Signs a back-channel logout.
@@ -71,15 +68,11 @@ impl Sso<'_> {
             self.service.clock.now().0,
         );
         let algorithm = app.as_ref().map(signing_algorithm).unwrap_or_default();
+        let key = sso.signing_key(algorithm);
         let token = self
             .service
             .signer
-            .sign_token(
-                None,
-                sso.signing_key(algorithm),
-                LOGOUT_TOKEN_TYPE,
-                claims.into(),
-            )
+            .sign_token(None, key, LOGOUT_TOKEN_TYPE, claims.into())
             .await?;
         Ok(SignedBackchannelLogout {
             address: app

@@ -20,12 +20,12 @@ pub(super) fn add(
     user: &mut OidcUserClaims,
     profile: &Profile,
     service: &DirectoryObject,
-    asked: &[String],
+    requested_scopes: &[String],
 ) {
     if service.values(MAPPED_CLAIM).is_empty() && service.values(SAML_ATTRIBUTE).is_empty() {
         return;
     }
-    let entitlements = Entitlements::new(&profile.applicant, service, asked);
+    let entitlements = Entitlements::new(&profile.applicant, service, requested_scopes);
     let mapped: Vec<_> = entitlements.select(service.texts(MAPPED_CLAIM)).collect();
     let templates = mapped.iter().copied().chain(service.texts(SAML_ATTRIBUTE));
     for name in templates.filter_map(|template| template.split(['{', '}']).nth(1)) {
@@ -48,11 +48,8 @@ pub(super) fn add(
     sources.entry("roles").or_insert(Value::Array(Vec::new()));
     for (name, template) in mapped.iter().filter_map(|pair| pair.split_once('=')) {
         user.maps_groups |= template.contains("{groups}");
-        insert(
-            &mut user.mapped,
-            &claim_path(name),
-            value(template, &sources),
-        );
+        let value = value(template, &sources);
+        insert(&mut user.mapped, &claim_path(name), value);
     }
 }
 
@@ -79,28 +76,19 @@ fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> O
         Source::ClientRoles(None) => roles(&|client| client.is_some()),
         Source::ClientRoles(id) => roles(&|client| client == id),
         Source::ResourceAccess => {
-            let ids: BTreeSet<_> = entitlements
-                .roles
-                .iter()
-                .filter_map(|role| role.client.as_deref())
-                .collect();
-            let access = ids.into_iter().map(|id| {
-                (
-                    id.to_owned(),
-                    json!({ "roles": roles(&|client| client == Some(id)) }),
-                )
-            });
-            Some(access.collect::<Map<_, _>>())
-                .filter(|access| !access.is_empty())
-                .map(Value::Object)
+            let clients = entitlements.roles.iter().map(|role| role.client.as_deref());
+            let mut access = Map::new();
+            for id in clients.flatten().collect::<BTreeSet<_>>() {
+                let roles = roles(&|client| client == Some(id));
+                access.insert(id.to_owned(), json!({ "roles": roles }));
+            }
+            (!access.is_empty()).then_some(Value::Object(access))
         }
         Source::GroupPaths => list(paths.map(|path| unescape(path)).collect()),
-        Source::DirectGroups => list(
-            paths
-                .filter_map(|path| path.rsplit('/').next())
-                .map(unescape)
-                .collect(),
-        ),
+        Source::DirectGroups => {
+            let names = paths.filter_map(|path| path.rsplit('/').next());
+            list(names.map(unescape).collect())
+        }
         Source::Machine => (account.kind == ObjectKind::Service).then(|| json!(usual_id(account))),
         Source::First(name) => values(name).next().map(Value::from),
         Source::All(name) => Some(values(name).collect::<Vec<_>>())
@@ -117,6 +105,7 @@ fn value(template: &str, sources: &Map<String, Value>) -> Value {
     };
     match sources.get(claim) {
         None => Value::Null,
+        // A template that is only a placeholder keeps the type of its claim.
         Some(source) if template.len() == claim.len() + 2 => source.clone(),
         Some(list @ Value::Array(_)) => fill_template(template, |_| texts(list)).into(),
         Some(single) => fill_template(template, |_| texts(single)).concat().into(),

@@ -18,7 +18,7 @@ use super::{
     AuthenticatedClient, GrantError, LoginRefusal, Sso, SsoApp, access::Access, apps::to_sso_app,
     grants::saml, keycloak::Requested,
 };
-use crate::{AtRevision, Caller, ServiceError};
+use crate::{AtRevision, Caller, ServiceError, model::objects::or_rejected};
 
 /// Scopes of a preview that names none.
 const DEFAULT_SCOPES: &str = "openid profile email phone groups";
@@ -63,24 +63,19 @@ impl Sso<'_> {
     ) -> Result<AtRevision<Preview>, ServiceError> {
         let what = "previewing claims";
         let view = self.service.read_as_admin(caller, what).await?;
-        let revision = view.revision()?;
-        let find = |named| {
-            view.find(named)?
-                .map_err(|rejection| ServiceError::rejected(rejection, revision))
+        let app = or_rejected(&view, view.find(&request.app)?)?;
+        let account = or_rejected(&view, view.find(&request.account)?)?;
+        let configuration = view.sso_configuration()?;
+        let Some(issuer) = configuration.and_then(|sso| OidcIssuerUrl::parse(&sso.issuer).ok())
+        else {
+            return AtRevision::read_from(&view, refusal("single sign-on is not set up"));
         };
-        let (app, account) = (find(&request.app)?, find(&request.account)?);
-        let issuer = view
-            .sso_configuration()?
-            .and_then(|configuration| OidcIssuerUrl::parse(&configuration.issuer).ok());
-        let value = match issuer
-            .map(|issuer| self.simulate_login(&view, &issuer, app, account, &request))
-        {
-            None => refusal("single sign-on is not set up"),
-            Some(Ok(preview)) => preview,
-            Some(Err(GrantError::Failed(error))) => return Err(error),
-            Some(Err(error)) => refusal(error),
+        let preview = match self.simulate_login(&view, &issuer, app, account, &request) {
+            Ok(preview) => preview,
+            Err(GrantError::Failed(error)) => return Err(error),
+            Err(error) => refusal(error),
         };
-        Ok(AtRevision { value, revision })
+        AtRevision::read_from(&view, preview)
     }
 
     fn simulate_login(
@@ -92,6 +87,7 @@ impl Sso<'_> {
         request: &PreviewRequest,
     ) -> Result<Preview, GrantError> {
         let app = to_sso_app(app);
+        // Pretend that the client has authenticated. The preview omits the credential's id.
         let client = AuthenticatedClient {
             credential: (!app.registration.is_public).then(String::new),
             credential_until: Time::NEVER,
@@ -102,26 +98,27 @@ impl Sso<'_> {
         let app = &client.app;
         let name = account.username().to_owned();
         if account.id == app.id {
-            return match self
-                .machine_access(&client, &ApiRequest::new(&request.scope, &request.resource))
-            {
-                Err(GrantError::Api(why @ Refusal::ClientDisabled)) => Ok(explain(why, &name, app)),
+            let api_request = ApiRequest::new(&request.scope, &request.resource);
+            return match self.machine_access(&client, &api_request) {
+                Err(GrantError::Api(why @ Refusal::ClientDisabled)) => {
+                    Ok(explain_denial(why, &name, app))
+                }
                 access => claims(view, issuer, &client, &access?),
             };
         }
         let flow = Flow::for_login(&app.account);
         let scope = Some(request.scope.as_str()).filter(|scope| !scope.is_empty());
-        let asked = ApiRequest::new(scope.unwrap_or(DEFAULT_SCOPES), &request.resource);
-        let requested = Requested::new(app, &asked);
+        let api_request = ApiRequest::new(scope.unwrap_or(DEFAULT_SCOPES), &request.resource);
+        let requested = Requested::new(app, &api_request);
         let chosen = match self.choose_login_api(app, flow, &requested.rest) {
-            Err(GrantError::Flow(why)) => return Ok(explain(why.into(), &name, app)),
+            Err(GrantError::Flow(why)) => return Ok(explain_denial(why.into(), &name, app)),
             chosen => chosen?,
         };
         let profile = self.profile(view, account)?;
         let (admission, api) =
             match self.decide_login(view, app, flow, chosen.as_ref(), &profile)? {
                 Ok(admitted) => admitted,
-                Err(LoginRefusal::App(why)) => return Ok(explain(why, &name, app)),
+                Err(LoginRefusal::App(why)) => return Ok(explain_denial(why, &name, app)),
                 Err(LoginRefusal::Api(why)) => return Err(why.into()),
             };
         let access = Access {
@@ -135,7 +132,7 @@ impl Sso<'_> {
             authentication: None,
             origin: TokenOrigin::Grant(String::new()),
             scopes: requested.identity,
-            asked: asked.scopes,
+            asked: api_request.scopes,
             api,
             actor: None,
             actors: Vec::new(),
@@ -147,16 +144,18 @@ impl Sso<'_> {
     }
 }
 
+/// The preview of a denied login, with the names of the account and the app in its reason.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "each refusal has a text of its own"
 )]
-fn explain(why: Refusal, account: &str, app: &SsoApp) -> Preview {
+fn explain_denial(why: Refusal, account: &str, app: &SsoApp) -> Preview {
     let app = app.login_name.as_str();
-    let barred = |name| format!("the account {name} is disabled, has expired or is not valid yet");
+    let inactive =
+        |name| format!("the account {name} is disabled, has expired or is not valid yet");
     refusal(match why {
-        Refusal::Barred(_) => barred(account),
-        Refusal::ClientDisabled => barred(app),
+        Refusal::Barred(_) => inactive(account),
+        Refusal::ClientDisabled => inactive(app),
         Refusal::Flow(FlowRefusal::NoApp) => {
             format!("users cannot log in to {app}: it has no redirect URI")
         }
@@ -164,6 +163,7 @@ fn explain(why: Refusal, account: &str, app: &SsoApp) -> Preview {
     })
 }
 
+/// The preview of a successful request: the claims of its tokens, or its SAML assertion.
 fn claims(
     view: &ReadView,
     issuer: &OidcIssuerUrl,
@@ -171,27 +171,18 @@ fn claims(
     access: &Access,
 ) -> Result<Preview, GrantError> {
     if client.app.saml_entity().is_some() {
-        let assertion = Some(saml::preview(
-            &access.app,
-            &access
-                .profile
-                .for_app(&access.app, &access.roles, &access.asked),
-            &access.profile.account().id,
-        ));
+        let account = &access.profile.account().id;
         return Ok(Preview {
-            assertion,
+            assertion: Some(saml::preview(&access.app, &access.user_for_app(), account)),
             ..Preview::default()
         });
     }
-    let mut access_token = access.signed_data().0;
+    let (mut access_token, _) = access.signed_data();
     access_token.extend(access.token_claims(view, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let is_user = access.profile.account().id != access.app.id;
     let id_token = (is_user && access.scopes.contains(OauthScope::Openid)).then(|| {
-        let mut claims = access
-            .profile
-            .for_app(&access.app, &access.roles, &access.asked)
-            .claims(&access.scopes);
+        let mut claims = access.user_for_app().claims(&access.scopes);
         claims.insert("iss".to_owned(), json!(issuer.as_str()));
         claims.insert("aud".to_owned(), json!(client.app.registration.client_id));
         claims
@@ -203,6 +194,7 @@ fn claims(
     })
 }
 
+/// Describes the conditions that a real login must also meet.
 fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantError> {
     let account = access.profile.account();
     let mut sentences = Vec::new();
@@ -222,6 +214,7 @@ fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantEr
     Ok(sentences)
 }
 
+/// A preview without tokens. The reason is formatted as a sentence.
 fn refusal(why: impl std::fmt::Display) -> Preview {
     let mut sentence = format!("{why}.");
     if let Some(first) = sentence.get_mut(..1) {

@@ -63,15 +63,15 @@ impl Profile {
         chosen.unwrap_or_else(|| self.account().id.to_string())
     }
 
-    /// The data for the ID token and the userinfo endpoint of an app. `asked` has the scopes of its
+    /// The data for the ID token and the userinfo endpoint of an app. `scopes` are those of its
     /// request.
     pub(super) fn for_app(
         &self,
         app: &DirectoryObject,
         roles: &[String],
-        asked: &[String],
+        scopes: &[String],
     ) -> OidcUserClaims {
-        self.complete(self.for_service(app), app, roles, asked)
+        self.complete(self.for_service(app), app, roles, scopes)
     }
 
     /// The data for the access token of an API. Each of the `readers` has held this token or an
@@ -93,12 +93,12 @@ impl Profile {
         mut user: OidcUserClaims,
         service: &DirectoryObject,
         roles: &[String],
-        asked: &[String],
+        scopes: &[String],
     ) -> OidcUserClaims {
         if !roles.is_empty() {
             user.chosen.insert("roles".to_owned(), json!(roles));
         }
-        mapped_claims::add(&mut user, self, service, asked);
+        mapped_claims::add(&mut user, self, service, scopes);
         // Keycloak sends this claim even without an email address, and it is false for service
         // accounts.
         if has_keycloak_format(service)

@@ -16,12 +16,8 @@ impl Sso<'_> {
         if headers.is_empty() {
             return Ok(None);
         }
-        Ok(ProofKey::verify(
-            headers,
-            &sso.issuer,
-            target,
-            self.service.clock.now().0,
-        )?)
+        let now_ms = self.service.clock.now().0;
+        Ok(ProofKey::verify(headers, &sso.issuer, target, now_ms)?)
     }
 
     /// Checks that a token is presented as it was issued: with a proof of its key if it is bound,
@@ -34,17 +30,12 @@ impl Sso<'_> {
         proof: Option<(&[&[u8]], ProofTarget<'_>)>,
     ) -> Result<(), OauthError> {
         let refuse = |code, text| Err(OauthError::new(code, text).about_dpop());
+        let invalid_token = |text| refuse(OauthErrorCode::InvalidToken, text);
         let (key, (headers, target)) = match (&claims.key, proof) {
             (None, None) => return Ok(()),
-            (None, Some(_)) => {
-                return refuse(
-                    OauthErrorCode::InvalidToken,
-                    "The access token is not bound to a key.",
-                );
-            }
+            (None, Some(_)) => return invalid_token("The access token is not bound to a key."),
             (Some(_), None) => {
-                return refuse(
-                    OauthErrorCode::InvalidToken,
+                return invalid_token(
                     "The access token is bound to a key. Send it with the DPoP scheme.",
                 );
             }
@@ -56,10 +47,9 @@ impl Sso<'_> {
                 OauthErrorCode::InvalidDpopProof,
                 "The request has no DPoP proof.",
             ),
-            Some(other) if other != *key => refuse(
-                OauthErrorCode::InvalidToken,
-                "The access token is bound to another key.",
-            ),
+            Some(other) if other != *key => {
+                invalid_token("The access token is bound to another key.")
+            }
             Some(_) => Ok(()),
         }
     }

@@ -1,9 +1,7 @@
 //! Pushed authorization requests (RFC 9126). A push stores nothing; the use of its `request_uri`
 //! costs one command.
 
-use quorid_directory::{
-    Assertion, NEEDS_PUSHED_REQUESTS, Operation, Principal, StateView as _, Time,
-};
+use quorid_directory::{Assertion, NEEDS_PUSHED_REQUESTS, Operation, StateView as _, Time};
 use quorid_oidc::{
     AuthorizationRequest, OauthAuthorizationError, OauthAuthorizationRequest, OauthError,
     OauthErrorCode, PushedRequest,
@@ -34,10 +32,8 @@ impl Sso<'_> {
         })?;
         self.choose_login_apis(app, sent, &mut request)?;
         if let Some(proved) = &client.proof_key
-            && request
-                .proof_key
-                .replace(proved.clone())
-                .is_some_and(|named| named != *proved)
+            && let Some(named) = request.proof_key.replace(proved.clone())
+            && named != *proved
         {
             let text = "The dpop_jkt does not match the key of the DPoP proof.";
             return Err(OauthError::new(OauthErrorCode::InvalidDpopProof, text).into());
@@ -77,16 +73,9 @@ impl Sso<'_> {
         {
             return Err(GrantError::UsedRequest);
         }
-        let proposed = self.service.propose_any(
-            caller,
-            Principal::Unauthenticated,
-            None,
-            Operation::UseAssertion(used),
-        );
-        proposed
+        let operation = Operation::UseAssertion(used);
+        self.use_up(caller, operation, |_| GrantError::UsedRequest)
             .await
-            .map_err(|error| GrantError::of_proposal(error, |_| GrantError::UsedRequest))?;
-        Ok(())
     }
 
     /// Completes a request that was not pushed, but sent through the browser. Fails if the app must

@@ -51,22 +51,11 @@ impl RefreshToken {
                 ..Self::parse(sso, token)?
             });
         }
-        if let Some(presented) = PresentedToken::parse(text) {
-            return Some(Self {
-                presented,
-                has_tag: false,
-                key: None,
-            });
-        }
-        let (token, sent) = text.rsplit_once('_')?;
-        let presented = PresentedToken::parse(token)?;
-        let has_tag: bool = tag(sso, &presented)
-            .as_bytes()
-            .ct_eq(sent.as_bytes())
-            .into();
-        has_tag.then_some(Self {
+        let untagged = PresentedToken::parse(text);
+        let presented = untagged.or_else(|| parse_tagged(sso, text))?;
+        Some(Self {
             presented,
-            has_tag,
+            has_tag: untagged.is_none(),
             key: None,
         })
     }
@@ -87,6 +76,18 @@ impl RefreshToken {
     }
 }
 
+/// Parses a token that ends with a tag; `None` if the tag is wrong.
+fn parse_tagged(sso: &CurrentIssuer, text: &str) -> Option<PresentedToken> {
+    let (token, sent_tag) = text.rsplit_once('_')?;
+    let presented = PresentedToken::parse(token)?;
+    is_equal(&tag(sso, &presented), sent_tag).then_some(presented)
+}
+
+/// Compares in constant time.
+fn is_equal(expected: &str, sent: &str) -> bool {
+    expected.as_bytes().ct_eq(sent.as_bytes()).into()
+}
+
 /// The refresh token of a grant, as its app gets it.
 pub(super) fn issue(
     sso: &CurrentIssuer,
@@ -105,10 +106,8 @@ pub(super) fn bind(
     key: &ProofKey,
 ) -> SecretFromOauthClient {
     let content = Zeroizing::new(format!("{} {}", key.as_str(), token.expose()));
-    SecretFromOauthClient::new(format!(
-        "{BOUND}{}",
-        sso.secret.seal(BOUND, [0; 32], content.as_bytes())
-    ))
+    let sealed = sso.secret.seal(BOUND, [0; 32], content.as_bytes());
+    SecretFromOauthClient::new(format!("{BOUND}{sealed}"))
 }
 
 /// Puts a refresh token into a JWT with Keycloak's claims. Only this cluster can verify it.
@@ -137,10 +136,7 @@ pub(super) fn wrap(
 
 fn unwrap(sso: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
     let (content, sent) = jwt.strip_prefix(JWT_HEADER)?.split_once('.')?;
-    let is_ours = jwt_signature(sso, content)
-        .as_bytes()
-        .ct_eq(sent.as_bytes());
-    if !bool::from(is_ours) {
+    if !is_equal(&jwt_signature(sso, content), sent) {
         return None;
     }
     let json = BASE64URL_NOPAD.decode(content.as_bytes()).ok()?;

@@ -15,21 +15,21 @@ impl Sso<'_> {
     /// Logs a user out. Every logout endpoint ends its sessions here, and reports success only
     /// afterward, when no server accepts them any more.
     ///
-    /// `own` is the session of the requesting browser. Only its SAML apps are added to `logout`,
-    /// because nobody else may learn the user's apps and names.
+    /// `own_session` is the session of the requesting browser. Only its SAML apps are added to
+    /// `logout`, because nobody else may learn the user's apps and names.
     pub async fn log_out(
         self,
         caller: &Caller,
-        own: Option<&AccountToken>,
+        own_session: Option<&AccountToken>,
         others: &[AccountToken],
         logout: &mut SamlLogout,
     ) -> Result<(), ServiceError> {
-        if let Some(session) = own {
+        if let Some(session) = own_session {
             self.add_participants(session, logout)?;
             self.end_login(caller, session).await?;
         }
         for session in others {
-            if own.is_none_or(|own| own.id != session.id) {
+            if own_session.is_none_or(|own| own.id != session.id) {
                 self.skip_participants(session, logout)?;
                 self.end_login(caller, session).await?;
             }
@@ -43,17 +43,17 @@ impl Sso<'_> {
     pub async fn log_out_everywhere(
         self,
         caller: &Caller,
-        own: &AccountToken,
+        own_session: &AccountToken,
         logout: &mut SamlLogout,
     ) -> Result<(), ServiceError> {
         let sessions = self.service.sessions();
-        self.add_participants(own, logout)?;
-        for other in sessions.stored_sessions(&own.account)? {
-            if other.id != own.id {
+        self.add_participants(own_session, logout)?;
+        for other in sessions.stored_sessions(&own_session.account)? {
+            if other.id != own_session.id {
                 self.skip_participants(&other, logout)?;
             }
         }
-        sessions.revoke_all(caller, &own.account).await
+        sessions.revoke_all(caller, &own_session.account).await
     }
 
     /// Logs out the session in which an app got a refresh token, even if the token has ended since.
@@ -68,12 +68,9 @@ impl Sso<'_> {
         let refused = GrantError::RefreshToken;
         let sent = RefreshToken::parse(sso, text).ok_or(refused(GrantRefusal::Malformed))?;
         let stored = self.service.node.read()?.token(&sent.presented.id)?;
-        let Some((token, grant)) = stored
-            .as_ref()
-            .and_then(|token| Some((token, token.grant.as_ref()?)))
-        else {
-            return Err(refused(InvalidGrant::Ended.into()));
-        };
+        let ended = || refused(InvalidGrant::Ended.into());
+        let token = stored.as_ref().ok_or_else(ended)?;
+        let grant = token.grant.as_ref().ok_or_else(ended)?;
         if grant.app != app.id {
             return Err(refused(GrantRefusal::OtherApp));
         }
@@ -165,11 +162,7 @@ impl Sso<'_> {
             id: token.id,
             account: token.account,
         };
-        match self
-            .service
-            .propose_any(caller, principal, None, operation)
-            .await
-        {
+        match self.service.submit(caller, principal, operation).await {
             Ok(_)
             | Err(
                 ServiceError::Denied(AccessDenied::WrongToken)

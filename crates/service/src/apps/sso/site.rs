@@ -42,11 +42,8 @@ impl SiteUpdate {
 impl Sso<'_> {
     /// Returns the current settings of the site to an admin.
     pub async fn current_site(self, caller: &Caller) -> Result<AtRevision<Site>, ServiceError> {
-        self.service
-            .permissions()
-            .authorize_admin(caller, "reading the email and backup settings")
-            .await?;
-        self.service.read_barrier(caller).await?;
+        let what = "reading the email and backup settings";
+        self.service.read_as_admin(caller, what).await?;
         let site = self.site()?.unwrap_or_default();
         AtRevision::read_from(&self.service.node.read()?, site)
     }
@@ -56,12 +53,10 @@ impl Sso<'_> {
         Ok(match self.availability()? {
             SsoAvailability::Off => None,
             SsoAvailability::Ready(issuer) => Some(issuer.site.clone()),
-            SsoAvailability::SecretMissing => self
-                .service
-                .node
-                .read()?
-                .sso_configuration()?
-                .map(|sso| sso.site),
+            SsoAvailability::SecretMissing => {
+                let stored = self.service.node.read()?.sso_configuration()?;
+                stored.map(|configuration| configuration.site)
+            }
         })
     }
 
@@ -70,11 +65,7 @@ impl Sso<'_> {
         match self.availability()? {
             SsoAvailability::Off => Err(SsoUpdateError::NoIssuer),
             SsoAvailability::SecretMissing => Err(ServiceError::SecretMissing.into()),
-            SsoAvailability::Ready(issuer) => {
-                Ok(issuer
-                    .secret
-                    .wrap(SECRET, self.service.random_bytes(), secret.as_bytes()))
-            }
+            SsoAvailability::Ready(issuer) => Ok(self.encrypt(&issuer, SECRET, secret.as_bytes())),
         }
     }
 

@@ -103,7 +103,7 @@ impl Sso<'_> {
         let token = node.read()?.token(id)?;
         if let Some(token) = token.filter(|token| !token.is_ended_grant())
             && node.knows_leader(IfNotLeader::Forward)
-            && self.has_stale_logins(&token.account)?
+            && has_stale_logins(&node.read()?, self.service.clock.now(), &token.account)?
             && let Err(error) = self
                 .end_stale_logins(token.account, IfNotLeader::Forward)
                 .await
@@ -111,14 +111,6 @@ impl Sso<'_> {
             debug!("a lost grant is ended by the next pass: {error}");
         }
         Ok(())
-    }
-
-    fn has_stale_logins(self, account: &ObjectId) -> Result<bool, Fault> {
-        has_stale_logins(
-            &self.service.node.read()?,
-            self.service.clock.now(),
-            account,
-        )
     }
 
     async fn end_stale_logins(

@@ -51,12 +51,7 @@ impl Sso<'_> {
         redeemed: Redeemed,
         api: Option<ScopedApi>,
     ) -> Result<OauthTokenResponse, GrantError> {
-        let Redeemed {
-            active,
-            scopes,
-            nonce,
-            refresh_token,
-        } = redeemed;
+        let Redeemed { active, scopes, .. } = redeemed;
         let app = &client.app;
         let methods = |audience: &SsoApp| {
             self.authentication_methods(audience, active.token.login, &active.token.account)
@@ -90,7 +85,7 @@ impl Sso<'_> {
                 scopes,
                 session_id: claims.session_id.as_deref(),
                 id: &self.new_token_id(),
-                nonce: nonce.as_deref(),
+                nonce: redeemed.nonce.as_deref(),
                 access_token: Some(response.access_token.expose()),
                 amr: &amr,
                 authenticated_at_ms: active.grant.logged_in.0,
@@ -100,27 +95,23 @@ impl Sso<'_> {
             let mut id_claims = id_token.claims(&sso.issuer);
             id_claims.insert("acr".to_owned(), acr(&amr).into());
             let key = sso.signing_key(app.signing_algorithm);
-            let token = self.service.signer.sign_token(
-                caller.source(),
-                key,
-                ID_TOKEN_TYPE,
-                id_claims.into(),
-            );
+            let signer = &self.service.signer;
+            let token = signer.sign_token(caller.source(), key, ID_TOKEN_TYPE, id_claims.into());
             Some(SecretFromOauthClient::new(token.await?))
         } else {
             None
         };
         // Only public apps need a DPoP binding. For others, the client secret binds the refresh
         // token.
-        let refresh_token = match &client.proof_key {
-            Some(key) if app.registration.is_public => refresh_text::bind(sso, &refresh_token, key),
-            Some(_) | None => refresh_token,
-        };
-        let refresh_token = if has_keycloak_format(&app.account) {
-            refresh_text::wrap(sso, &refresh_token, &claims.client_id, &active)
-        } else {
-            refresh_token
-        };
+        let mut refresh_token = redeemed.refresh_token;
+        if let Some(key) = &client.proof_key
+            && app.registration.is_public
+        {
+            refresh_token = refresh_text::bind(sso, &refresh_token, key);
+        }
+        if has_keycloak_format(&app.account) {
+            refresh_token = refresh_text::wrap(sso, &refresh_token, &claims.client_id, &active);
+        }
         Ok(OauthTokenResponse {
             refresh_token: Flow::may_refresh(&app.account).then_some(refresh_token),
             id_token,
@@ -128,9 +119,24 @@ impl Sso<'_> {
         })
     }
 
+    /// Signs an access token that has no grant of its own, and writes `action` to the audit log.
+    pub(super) async fn issue_audited_token(
+        self,
+        caller: &Caller,
+        sso: &CurrentIssuer,
+        client: &AuthenticatedClient,
+        access: &Access,
+        action: &'static str,
+    ) -> Result<OauthTokenResponse, GrantError> {
+        let (claims, response) = self.sign_access_token(caller, sso, client, access).await?;
+        let audit = self.service.audit();
+        audit.token_issued(caller, action, client, access.profile.account(), &claims);
+        Ok(response)
+    }
+
     /// Signs an access token that expires no later than anything it relies on. Returns its claims,
     /// and a response that contains only this token.
-    pub(super) async fn sign_access_token(
+    async fn sign_access_token(
         self,
         caller: &Caller,
         sso: &CurrentIssuer,

@@ -37,9 +37,9 @@ impl Sso<'_> {
             return Ok(kind.waiting(&app).any(|waiting| waiting == address));
         }
         let operation = Operation::ListAddress(tried);
-        let proposed =
-            self.service
-                .propose_any(caller, Principal::Unauthenticated, None, operation);
+        let proposed = self
+            .service
+            .submit(caller, Principal::Unauthenticated, operation);
         // Ignore a failure: the request is rejected anyway, and its next attempt records the URL.
         Ok(proposed.await.is_ok())
     }

@@ -8,12 +8,8 @@ use quorid_directory::{
     LoginRequirement, ObjectId, ObjectView as _, Operation, Principal, Revision, StateView as _,
     TokenSelector, has_confirmed_factor,
 };
-use zeroize::Zeroizing;
 
-use super::{
-    Factors,
-    sealed::{SecondFactorStep, SecondFactorStepState},
-};
+use super::{Factors, sealed::SecondFactorStep};
 use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
@@ -46,12 +42,9 @@ impl Factors<'_> {
         if link.is_self_made {
             return None;
         }
-        let state = SecondFactorStepState {
-            account: Some(link.account.id),
-            revision,
-            data: Zeroizing::default(),
-        };
-        self.seal_step(SecondFactorStep::LinkUsed, &state).ok()
+        let account = Some(link.account.id);
+        self.seal_step(SecondFactorStep::LinkUsed, account, revision, &[])
+            .ok()
     }
 
     /// Uses up a link without setting a password, and returns its receipt.
@@ -66,7 +59,7 @@ impl Factors<'_> {
         };
         let tokens = TokenSelector::Id(link.id);
         self.service
-            .propose_any(caller, principal, None, Operation::RevokeTokens { tokens })
+            .submit(caller, principal, Operation::RevokeTokens { tokens })
             .await?;
         let version = link.account.password_version;
         Ok(version.and_then(|version| self.link_receipt(link, version)))
@@ -77,12 +70,8 @@ impl Factors<'_> {
         let Ok(state) = self.open_step(SecondFactorStep::LinkUsed, receipt) else {
             return Ok(false);
         };
-        let password = self
-            .service
-            .node
-            .read()?
-            .object(user)?
-            .and_then(|user| user.password_version);
+        let account = self.service.node.read()?.object(user)?;
+        let password = account.and_then(|account| account.password_version);
         Ok(state.account == Some(*user) && password == Some(state.revision))
     }
 }

@@ -9,9 +9,7 @@ use quorid_factors::{PasskeyChallenge, PasskeyOwner, RecoveryCode, RegisteredPas
 use zeroize::Zeroizing;
 
 use super::{
-    Factors, PasskeyPrompt, SecondFactorError,
-    login::passkey_verifiers,
-    sealed::{SecondFactorStep, SecondFactorStepState},
+    Factors, PasskeyPrompt, SecondFactorError, login::passkey_verifiers, sealed::SecondFactorStep,
 };
 use crate::{Caller, SessionUser};
 
@@ -53,16 +51,13 @@ impl Factors<'_> {
     ) -> Result<TotpEnrolment, SecondFactorError> {
         let earlier = sealed.and_then(|sealed| self.open_seed(user, sealed).ok());
         let seed = earlier.unwrap_or_else(|| TotpSeed::new(self.service.random_bytes()));
-        let state = SecondFactorStepState {
-            account: Some(user.account.id),
-            revision: self.service.node.applied(),
-            data: Zeroizing::new(seed.expose().to_vec()),
-        };
+        let revision = self.service.node.applied();
+        let step = SecondFactorStep::TotpEnrolment;
         let sso = self.issuer()?;
         Ok(TotpEnrolment {
             uri: seed.uri(sso.organisation(), user.account.username()),
             text: seed.text(),
-            sealed: self.seal_step(SecondFactorStep::TotpEnrolment, &state)?,
+            sealed: self.seal_step(step, Some(user.account.id), revision, seed.expose())?,
         })
     }
 
@@ -142,7 +137,8 @@ impl Factors<'_> {
             display_name: account.text(REAL_NAME),
         };
         let tokens = self.service.node.read()?.tokens_at(&account.id, None)?;
-        let (existing, random) = (passkey_verifiers(&tokens), self.service.random_bytes());
+        let existing = passkey_verifiers(&tokens);
+        let random = self.service.random_bytes();
         let sso = self.issuer()?;
         let party = sso.relying_party()?;
         Ok(if is_passwordless {
@@ -235,10 +231,7 @@ impl Factors<'_> {
         });
         let operation = Operation::AddFactors(factor.into_iter().chain(stored).collect());
         let principal = self.service.authenticator().authenticate(caller).await?;
-        let added = self
-            .service
-            .propose_any(caller, principal, None, operation)
-            .await?;
+        let added = self.service.submit(caller, principal, operation).await?;
         // The rules store nothing if the same factor was added before. Then these recovery codes do
         // not work.
         let is_stored =

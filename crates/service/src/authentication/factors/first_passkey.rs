@@ -48,23 +48,15 @@ impl Factors<'_> {
         let lifetime_ms = self.service.sessions().time_limits()?.lifetime_ms;
         let (session, token) =
             self.new_browser_token(None, TokenPurpose::Session, browser, lifetime_ms);
-        let (id, account) = (link.id, link.account.id);
+        let id = link.id;
+        let account = link.account.id;
         let operation = Operation::AddFirstPasskey(Box::new(FirstPasskey {
             edits,
             passkey,
             session,
         }));
-        self.service
-            .propose_any(caller, Principal::Token { id, account }, None, operation)
-            .await?;
-        self.service
-            .logins()
-            .succeeded(caller, account, LoginWay::Passkey);
-        Ok(NewBrowserSession {
-            account,
-            token,
-            persistent_cookie_lifetime_ms: None,
-            device: None,
-        })
+        let principal = Principal::Token { id, account };
+        self.service.submit(caller, principal, operation).await?;
+        Ok(self.logged_in(caller, account, LoginWay::Passkey, token))
     }
 }

@@ -11,7 +11,9 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{Factors, SecondFactorError};
-use crate::{AtRevision, Caller, CreateRequest, ServiceError, VisibleObject};
+use crate::{
+    AtRevision, Caller, CreateRequest, ServiceError, VisibleObject, model::objects::or_rejected,
+};
 
 const IMPORTING: &str = "importing credentials";
 const LINKS_MAX: usize = 16;
@@ -87,19 +89,25 @@ impl Factors<'_> {
                     "only users can have MFA methods and linked accounts".to_owned(),
                 ));
             }
-            ImportTarget::New(new) => ImportedAccount::New {
-                id: service.objects().new_object_id(),
-                verifier: match new.password {
-                    Some(password) => Some(
-                        service
-                            .passwords()
-                            .hash_new_password(caller, password, None, &new.edits)
-                            .await?,
-                    ),
-                    None => new.verifier,
-                },
-                edits: new.edits,
-            },
+            ImportTarget::New(CreateRequest {
+                edits,
+                password,
+                mut verifier,
+                ..
+            }) => {
+                let id = service.objects().new_object_id();
+                if let Some(password) = password {
+                    let hash = service
+                        .passwords()
+                        .hash_new_password(caller, password, None, &edits);
+                    verifier = Some(hash.await?);
+                }
+                ImportedAccount::New {
+                    id,
+                    verifier,
+                    edits,
+                }
+            }
         };
         let operation = Operation::Import(Box::new(Import {
             account,
@@ -111,20 +119,14 @@ impl Factors<'_> {
 
     fn convert(self, foreign: ForeignCredentials) -> Result<ImportedCredentials, ImportError> {
         let mut credentials = ImportedCredentials::default();
-        credentials.factors.extend(
-            foreign
-                .seed
-                .map(|seed| self.totp_factor(&seed))
-                .transpose()?,
-        );
+        if let Some(seed) = &foreign.seed {
+            credentials.factors.push(self.totp_factor(seed)?);
+        }
         for (passkey, label) in foreign.passkeys {
             let factor = self.passkey_factor(passkey, label);
-            if credentials
-                .factors
-                .iter()
-                .all(|known| known.digest != factor.digest)
-            {
-                credentials.factors.push(factor);
+            let factors = &mut credentials.factors;
+            if factors.iter().all(|known| known.digest != factor.digest) {
+                factors.push(factor);
             }
         }
         let view = self.service.node.read()?;
@@ -136,17 +138,12 @@ impl Factors<'_> {
             let provider = provider.ok_or_else(|| {
                 ImportError::Invalid(format!("there is no identity provider `{name}`"))
             })?;
+            let links = &mut credentials.links;
+            let is_duplicate = links.iter().any(|link| link.provider == provider.id);
             if subject.is_empty() {
                 credentials.unlinked.push(provider.id);
-            } else if credentials.links.len() < LINKS_MAX
-                && credentials
-                    .links
-                    .iter()
-                    .all(|known| known.provider != provider.id)
-            {
-                credentials
-                    .links
-                    .push(Link::new(&provider, &subject, &label));
+            } else if links.len() < LINKS_MAX && !is_duplicate {
+                links.push(Link::new(&provider, &subject, &label));
             } else {
                 return Err(ImportError::Invalid(format!(
                     "a user can be linked to at most {LINKS_MAX} identity providers, once to each"
@@ -174,9 +171,7 @@ impl Factors<'_> {
         service.read_barrier(caller).await?;
         let operation = {
             let view = service.node.read()?;
-            let app = view
-                .find(app)?
-                .map_err(|why| ServiceError::rejected(why, service.revision()))?;
+            let app = or_rejected(&view, view.find(app)?)?;
             let chosen = if allows_short || PresentedToken::can_be_chosen(secret) {
                 PresentedToken::chosen(&app.id, secret)
             } else {
@@ -206,10 +201,7 @@ impl Factors<'_> {
                 },
             }
         };
-        Ok(service
-            .propose_any(caller, admin, None, operation)
-            .await?
-            .answer(()))
+        Ok(service.submit(caller, admin, operation).await?.answer(()))
     }
 }
 
@@ -219,11 +211,10 @@ pub(super) fn passkey_owner(
     view: &ReadView,
     assertion: &PasskeyAssertion,
 ) -> Result<Option<DirectoryObject>, Fault> {
-    let by_id = assertion
-        .user()
-        .map(|id| view.object(&ObjectId::from_bytes(id)))
-        .transpose()?
-        .flatten();
+    let by_id = match assertion.user() {
+        Some(id) => view.object(&ObjectId::from_bytes(id))?,
+        None => None,
+    };
     match (by_id, assertion.former_user()) {
         (None, Some(subject)) => view.holder_of(FORMER_SUBJECT, subject),
         (found, _) => Ok(found.filter(|found| found.kind.is_account())),

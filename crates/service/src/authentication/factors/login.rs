@@ -11,10 +11,8 @@ use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use super::{
-    Factors, SecondFactorError,
-    enrolment::TOTP_SEED,
-    import::passkey_owner,
-    sealed::{SecondFactorStep, SecondFactorStepState},
+    Factors, SecondFactorError, enrolment::TOTP_SEED, import::passkey_owner,
+    sealed::SecondFactorStep,
 };
 use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
 
@@ -143,12 +141,8 @@ impl Factors<'_> {
                 Option::is_some,
             );
             let Some(proof) = device.await? else {
-                let verified = SecondFactorStepState {
-                    account: Some(account),
-                    revision: *password,
-                    data: Zeroizing::default(),
-                };
-                let sealed = self.seal_step(SecondFactorStep::PasswordVerified, &verified)?;
+                let step = SecondFactorStep::PasswordVerified;
+                let sealed = self.seal_step(step, Some(account), *password, &[])?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
             let method = LoginWay::RememberedDevice;
@@ -161,18 +155,29 @@ impl Factors<'_> {
             account: ObjectSelector::AccountId(account),
             token: session,
         };
-        self.service
-            .propose_any(caller, principal, None, operation)
-            .await?;
-        self.service
-            .logins()
-            .succeeded(caller, account, LoginWay::Password);
+        self.service.submit(caller, principal, operation).await?;
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
+            persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
+            ..self.logged_in(caller, account, LoginWay::Password, token)
+        }))
+    }
+
+    /// Records a login of one step, and returns its session with a cookie that ends with the
+    /// browser.
+    pub(super) fn logged_in(
+        self,
+        caller: &Caller,
+        account: ObjectId,
+        way: LoginWay,
+        token: Zeroizing<String>,
+    ) -> NewBrowserSession {
+        self.service.logins().succeeded(caller, account, way);
+        NewBrowserSession {
             account,
             token,
-            persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
+            persistent_cookie_lifetime_ms: None,
             device: None,
-        }))
+        }
     }
 
     /// Returns the lifetime in ms of the session cookie, if the user has chosen to stay logged in.
@@ -202,13 +207,10 @@ impl Factors<'_> {
             return Ok(None);
         }
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
+        let authenticator = self.service.authenticator();
+        let purpose = TokenPurpose::RememberedDevice;
         for candidate in presented {
-            let found = self.service.authenticator().verify_token_and_account(
-                &view,
-                None,
-                candidate,
-                TokenPurpose::RememberedDevice,
-            )?;
+            let found = authenticator.verify_token_and_account(&view, candidate, purpose)?;
             if let Some((token, owner)) = found
                 && owner.id == *account
                 && self.is_remembered(&token, remembered_ms)
@@ -244,13 +246,9 @@ impl Factors<'_> {
         account: Option<ObjectId>,
         PasskeyChallenge { options, state }: PasskeyChallenge,
     ) -> Result<PasskeyPrompt, SecondFactorError> {
-        let state = SecondFactorStepState {
-            account,
-            // `applied` may not include a login that this server has already answered.
-            revision: self.service.node.written(),
-            data: Zeroizing::new(state),
-        };
-        let challenge = self.seal_step(step, &state)?;
+        // `applied` may not include a login that this server has already answered.
+        let revision = self.service.node.written();
+        let challenge = self.seal_step(step, account, revision, &Zeroizing::new(state))?;
         Ok(PasskeyPrompt { options, challenge })
     }
 
@@ -264,11 +262,10 @@ impl Factors<'_> {
         let view = self.service.node.read()?;
         let tokens = view.tokens_at(&account.id, None)?;
         let passkeys = passkey_verifiers(&tokens);
+        let has = |kind| of_kind(&tokens, kind).next().is_some();
         Ok(SecondFactorPrompt {
-            has_totp: of_kind(&tokens, SecondFactorKind::Totp).next().is_some(),
-            has_recovery_codes: of_kind(&tokens, SecondFactorKind::RecoveryCode)
-                .next()
-                .is_some(),
+            has_totp: has(SecondFactorKind::Totp),
+            has_recovery_codes: has(SecondFactorKind::RecoveryCode),
             // Passkeys cannot work if the issuer has become an IP address. Codes still do.
             passkey: if passkeys.is_empty() {
                 None
@@ -302,10 +299,8 @@ impl Factors<'_> {
                 && has_second_factor(account)
         });
         let account = account.ok_or(SecondFactorError::Expired)?;
-        Ok((
-            account,
-            FirstStep::without_link(id, Principal::Account { id, password }),
-        ))
+        let principal = Principal::Account { id, password };
+        Ok((account, FirstStep::without_link(id, principal)))
     }
 
     /// Completes a login by a second factor. `verified` is the text from
@@ -320,7 +315,7 @@ impl Factors<'_> {
         self.service.read_barrier(caller).await?;
         let (account, first_step) = self.verified_account(verified)?;
         let tokens = self.service.node.read()?.tokens_at(&account.id, None)?;
-        let (method, proof) = match answer {
+        let (mut method, proof) = match answer {
             SecondFactorAnswer::Code(code) if is_totp_code(code) => (
                 LoginWay::PasswordAndCode,
                 self.verify_totp(caller, &first_step.principal, &tokens, code)
@@ -348,18 +343,11 @@ impl Factors<'_> {
             | SecondFactorError::Passkey(_)),
         ) = &proof
         {
-            self.service
-                .authentication
-                .guard
-                .report(caller, account.username(), None);
-            self.service
-                .audit()
-                .record_denied_login(caller, &account, &error.to_string());
+            self.report_wrong_factor(caller, &account, &error.to_string());
         }
-        let method = first_step
-            .link
-            .as_ref()
-            .map_or(method, |_| LoginWay::ProviderAndFactor);
+        if first_step.link.is_some() {
+            method = LoginWay::ProviderAndFactor;
+        }
         self.conclude(caller, first_step, (method, proof), browser)
             .await
     }
@@ -377,7 +365,8 @@ impl Factors<'_> {
         let found = passkey_owner(&self.service.node.read()?, &assertion)?;
         let user = found.ok_or(SecondFactorError::UnknownPasskey)?;
         let account = user.id;
-        let (logins, method) = (self.service.logins(), LoginWay::Passkey);
+        let logins = self.service.logins();
+        let method = LoginWay::Passkey;
         if let Some(bar) = user.bar(self.service.clock.now())
             && !self.service.passwords().may_log_in(&user)
         {
@@ -389,13 +378,7 @@ impl Factors<'_> {
         // Anybody can name an account, so only failures of passkeys that the account has are
         // logged.
         if let Err(SecondFactorError::Passkey(error)) = &proof {
-            self.service
-                .authentication
-                .guard
-                .report(caller, user.username(), None);
-            self.service
-                .audit()
-                .record_denied_login(caller, &user, &error.to_string());
+            self.report_wrong_factor(caller, &user, &error.to_string());
         }
         let proof = proof.inspect_err(|error| {
             logins.record_factor_check(caller, account, method, Some(error))
@@ -404,6 +387,14 @@ impl Factors<'_> {
         let first_step = FirstStep::without_link(account, Principal::Token { id, account });
         self.conclude(caller, first_step, (method, Ok(proof)), browser)
             .await
+    }
+
+    /// Writes a wrong code or passkey to the metrics, the server's log and the audit log.
+    fn report_wrong_factor(self, caller: &Caller, user: &DirectoryObject, reason: &str) {
+        let guard = &self.service.authentication.guard;
+        guard.report(caller, user.username(), None);
+        let audit = self.service.audit();
+        audit.record_denied_login(caller, user, reason);
     }
 
     /// Begins the session if the factor was right, and records the outcome of the login.
@@ -469,10 +460,8 @@ impl Factors<'_> {
         let found = of_kind(tokens, SecondFactorKind::Totp).next();
         let (app, encrypted) = found.ok_or(SecondFactorError::WrongCode)?;
         let now = self.service.clock.now();
-        if let Some(until) = app
-            .credential
-            .as_ref()
-            .and_then(|credential| credential.active_lock(now))
+        if let Some(credential) = &app.credential
+            && let Some(until) = credential.active_lock(now)
         {
             self.service.authentication.guard.count_refusal();
             let locked = Rejection::CodesLocked { until };
@@ -486,7 +475,7 @@ impl Factors<'_> {
         }
         let count = Operation::CountWrongCode { factor: app.id };
         self.service
-            .propose_any(caller, principal.clone(), None, count)
+            .submit(caller, principal.clone(), count)
             .await?;
         Err(SecondFactorError::WrongCode)
     }
@@ -495,14 +484,11 @@ impl Factors<'_> {
     async fn log_in_with(
         self,
         caller: &Caller,
-        FirstStep {
-            account,
-            principal,
-            link,
-        }: FirstStep,
+        first_step: FirstStep,
         proof: SecondFactorProof,
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, ServiceError> {
+        let account = first_step.account;
         let (session, token) = self.new_session_token(&account, browser)?;
         let remembered_ms = self.service.setting(DirectorySetting::RememberedDevices)?;
         let device = (browser.remembers_device && remembered_ms > 0).then(|| {
@@ -514,12 +500,11 @@ impl Factors<'_> {
             proof,
             session,
             device,
-            link,
+            link: first_step.link,
             confirms: self.is_receipt_of(&browser.receipt, &account)?,
         }));
-        self.service
-            .propose_any(caller, principal, None, operation)
-            .await?;
+        let principal = first_step.principal;
+        self.service.submit(caller, principal, operation).await?;
         Ok(NewBrowserSession {
             account,
             token,
@@ -581,6 +566,8 @@ fn verify_recovery_code(
     Ok(proof(token, 0))
 }
 
+/// The proof of a factor. `step` is the time step of a one-time code, or the revision of a
+/// passkey's challenge; 0 for other factors.
 fn proof(token: &AccountToken, step: u64) -> SecondFactorProof {
     SecondFactorProof {
         token: token.id,

@@ -9,7 +9,7 @@ use quorid_directory::{
 use zeroize::Zeroizing;
 
 use super::{
-    BrowserStateAtLogin, Factors, NewBrowserSession, PasswordLoginOutcome, SecondFactorError,
+    BrowserStateAtLogin, Factors, PasswordLoginOutcome, SecondFactorError,
     login::FirstStep,
     sealed::{SecondFactorStep, SecondFactorStepState},
 };
@@ -32,36 +32,25 @@ impl Factors<'_> {
         self,
         caller: &Caller,
         user: &DirectoryObject,
-        ProviderIdentity {
-            secret,
-            link,
-            login,
-            is_fresh,
-        }: ProviderIdentity,
+        identity: ProviderIdentity,
         browser: &BrowserStateAtLogin,
     ) -> Result<PasswordLoginOutcome, SecondFactorError> {
-        let (account, principal) = (
-            user.id,
-            Principal::Token {
-                id: secret,
-                account: link.provider,
-            },
-        );
-        if has_second_factor(user) && (is_fresh || !login.is_trusted) {
+        let ProviderIdentity { secret, link, .. } = identity;
+        let account = user.id;
+        let principal = Principal::Token {
+            id: secret,
+            account: link.provider,
+        };
+        if has_second_factor(user) && (identity.is_fresh || !identity.login.is_trusted) {
             let device = self.remembered_device(&account, &browser.devices)?;
             // A remembered device does not count for re-authentication.
-            let device = if is_fresh { None } else { device };
+            let device = if identity.is_fresh { None } else { device };
             let Some(proof) = device else {
                 let data =
                     Zeroizing::new([secret.as_bytes(), link.to_string().as_bytes()].concat());
-                let state = SecondFactorStepState {
-                    account: Some(account),
-                    revision: self.service.revision(),
-                    data,
-                };
-                return Ok(PasswordLoginOutcome::SecondFactorNeeded(
-                    self.seal_step(SecondFactorStep::ProviderVerified, &state)?,
-                ));
+                let step = SecondFactorStep::ProviderVerified;
+                let sealed = self.seal_step(step, Some(account), self.service.revision(), &data)?;
+                return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
             let first = FirstStep {
                 account,
@@ -76,20 +65,11 @@ impl Factors<'_> {
             link,
             account,
             session,
-            login,
+            login: identity.login,
         }));
-        self.service
-            .propose_any(caller, principal, None, operation)
-            .await?;
-        self.service
-            .logins()
-            .succeeded(caller, account, LoginWay::Provider);
-        Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
-            account,
-            token,
-            persistent_cookie_lifetime_ms: None,
-            device: None,
-        }))
+        self.service.submit(caller, principal, operation).await?;
+        let session = self.logged_in(caller, account, LoginWay::Provider, token);
+        Ok(PasswordLoginOutcome::LoggedIn(session))
     }
 
     /// Returns the user whom a provider has verified, if the link still allows a login to that
@@ -110,24 +90,22 @@ impl Factors<'_> {
             && link
                 .active_provider(&view, self.service.clock.now())?
                 .is_some();
-        let user = view
-            .object(&account)?
-            .filter(|user| is_linked && self.service.passwords().may_log_in(user) && has_second_factor(user))
+        let user = view.object(&account)?.filter(|user| {
             // A later denial by the provider raises the account's version.
-            .filter(|user| user.version <= state.revision);
+            is_linked
+                && user.version <= state.revision
+                && self.service.passwords().may_log_in(user)
+                && has_second_factor(user)
+        });
         let principal = Principal::Token {
             id: TokenId::from_bytes(secret),
             account: link.provider,
         };
-        Ok(user.map(|user| {
-            (
-                user,
-                FirstStep {
-                    account,
-                    principal,
-                    link: Some(link),
-                },
-            )
-        }))
+        let first_step = FirstStep {
+            account,
+            principal,
+            link: Some(link),
+        };
+        Ok(user.map(|user| (user, first_step)))
     }
 }

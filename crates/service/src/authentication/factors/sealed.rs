@@ -74,24 +74,28 @@ impl Factors<'_> {
         }
     }
 
+    /// Encrypts the fields of a [`SecondFactorStepState`], with the time at which it expires.
     pub(super) fn seal_step(
         self,
         step: SecondFactorStep,
-        state: &SecondFactorStepState,
+        account: Option<ObjectId>,
+        revision: Revision,
+        data: &[u8],
     ) -> Result<String, SecondFactorError> {
         let expires = self.service.clock.now().after(step.lifetime_ms());
-        let account = state.account.map_or([0; 16], |id| *id.as_bytes());
+        let account = account.map_or([0; 16], |id| *id.as_bytes());
         let parts: [&[u8]; 4] = [
             &expires.0.to_be_bytes(),
-            &state.revision.0.to_be_bytes(),
+            &revision.0.to_be_bytes(),
             &account,
-            &state.data,
+            data,
         ];
         let content = Zeroizing::new(parts.concat());
         let secret = &self.issuer()?.secret;
         Ok(secret.seal(step.purpose(), self.service.random_bytes(), &content))
     }
 
+    /// Decrypts the state of a step. Fails if it is damaged, has expired or is for another step.
     pub(super) fn open_step(
         self,
         step: SecondFactorStep,

@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 
-use quorid_directory::{Action, ObjectId, ObjectView as _, Time};
+use quorid_directory::{ObjectId, Time};
 use quorid_node::{PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{LoginEntry, Logins, entry, is_admin, peers, table::MergedAttempts};
-use crate::{AtRevision, Caller, ServiceError};
+use crate::{AtRevision, Caller, ServiceError, model::objects::object_or_deleted};
 
 /// A page of the logins of all accounts, at all servers.
 #[derive(Debug)]
@@ -33,10 +33,7 @@ impl Logins<'_> {
     ) -> Result<AtRevision<AllLogins>, ServiceError> {
         let service = self.service;
         service.refresh_permissions(caller).await?;
-        let principal = service
-            .permissions()
-            .authorize(caller, Action::ReadHistory(None), "reading logins")
-            .await?;
+        let principal = service.authorize_auditor(caller, "reading logins").await?;
         let range = PeerLoginRange {
             before_ms: before.unwrap_or(Time::NEVER).0,
             only_failed,
@@ -48,13 +45,9 @@ impl Logins<'_> {
                 range: Some(range),
             })
             .await;
-        let own = self.table().all(service.clock.now());
-        let found = newest(
-            own.into_iter()
-                .chain(others.iter().flat_map(peers::of_accounts))
-                .collect(),
-            range,
-        );
+        let mut logins = self.table().all(service.clock.now());
+        logins.extend(others.iter().flat_map(peers::of_accounts));
+        let found = newest(logins, range);
         let next = match found.last() {
             Some((_, oldest)) if found.len() >= limit => Some(oldest.last),
             _ => None,
@@ -62,22 +55,20 @@ impl Logins<'_> {
         let view = service.node.read()?;
         let sees_addresses = is_admin(caller, &view, &principal)?;
         let mut entries = Vec::new();
-        for (account, mut repeats) in found {
+        for (account, mut attempts) in found {
             if !sees_addresses {
-                repeats.attempt.address = None;
+                attempts.attempt.address = None;
             }
             if let Some(name) = username(&view, &account)? {
-                entries.push((account, name, entry(&view, repeats)?));
+                entries.push((account, name, entry(&view, attempts)?));
             }
         }
-        AtRevision::read_from(
-            &view,
-            AllLogins {
-                entries,
-                next,
-                missing_servers,
-            },
-        )
+        let all = AllLogins {
+            entries,
+            next,
+            missing_servers,
+        };
+        AtRevision::read_from(&view, all)
     }
 
     /// Returns this server's logins, without those of purged accounts. This reads every account, so
@@ -89,8 +80,9 @@ impl Logins<'_> {
         drop(table);
         let view = self.service.node.read()?;
         let mut kept = Vec::new();
-        for logins in all.chunk_by(|one, other| one.0 == other.0) {
-            if username(&view, &logins[0].0)?.is_some() {
+        for logins in all.chunk_by(|(one, _), (other, _)| one == other) {
+            let (account, _) = &logins[0];
+            if username(&view, account)?.is_some() {
                 kept.extend(logins);
             }
         }
@@ -125,9 +117,6 @@ pub(super) fn newest(
 
 /// The name of an account that exists or can be restored.
 fn username(view: &ReadView, id: &ObjectId) -> Result<Option<String>, Fault> {
-    let account = match view.object(id)? {
-        None => view.tombstone(id)?.map(|tombstone| tombstone.object),
-        found => found,
-    };
+    let account = object_or_deleted(view, id)?;
     Ok(account.map(|account| account.username().to_owned()))
 }

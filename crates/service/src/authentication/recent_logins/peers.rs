@@ -23,7 +23,9 @@ impl Logins<'_> {
                 newest(all, range)
             } else if let Some(account) = object_id(&request.account) {
                 let own = table.lock().of_account(&account, clock.now());
-                own.into_iter().map(|repeats| (account, repeats)).collect()
+                own.into_iter()
+                    .map(|attempts| (account, attempts))
+                    .collect()
             } else {
                 Vec::new()
             };
@@ -48,7 +50,8 @@ impl Logins<'_> {
         self,
         request: RecentLoginsRequest,
     ) -> (Vec<RecentLoginsResponse>, Vec<String>) {
-        let (mut answers, mut missing) = (Vec::new(), Vec::new());
+        let mut answers = Vec::new();
+        let mut missing = Vec::new();
         for (name, answer) in self.service.node.logins_of_others(&request).await {
             match answer {
                 Some(answer) => answers.push(answer),
@@ -78,13 +81,13 @@ pub(super) fn response(
     }
 }
 
-fn message((account, repeats): &(ObjectId, MergedAttempts)) -> PeerLogin {
-    let attempt = repeats.attempt;
+fn message((account, attempts): &(ObjectId, MergedAttempts)) -> PeerLogin {
+    let attempt = attempts.attempt;
     PeerLogin {
         account: account.as_bytes().to_vec(),
-        first_ms: repeats.first.0,
-        last_ms: repeats.last.0,
-        count: repeats.count,
+        first_ms: attempts.first.0,
+        last_ms: attempts.last.0,
+        count: attempts.count,
         address: attempt
             .address
             .map_or_else(String::new, |address| address.to_string()),
@@ -98,11 +101,11 @@ fn message((account, repeats): &(ObjectId, MergedAttempts)) -> PeerLogin {
 }
 
 /// The logins in another server's answer, without those of a kind that only a newer version knows.
-pub(super) fn repeats(answer: &RecentLoginsResponse) -> impl Iterator<Item = MergedAttempts> {
+pub(super) fn attempts(answer: &RecentLoginsResponse) -> impl Iterator<Item = MergedAttempts> {
     answer.logins.iter().filter_map(parse)
 }
 
-/// Like [`repeats`], each with its account.
+/// Like [`attempts`], each with its account.
 pub(super) fn of_accounts(
     answer: &RecentLoginsResponse,
 ) -> impl Iterator<Item = (ObjectId, MergedAttempts)> {

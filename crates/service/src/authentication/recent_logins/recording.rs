@@ -35,21 +35,14 @@ impl Logins<'_> {
     /// Records a password that was checked and refused.
     pub(crate) fn password_refused(self, caller: &Caller, account: Option<&DirectoryObject>) {
         let now = self.service.clock.now();
-        let reason = account.and_then(|account| {
-            let bar = account.bar(now).map(LoginFailure::from);
-            bar.or(account
-                .password_version
-                .is_none()
-                .then_some(LoginFailure::NoPassword))
-                .or(account.is_locked(now).then_some(LoginFailure::Locked))
-        });
-        let reason = reason.unwrap_or(LoginFailure::WrongPassword);
-        self.failed(
-            caller,
-            account.map(|account| account.id),
-            LoginWay::Password,
-            reason,
-        );
+        let failure = match account {
+            Some(account) if let Some(bar) = account.bar(now) => bar.into(),
+            Some(account) if account.password_version.is_none() => LoginFailure::NoPassword,
+            Some(account) if account.is_locked(now) => LoginFailure::Locked,
+            Some(_) | None => LoginFailure::WrongPassword,
+        };
+        let id = account.map(|account| account.id);
+        self.failed(caller, id, LoginWay::Password, failure);
     }
 
     pub(crate) fn token_accepted(self, caller: &Caller, account: ObjectId, purpose: TokenPurpose) {
@@ -62,22 +55,23 @@ impl Logins<'_> {
     pub(crate) fn token_refused(
         self,
         caller: &Caller,
-        given: &PresentedToken,
+        presented: &PresentedToken,
     ) -> Result<(), ServiceError> {
-        let (view, now) = (self.service.node.read()?, self.service.clock.now());
-        let stored = view.token(&given.id)?;
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
+        let stored = view.token(&presented.id)?;
         let Some((way, token)) =
             stored.and_then(|token| Some((login_method(token.purpose)?, token)))
         else {
             self.failed(caller, None, LoginWay::Token, LoginFailure::WrongToken);
             return Ok(());
         };
-        let bar = view
-            .object(&token.account)?
-            .and_then(|account| account.bar(now));
-        let reason = bar.map(LoginFailure::from);
-        let reason = reason.or(token.is_expired(now).then_some(LoginFailure::TokenExpired));
-        let reason = reason.unwrap_or(LoginFailure::WrongToken);
+        let account = view.object(&token.account)?;
+        let reason = match account.and_then(|account| account.bar(now)) {
+            Some(bar) => bar.into(),
+            None if token.is_expired(now) => LoginFailure::TokenExpired,
+            None => LoginFailure::WrongToken,
+        };
         self.failed(caller, Some(token.account), way, reason);
         Ok(())
     }
@@ -96,18 +90,16 @@ impl Logins<'_> {
             Some(SecondFactorError::WrongCode) => LoginFailure::WrongCode,
             Some(SecondFactorError::UnknownPasskey) => LoginFailure::UnknownPasskey,
             Some(SecondFactorError::Passkey(_)) => LoginFailure::PasskeyRefused,
-            Some(SecondFactorError::Failed(ServiceError::Rejected {
-                rejection: Rejection::CodesLocked { .. },
-                ..
-            })) => LoginFailure::CodesLocked,
-            Some(SecondFactorError::Failed(ServiceError::Rejected {
-                rejection: Rejection::FactorRefused { .. },
-                ..
-            })) => LoginFailure::FactorReused,
-            Some(SecondFactorError::Failed(ServiceError::Rejected {
-                rejection: Rejection::Provider(Refusal::Bound),
-                ..
-            })) if way == LoginWay::Passkey => LoginFailure::PasskeyRefused,
+            Some(SecondFactorError::Failed(ServiceError::Rejected { rejection, .. })) => {
+                match (rejection, way) {
+                    (Rejection::CodesLocked { .. }, _) => LoginFailure::CodesLocked,
+                    (Rejection::FactorRefused { .. }, _) => LoginFailure::FactorReused,
+                    (Rejection::Provider(Refusal::Bound), LoginWay::Passkey) => {
+                        LoginFailure::PasskeyRefused
+                    }
+                    _ => return,
+                }
+            }
             Some(_) => return,
         };
         self.failed(caller, Some(account), way, failure);

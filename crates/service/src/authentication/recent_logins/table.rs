@@ -78,15 +78,13 @@ impl LoginTable {
             &mut self.successes
         };
         if let Some(account) = account {
-            entries.add(
-                account,
-                MergedAttempts {
-                    attempt,
-                    first: now,
-                    last: now,
-                    count: 1,
-                },
-            );
+            let single = MergedAttempts {
+                attempt,
+                first: now,
+                last: now,
+                count: 1,
+            };
+            entries.add(account, single);
         }
     }
 
@@ -117,11 +115,8 @@ impl LoginTable {
 
     /// All entries. The successes of an account are together, and so are its failures.
     pub(super) fn all(&self, now: Time) -> Vec<(ObjectId, MergedAttempts)> {
-        let lists = self
-            .successes
-            .by_account
-            .iter()
-            .chain(&self.failures.by_account);
+        let successes = self.successes.by_account.iter();
+        let lists = successes.chain(&self.failures.by_account);
         let all =
             lists.flat_map(|(account, entries)| entries.iter().map(|entry| (*account, *entry)));
         all.filter(|(_, entry)| entry.is_kept(now)).collect()
@@ -133,10 +128,10 @@ impl LoginTable {
         logins: impl Iterator<Item = (ObjectId, MergedAttempts)>,
         hours: impl Iterator<Item = LoginCounts>,
     ) {
-        for (account, repeats) in logins {
-            match repeats.attempt.failure {
-                Some(_) => self.failures.add(account, repeats),
-                None => self.successes.add(account, repeats),
+        for (account, attempts) in logins {
+            match attempts.attempt.failure {
+                Some(_) => self.failures.add(account, attempts),
+                None => self.successes.add(account, attempts),
             }
         }
         for saved in hours {

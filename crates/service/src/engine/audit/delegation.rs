@@ -17,19 +17,15 @@ pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
         Step::Answer {
             group,
             account,
-            approves: true,
-        } => (
-            "approve_request",
-            adding(vec![account.to_string()], selector_line(group)),
-        ),
-        Step::Answer {
-            group,
-            account,
-            approves: false,
-        } => (
-            "refuse_request",
-            removing(account.to_string(), selector_line(group)),
-        ),
+            approves,
+        } => {
+            let line = selector_line(group);
+            if *approves {
+                ("approve_request", adding(vec![account.to_string()], line))
+            } else {
+                ("refuse_request", removing(account.to_string(), line))
+            }
+        }
         Step::Emailed(_) => ("note_group_mail", AuditLine::default()),
     }
 }

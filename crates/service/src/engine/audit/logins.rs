@@ -9,83 +9,71 @@ use super::{object_line, selector_line};
 use crate::{Audit, Caller, ServiceError, authentication::guard::LoginAttempt};
 
 impl Audit<'_> {
-    /// Writes the outcome of a login to the audit log.
-    pub(crate) fn record_login_outcome(self, line: Option<AuditLine>, succeeded: bool) {
-        let (Some(audit), Some(mut line)) = (&self.state.queue, line) else {
-            return;
-        };
-        line.outcome = if succeeded {
-            AuditedRequestOutcome::Done
-        } else {
-            AuditedRequestOutcome::Refused
-        };
-        audit.add(line);
-    }
-
     /// Writes a login to the audit log that was denied for another reason than a wrong password.
     pub fn record_denied_login(self, caller: &Caller, account: &DirectoryObject, reason: &str) {
-        let mut line = AuditLine {
-            action: "login",
-            address: caller.address.to_string(),
-            ..object_line(account)
-        };
+        let mut line = login(caller, object_line(account));
         line.set_reason(reason);
-        self.record_login_outcome(Some(line), false);
+        self.record(Some(line), AuditedRequestOutcome::Refused);
     }
 
     /// Creates the audit line for a login whose password is about to be checked.
     pub(crate) fn login_line(self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let mut line = match (attempt.account, attempt.named) {
+        let line = match (attempt.account, attempt.named) {
             (Some(account), _) => object_line(account),
             (None, id @ ObjectSelector::AccountId(_)) => selector_line(id),
             // An unknown username is often a password that was typed into the wrong field.
             (None, _) => AuditLine::default(),
         };
-        line.action = "login";
-        line.address = attempt.caller.address.to_string();
-        if let Some(name) = &attempt.caller.admin {
-            line.actor = ChangeAuthor::Admin(name.clone()).to_string();
-        }
-        Some(line)
+        Some(AuditLine {
+            actor: admin_name(attempt.caller),
+            ..login(attempt.caller, line)
+        })
     }
 
-    /// Creates the audit line for a login with a token, or with a password that was verified
-    /// recently.
-    pub(crate) fn known_login_line(
+    /// Writes a login with a token, or with a recently verified password, to the audit log.
+    pub(crate) fn record_known_login(
         self,
         caller: &Caller,
         principal: &Principal,
-    ) -> Result<Option<AuditLine>, ServiceError> {
+    ) -> Result<(), ServiceError> {
         if self.state.queue.is_none() {
-            return Ok(None);
+            return Ok(());
         }
         let account = match principal.account() {
             Some(id) => self.service.node.read()?.object(&id)?,
             None => None,
         };
-        let by = self.actor_line(principal, "");
-        Ok(Some(AuditLine {
-            action: "login",
-            address: caller.address.to_string(),
-            actor: match &caller.admin {
-                Some(name) => ChangeAuthor::Admin(name.clone()).to_string(),
-                None => String::new(),
-            },
-            token: by.token,
-            token_label: by.token_label,
+        let identity = self.actor_line(principal);
+        let line = AuditLine {
+            actor: admin_name(caller),
+            token: identity.token,
+            token_label: identity.token_label,
             ..account.as_ref().map(object_line).unwrap_or_default()
-        }))
+        };
+        self.record(Some(login(caller, line)), AuditedRequestOutcome::Done);
+        Ok(())
     }
 
-    /// Creates the audit line for a login with an invalid token.
-    pub(crate) fn token_line(self, caller: &Caller, token: TokenId) -> Option<AuditLine> {
-        self.state.queue.as_ref()?;
-        Some(AuditLine {
-            action: "login",
-            address: caller.address.to_string(),
-            token: token.to_string(),
-            ..AuditLine::default()
-        })
+    /// Writes a login with an invalid token to the audit log.
+    pub(crate) fn record_wrong_token(self, caller: &Caller, token: TokenId) {
+        if self.state.queue.is_some() {
+            let mut line = login(caller, AuditLine::default());
+            line.token = token.to_string();
+            self.record(Some(line), AuditedRequestOutcome::Refused);
+        }
     }
+}
+
+/// Turns a line about an account into the line of a login.
+fn login(caller: &Caller, mut line: AuditLine) -> AuditLine {
+    line.action = "login";
+    line.address = caller.address.to_string();
+    line
+}
+
+/// The actor of a login; empty unless the client has an admin certificate.
+fn admin_name(caller: &Caller) -> String {
+    let admin = caller.admin.clone().map(ChangeAuthor::Admin);
+    admin.map_or_else(String::new, |admin| admin.to_string())
 }

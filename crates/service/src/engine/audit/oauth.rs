@@ -67,6 +67,7 @@ impl Audit<'_> {
         let Some(audit) = &self.state.queue else {
             return;
         };
+        // Anybody can cause these lines, so they share the rate limit of refusals.
         let Some(left_out) = self.admit_refusal() else {
             return;
         };

@@ -1,12 +1,12 @@
 //! Audit lines for the commands that concern providers and links.
 
 use quorid_directory::{
-    LOGIN_NAME, ObjectSelector,
+    ObjectKind, ObjectSelector,
     providers::{Link, Step},
 };
 use quorid_runtime::audit::AuditLine;
 
-use super::{account_id_line, adding, named, removing, selector_line};
+use super::{account_id_line, adding, created, named, removing, selector_line};
 
 /// Returns the action of a step, and its line.
 pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
@@ -19,11 +19,7 @@ pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
             linking(link, named(&format!("external id {external_id}"))),
         ),
         Step::Create { link, edits, .. } => {
-            let name = edits
-                .iter()
-                .find(|edit| edit.attribute == LOGIN_NAME)
-                .and_then(|edit| edit.action.values().first());
-            let name = name.map(ToString::to_string).unwrap_or_default();
+            let name = created(ObjectKind::User, edits).display_name;
             ("create", linking(link, named(&name)))
         }
         Step::Follow {

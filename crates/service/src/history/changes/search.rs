@@ -121,14 +121,15 @@ impl History<'_> {
 /// Binary-searches for the last revision up to `until` that was made before `time`. Timestamps come
 /// from several servers, so the result is only as exact as their clocks.
 pub(crate) fn last_before(view: &ReadView, time: Time, until: Revision) -> Result<Revision, Fault> {
-    let (mut low, mut high) = (0, until.0);
+    let mut low = 0;
+    let mut high = until.0;
     while low < high {
         let middle = low + (high - low).div_ceil(2);
         let last = view.last_change_until(Revision(middle))?;
-        let record = last
-            .map(|revision| view.recorded(revision))
-            .transpose()?
-            .flatten();
+        let record = match last {
+            Some(revision) => view.recorded(revision)?,
+            None => None,
+        };
         if record.is_none_or(|record| record.stamp().time < time) {
             low = middle;
         } else {

@@ -31,7 +31,7 @@ pub(crate) struct RecentListPositions(Mutex<VecDeque<ListPosition>>);
 struct List {
     kinds: &'static [ObjectKind],
     /// Attribute that each object of the list has.
-    having: Option<AttributeNumber>,
+    required: Option<AttributeNumber>,
 }
 
 /// Position in a list, in the order of its ids.
@@ -53,18 +53,19 @@ impl Reader {
     /// calls only read recent changes.
     pub async fn count_users(
         &self,
-        having: Option<AttributeNumber>,
+        required: Option<AttributeNumber>,
     ) -> Result<usize, ServiceError> {
         let kinds = ObjectKind::USERS;
         let mut conditions = vec![SearchFilter::Kinds(kinds)];
-        conditions.extend(having.map(|attribute| SearchFilter::Present { attribute }));
+        conditions.extend(required.map(|attribute| SearchFilter::Present { attribute }));
         let search = self.search(SearchFilter::And(conditions), None).await?;
         // Cached counts are shared between clients, so use them only if this client may see the
         // attribute.
-        let list = having
+        let list = required
             .is_none_or(|attribute| self.shows_of_users(attribute))
-            .then_some(List { kinds, having });
-        Ok(self.page_of(list, search, 0, 0).await?.1)
+            .then_some(List { kinds, required });
+        let (_, total) = self.page_of(list, search, 0, 0).await?;
+        Ok(total)
     }
 
     /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the
@@ -77,7 +78,7 @@ impl Reader {
     ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
         let list = only_kinds(&search.filter).map(|kinds| List {
             kinds,
-            having: None,
+            required: None,
         });
         self.page_of(list, search, skip, limit).await
     }
@@ -96,10 +97,11 @@ impl Reader {
             None => None,
         };
         search.after = cached.map(|position| position.after);
-        let (mut ids, mut passed) = (Vec::new(), cached.map_or(0, |position| position.passed));
+        let mut ids = Vec::new();
+        let mut passed = cached.map_or(0, |position| position.passed);
         while !search.has_ended() && (cached.is_none() || ids.len() < limit) {
-            let wanted = cached.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
-            for object in self.next(&mut search, wanted).await? {
+            let remaining = cached.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
+            for object in self.next(&mut search, remaining).await? {
                 passed += 1;
                 if passed > skip && ids.len() < limit {
                     ids.push(object.id);
@@ -165,7 +167,7 @@ impl List {
     /// Returns 1 if an object joins the list with this change, and -1 if it leaves. `None` if the
     /// history cannot tell.
     fn growth(self, record: &ChangeRecord) -> Option<isize> {
-        let Some(attribute) = self.having else {
+        let Some(attribute) = self.required else {
             return Some(match record.done {
                 ObjectChangeKind::Created | ObjectChangeKind::Restored => 1,
                 ObjectChangeKind::Deleted => -1,
@@ -188,11 +190,11 @@ impl ListPosition {
         if view.changes_floor()? > self.revision {
             return Ok(None);
         }
-        let (mut bytes, mut is_known) = (0, true);
+        let mut bytes = 0;
+        let mut is_known = true;
         view.changes(self.revision, |_, record| {
-            if let Some(record) = record
-                .object()
-                .filter(|change| self.list.kinds.contains(&change.kind))
+            if let Some(record) = record.object()
+                && self.list.kinds.contains(&record.kind)
             {
                 let Some(added) = self.list.growth(record) else {
                     is_known = false;

@@ -101,24 +101,21 @@ impl Reader {
         let Some(group) = members.groups.get(members.group_index) else {
             return Ok(Vec::new());
         };
-        let GroupMembersStep {
-            members: found,
-            next,
-        } = self.members_step(group, members.after.as_ref(), limit)?;
-        let mut named = Vec::with_capacity(found.len());
-        for GroupMembership { kind, member, .. } in &found {
+        let step = self.members_step(group, members.after.as_ref(), limit)?;
+        let mut names = Vec::with_capacity(step.members.len());
+        for GroupMembership { kind, member, .. } in &step.members {
             let is_nested_group = members.accounts.is_some() && !kind.is_account();
             if is_nested_group || self.is_already_listed(members, member)? {
                 continue;
             }
             let name = self.name_of(*kind, member)?;
-            named.extend(name.map(|name| (*kind, name)));
+            names.extend(name.map(|name| (*kind, name)));
         }
-        members.after = next;
-        if next.is_none() {
+        members.after = step.next;
+        if step.next.is_none() {
             members.group_index += 1;
         }
-        Ok(named)
+        Ok(names)
     }
 
     /// Whether a large change of members is not settled yet in one of the listed groups. The list
@@ -136,9 +133,12 @@ impl Reader {
         members: &GroupMemberCursor,
         account: &ObjectId,
     ) -> Result<bool, ServiceError> {
-        let (Some(group_indexes), 1..) = (&members.accounts, members.group_index) else {
+        let Some(group_indexes) = &members.accounts else {
             return Ok(false);
         };
+        if members.group_index == 0 {
+            return Ok(false);
+        }
         let groups = self.view.groups_of(account)?;
         let mut group_indexes = groups.iter().filter_map(|group| group_indexes.get(group));
         Ok(group_indexes.any(|index| *index < members.group_index))

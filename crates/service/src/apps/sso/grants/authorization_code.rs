@@ -6,18 +6,15 @@
 use std::ops::Deref;
 
 use quorid_directory::{
-    GrantState, OauthAppGrant, ObjectId, PlantedBug, Principal, RequestId, Time, TokenId,
-    is_planted, levels::Level,
+    GrantState, OauthAppGrant, ObjectId, PlantedBug, RequestId, Time, TokenId, is_planted,
+    levels::Level,
 };
 use quorid_oidc::{
     AuthorizationCode, AuthorizationRequest, ChosenApi, OauthError, OauthScopeSet,
     PendingAuthorization, ProofKey, SecretFromOauthClient,
 };
 
-use super::{
-    create_grant,
-    error::{GrantError, GrantRefusal},
-};
+use super::error::{GrantError, GrantRefusal};
 use crate::{
     Caller, SessionUser,
     apps::sso::{
@@ -128,34 +125,21 @@ impl Sso<'_> {
         }
         let id = sso.derive_id("grant id", request.as_bytes());
         let key = code.proof_key.as_ref().map_or("", ProofKey::as_str);
-        let secret = sso.derive_secret(
-            "refresh token",
-            &[request.as_bytes(), key.as_bytes()].concat(),
-        );
+        let seed = [request.as_bytes(), key.as_bytes()].concat();
+        let secret = sso.derive_secret("refresh token", &seed);
         // Take the time before proposing, so that a slow proposal does not make a retry look like a
         // stolen code.
         let received_at = self.service.clock.now();
-        let principal = Principal::Token {
-            id: session,
-            account,
-        };
         let logged_in = Time(code.authenticated_at_ms);
         let scopes = self.scopes_of_grant(app, &account, code.scopes, &code.optional_scopes)?;
         let mut grant = OauthAppGrant::new(app.id, session, scopes, logged_in);
         grant.acr.clone_from(&code.acr);
         let api = code.api.as_ref().and_then(stored_access);
         grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
-        let lifetime_ms =
-            self.grant_lifetime_ms(app, &grant, api.iter().chain(&grant.further_apis))?;
-        let operation = create_grant(account, app, id, &secret, grant, api, lifetime_ms);
-        self.service
-            .propose_any(caller, principal, Some(request), operation)
-            .await
-            .map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
+        let token = self.refreshable_grant(app, (id, &secret), grant, api)?;
         let active = self
-            .grant(&id)
-            .await?
-            .map_err(|invalid| GrantError::Code(invalid.into()))?;
+            .store_grant(caller, (session, account), Some(request), token)
+            .await?;
         if !active.token.allows_retry(GrantState::Redeemed, received_at) {
             self.end_login(caller, &active.token).await?;
             return Err(GrantError::Code(GrantRefusal::Reused));

@@ -8,7 +8,9 @@ use super::error::GrantError;
 use crate::{
     Caller,
     apps::sso::{
-        AuthenticatedClient, CurrentIssuer, Sso, access::Access, apis::choose_api,
+        AuthenticatedClient, CurrentIssuer, Sso,
+        access::{Access, without},
+        apis::choose_api,
         keycloak::Requested,
     },
 };
@@ -22,15 +24,8 @@ impl Sso<'_> {
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let access = self.machine_access(client, request)?;
-        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
-        self.service.audit().token_issued(
-            caller,
-            "issue_token",
-            client,
-            access.profile.account(),
-            &claims,
-        );
-        Ok(response)
+        self.issue_audited_token(caller, sso, client, &access, "issue_token")
+            .await
     }
 
     /// Decides the access of an M2M application. For an API, scopes of OpenID Connect are left out:
@@ -45,24 +40,21 @@ impl Sso<'_> {
         Flow::ClientCredentials.check_in(&view, machine)??;
         let credential = client.credential.clone().ok_or(FlowRefusal::NoMachine)?;
         let requested = Requested::new(&client.app, request);
-        let wanted = choose_api(&view, machine, &requested.rest)?;
+        let api = choose_api(&view, machine, &requested.rest)?;
         let access = Access::of_machine(self.profile(&view, machine.clone())?, credential);
-        let Some(wanted) = wanted else {
+        let Some(api) = api else {
             if !has_own_tokens(machine) {
                 return Err(GrantError::NoTarget);
             }
-            let scopes = requested.identity.iter();
             let access = Access {
                 until: client.credential_until,
-                scopes: scopes
-                    .filter(|scope| *scope != OauthScope::OfflineAccess)
-                    .collect(),
+                scopes: without(requested.identity, OauthScope::OfflineAccess),
                 asked: request.scopes.clone(),
                 ..access
             };
             return Ok(self.admit_machine(&view, access)??);
         };
-        let api = self.grant_scopes(&view, access.first_call(), wanted.or_all_scopes())??;
+        let api = self.grant_scopes(&view, access.first_call(), api.or_all_scopes())??;
         Ok(Access {
             api: Some(api),
             until: client.credential_until,

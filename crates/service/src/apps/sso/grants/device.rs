@@ -20,10 +20,7 @@ use quorid_oidc::{
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::{
-    create_grant,
-    error::{GrantError, GrantRefusal},
-};
+use super::error::{GrantError, GrantRefusal};
 use crate::{
     Caller, ServiceError, SessionUser,
     apps::sso::{
@@ -121,7 +118,7 @@ impl Sso<'_> {
         let account = ObjectSelector::AccountId(app.id);
         let operation = Operation::CreateToken { account, token };
         self.service
-            .propose_any(caller, Principal::Unauthenticated, None, operation)
+            .submit(caller, Principal::Unauthenticated, operation)
             .await?;
         let content = DeviceCode {
             client_id: app.registration.client_id.clone(),
@@ -150,9 +147,11 @@ impl Sso<'_> {
         self.service.passwords().check_delay(caller, target)?;
         let found = self.find_waiting_device(sso, code)?;
         if found.is_none() {
+            // The digest lets the counter recognize a repetition of the same wrong code.
+            let (_, secret) = derived_grant(sso, code.as_str().as_bytes());
             let guess = PresentedToken {
                 id: counter,
-                digest: derived_grant(sso, code.as_str().as_bytes()).1.digest(),
+                digest: secret.digest(),
             };
             self.service
                 .authenticator()
@@ -197,9 +196,7 @@ impl Sso<'_> {
         let pending = device.token.id;
         if !allow {
             let operation = Operation::NoteTokenUse { token: pending };
-            self.service
-                .propose_any(caller, principal, None, operation)
-                .await?;
+            self.service.submit(caller, principal, operation).await?;
             return Ok(());
         }
         let requested = OauthScopeSet::parse(device.token.label.as_str());
@@ -208,19 +205,11 @@ impl Sso<'_> {
             .for_device(pending);
         let (id, secret) = derived_grant(sso, device.token.digest.as_bytes());
         let api = api.map(LoginApi::access);
-        let lifetime_ms = self.grant_lifetime_ms(&device.app, &grant, api.iter())?;
-        let operation = create_grant(
-            user.account.id,
-            &device.app,
-            id,
-            &secret,
-            grant,
-            api,
-            lifetime_ms,
-        );
-        self.service
-            .propose_any(caller, principal, None, operation)
-            .await?;
+        let operation = Operation::CreateToken {
+            account: ObjectSelector::AccountId(user.account.id),
+            token: self.refreshable_grant(&device.app, (id, &secret), grant, api)?,
+        };
+        self.service.submit(caller, principal, operation).await?;
         self.service
             .logins()
             .app_visited(caller, user.account.id, &device.app, None);
@@ -249,10 +238,8 @@ impl Sso<'_> {
             // A refused request must not use up the code.
             self.target(client, request, active.token.apis())?;
             let operation = Operation::RedeemGrant { grant };
-            self.service
-                .propose_any(caller, Principal::Unauthenticated, None, operation)
-                .await
-                .map_err(|error| GrantError::of_proposal(error, GrantError::DeviceCode))?;
+            self.use_up(caller, operation, GrantError::DeviceCode)
+                .await?;
             return Ok(Redeemed {
                 scopes: OauthScopeSet::parse(&active.grant.scopes),
                 nonce: None,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorid_directory::{ApiAccess, CALLS_API, Operation, PresentedToken, Principal, TokenSecret};
+use quorid_directory::{ApiAccess, CALLS_API, Operation, PresentedToken, TokenSecret};
 use quorid_oidc::{ApiRequest, OauthScope, OauthScopeSet, SecretFromOauthClient};
 
 use super::{
@@ -70,7 +70,7 @@ impl Sso<'_> {
         let narrowed = narrow_api_scopes(client, request, &active, allowed)?;
         let mut api = self.api_of_grant(&active, allowed, narrowed, refused)?;
         if api.is_none() {
-            self.target(client, request, [].into_iter())?;
+            self.check_names_no_api(client, request)?;
         }
         if api.is_none() && !active.grant.further_apis.is_empty() {
             api = self.remaining_api(client, &active)?;
@@ -128,10 +128,8 @@ impl Sso<'_> {
             presented: presented.digest,
             next: next.digest(),
         };
-        self.service
-            .propose_any(caller, Principal::Unauthenticated, None, operation)
-            .await
-            .map_err(|error| GrantError::of_proposal(error, GrantError::RefreshToken))?;
+        self.use_up(caller, operation, GrantError::RefreshToken)
+            .await?;
         self.grant(&presented.id)
             .await?
             .map_err(|invalid| GrantError::RefreshToken(invalid.into()))

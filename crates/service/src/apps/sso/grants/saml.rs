@@ -6,9 +6,9 @@ pub(in crate::apps::sso) mod logout;
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    DirectoryObject, FeatureLevel, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector, Principal,
+    DirectoryObject, FeatureLevel, ID_TOKEN_LIFETIME, OauthAppGrant, ObjectSelector,
     SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE, SAML_STRICT, SUBJECT,
-    Subject, TokenId, is_app, levels::Level,
+    Subject, Time, TokenId, is_app, levels::Level,
 };
 use quorid_oidc::{AuthorizationRequest, SamlLogin};
 use quorid_saml::{
@@ -18,10 +18,10 @@ use quorid_saml::{
 
 use self::attributes::Attributes;
 pub(in crate::apps::sso) use self::attributes::preview;
-use super::{create_grant, error::GrantError};
+use super::{error::GrantError, grant_token};
 use crate::{
     Caller, ServiceError, SessionUser,
-    apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp, apps::to_sso_app},
+    apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp, access::expiry},
 };
 
 /// Reason why a user gets no assertion.
@@ -74,12 +74,8 @@ impl SsoApp {
 impl Sso<'_> {
     /// Finds an enabled SAML app by its entity id.
     pub fn saml_app(self, entity_id: &str) -> Result<Option<SsoApp>, ServiceError> {
-        Ok(self.enabled_saml_app(
-            self.service
-                .node
-                .read()?
-                .holder_of(SAML_ENTITY, entity_id)?,
-        ))
+        let view = self.service.node.read()?;
+        Ok(self.enabled_saml_app(view.holder_of(SAML_ENTITY, entity_id)?))
     }
 
     /// Finds an enabled SAML app by its id or username.
@@ -88,9 +84,7 @@ impl Sso<'_> {
     }
 
     fn enabled_saml_app(self, account: Option<DirectoryObject>) -> Option<SsoApp> {
-        let app = account
-            .filter(|account| is_app(account) && self.service.passwords().may_log_in(account))
-            .map(to_sso_app);
+        let app = self.enabled_app(account.filter(is_app));
         app.filter(|app| app.saml_entity().is_some())
     }
 
@@ -102,14 +96,12 @@ impl Sso<'_> {
         status: Status,
         message: &str,
     ) -> Result<String, ForbiddenCharacter> {
+        let login = request.saml.as_ref();
         let refusal = Refusal {
             id: &self.new_token_id(),
             issuer: &sso.issuer.url(METADATA_PATH),
             consumer: &request.target.redirect_uri,
-            request: request
-                .saml
-                .as_ref()
-                .and_then(|login| login.request_id.as_deref()),
+            request: login.and_then(|login| login.request_id.as_deref()),
             status,
             message,
             issued_at_ms: self.service.clock.now().0,
@@ -131,58 +123,36 @@ impl Sso<'_> {
             .saml_signing_key(app.account.text(SAML_KEY))
             .cloned()
             .ok_or(SamlError::NoKey)?;
-        let (account, seed) = (user.account.id, self.service.random_bytes::<16>());
+        let account = user.account.id;
+        let seed = self.service.random_bytes::<16>();
         let id = sso.derive_id("grant id", &seed);
-        let mut grant = OauthAppGrant::new(
-            app.id,
-            user.session,
-            request.scopes.to_string(),
-            user.logged_in,
-        );
+        let scopes = request.scopes.to_string();
+        let mut grant = OauthAppGrant::new(app.id, user.session, scopes, user.logged_in);
         grant.is_transient = saml.is_transient;
         let directory_level = self.service.node.read().and_then(|view| view.level());
         grant.indexes_session =
             directory_level.map_err(ServiceError::from)? >= FeatureLevel::SAFE_DEFAULTS;
-        let session_index = logout::session_index(
-            sso,
-            app.id,
-            id,
-            grant.indexes_session.then_some(user.session),
-        );
+        let indexed_session = grant.indexes_session.then_some(user.session);
+        let session_index = logout::session_index(sso, app.id, id, indexed_session);
         // Nobody gets the secret, so the grant gives no tokens.
-        let operation = create_grant(
-            account,
-            app,
-            id,
-            &sso.derive_secret("refresh token", &seed),
-            grant,
-            None,
-            None,
-        );
-        let principal = Principal::Token {
-            id: user.session,
-            account,
-        };
-        let proposed = self
-            .service
-            .propose_any(caller, principal, None, operation)
-            .await;
-        proposed.map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
+        let token = grant_token(app, id, &sso.derive_secret("refresh token", &seed), grant);
         let active = self
-            .grant(&id)
-            .await?
-            .map_err(|invalid| GrantError::Code(invalid.into()))?;
+            .store_grant(caller, (user.session, account), None, token)
+            .await?;
 
-        let (app_account, now_ms) = (&*active.app, self.service.clock.now().0);
+        let app_account = &*active.app;
+        let now_ms = self.service.clock.now().0;
         let attributes = Attributes::new(app_account, &active.user, &account);
         let claimed_until = active.profile.claimed_until(attributes.groups);
-        let access_until_ms = claimed_until.min(active.valid.admission.until).0;
-        let lifetime_end_ms = app_account
-            .texts(ID_TOKEN_LIFETIME)
-            .next()
-            .map(|_| now_ms + app.id_token_lifetime_ms);
-        let session = active.valid.session.as_ref();
-        let session_ends_ms = session.and_then(|session| Some(session.expires?.0));
+        // The app's session ends with the user's access, the user's session, or the app's own
+        // lifetime, whichever comes first.
+        let mut session_end = claimed_until.min(active.valid.admission.until);
+        if let Some(session) = &active.valid.session {
+            session_end = session_end.min(expiry(session));
+        }
+        if app_account.texts(ID_TOKEN_LIFETIME).next().is_some() {
+            session_end = session_end.min(Time(now_ms + app.id_token_lifetime_ms));
+        }
         let (format, name) = if saml.is_transient {
             (NameFormat::Transient, transient_name(sso, id))
         } else {
@@ -203,12 +173,7 @@ impl Sso<'_> {
             session: &session_index,
             authenticated_at_ms: user.logged_in.0,
             issued_at_ms: now_ms,
-            session_ends_ms: lifetime_end_ms
-                .into_iter()
-                .chain(session_ends_ms)
-                .chain([access_until_ms])
-                .min()
-                .filter(|limit| *limit < u64::MAX),
+            session_ends_ms: (session_end < Time::NEVER).then_some(session_end.0),
         };
         let response = assertion.response();
         let sign = move || response.sign(&certificate, |message| key.signature(message));

@@ -83,15 +83,8 @@ impl Sso<'_> {
             actors: subject.actors.into_iter().chain([actor.clone()]).collect(),
             ..subject
         };
-        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
-        self.service.audit().token_issued(
-            caller,
-            "exchange_token",
-            client,
-            access.profile.account(),
-            &claims,
-        );
-        Ok(response)
+        self.issue_audited_token(caller, sso, client, &access, "exchange_token")
+            .await
     }
 }
 

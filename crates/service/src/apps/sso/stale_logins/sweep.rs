@@ -36,6 +36,7 @@ pub(super) struct Sweep {
     rows_since_stored: usize,
 }
 
+/// Progress of the visit to one group's members.
 struct Walk {
     /// Revision of the earliest change that needs this walk.
     cause: Revision,
@@ -166,25 +167,17 @@ impl Sweep {
     ) -> Result<(), Fault> {
         let mut rows = 0;
         while rows < STEP_ROWS
-            && let Some((group, walk)) = self.next_walk()
+            && let Some((group, mut walk)) = self.next_walk()
         {
             let step = view.members_step(&group, walk.after.as_ref(), STEP_ROWS - rows)?;
             rows += 1 + step.members.len();
             for membership in step.members {
-                self.add(
-                    Concerned::member(membership.kind, membership.member),
-                    walk.cause,
-                    accounts,
-                );
+                let member = Concerned::member(membership.kind, membership.member);
+                self.add(member, walk.cause, accounts);
             }
             if step.next.is_some() {
-                self.walks.insert(
-                    group,
-                    Walk {
-                        after: step.next,
-                        ..walk
-                    },
-                );
+                walk.after = step.next;
+                self.walks.insert(group, walk);
             } else if let Some(cause) = walk.again {
                 self.add(Concerned::Members(group), cause, accounts);
             }

@@ -24,6 +24,7 @@ use crate::{
     apps::sso::{CurrentIssuer, Issuer, Sso, SsoApp},
 };
 
+/// Purpose under which a logout is encrypted.
 const PURPOSE: &str = "SAML logout";
 /// Maximum size of a logout as JSON. Encrypted, it must fit into a cookie.
 const BYTES_MAX: usize = 2_800;
@@ -47,6 +48,7 @@ pub struct SamlLogout {
     pub is_from_console: bool,
 }
 
+/// An app that must be told of the logout. All ids are text.
 #[derive(Debug, Serialize, Deserialize)]
 struct Participant {
     app: String,
@@ -57,6 +59,7 @@ struct Participant {
     name: Option<String>,
 }
 
+/// The `LogoutRequest` that has begun the logout: the ids of its app and of the request.
 #[derive(Debug, Serialize, Deserialize)]
 struct Origin {
     app: String,
@@ -135,9 +138,10 @@ impl Sso<'_> {
         if let Err(why) = request.check(url, self.service.clock.now().0) {
             return Ok(Err(why));
         }
-        let named = named_sessions(&self.service.node.read()?, sso, app, request)?.into_iter();
-        let own = named.filter_map(|(owner, session)| (owner == app.id).then_some(session));
-        Ok(Ok(own.collect()))
+        let sessions = named_sessions(&self.service.node.read()?, sso, app, request)?.into_iter();
+        // An app may end only the sessions whose index it has received itself.
+        let own = sessions.filter(|(recipient, _)| *recipient == app.id);
+        Ok(Ok(own.map(|(_, session)| session).collect()))
     }
 
     /// Whether a session that a request names is active, whoever has sent the request.
@@ -180,24 +184,21 @@ impl Sso<'_> {
         let mut tokens = view.tokens_of(&session.account)?;
         tokens.sort_by_key(|token| token.created.time);
         // An app's session comes from its latest login.
-        let latest: BTreeMap<_, _> = tokens
-            .into_iter()
-            .filter_map(|token| {
-                let grant = token.grant.filter(|grant| grant.session == session.id)?;
-                Some((grant.app, (token.id, grant)))
-            })
-            .collect();
+        let mut latest = BTreeMap::new();
+        for token in tokens {
+            if let Some(grant) = token.grant
+                && grant.session == session.id
+            {
+                latest.insert(grant.app, (token.id, grant));
+            }
+        }
         for (id, grant) in latest.into_values() {
             let app_id = grant.app.to_string();
             let is_saml = view
                 .object(&grant.app)?
                 .is_some_and(|app| !app.values(SAML_ENTITY).is_empty());
-            if !is_saml
-                || logout
-                    .origin
-                    .as_ref()
-                    .is_some_and(|origin| origin.app == app_id)
-            {
+            let has_begun_logout = matches!(&logout.origin, Some(origin) if origin.app == app_id);
+            if !is_saml || has_begun_logout {
                 continue;
             }
             let app = self.saml_app_named(&ObjectSelector::AccountId(grant.app))?;
@@ -259,20 +260,15 @@ impl Sso<'_> {
         sso: &CurrentIssuer,
         logout: &mut SamlLogout,
     ) -> Result<Option<Signed>, ServiceError> {
-        let Some(Origin {
-            app,
-            request,
-            relay_state,
-        }) = logout.origin.take()
-        else {
+        let Some(origin) = logout.origin.take() else {
             return Ok(None);
         };
         let content = Content::Response {
-            request,
-            relay_state,
+            request: origin.request,
+            relay_state: origin.relay_state,
             status: logout.status(),
         };
-        match self.saml_app_by_id(&app)? {
+        match self.saml_app_by_id(&origin.app)? {
             Some(app) => self.sign_logout(caller, sso, &app, content).await,
             None => Ok(None),
         }
@@ -281,8 +277,7 @@ impl Sso<'_> {
     /// Encrypts a logout for a cookie.
     #[must_use]
     pub fn seal_logout(self, sso: &Issuer, logout: &SamlLogout) -> String {
-        sso.secret
-            .seal(PURPOSE, self.service.random_bytes(), &logout.to_json())
+        self.seal(sso, PURPOSE, &logout.to_json())
     }
 
     /// Decrypts the logout in a cookie.
@@ -304,6 +299,7 @@ impl Sso<'_> {
         app: &SsoApp,
         content: Content,
     ) -> Result<Option<Signed>, ServiceError> {
+        // An app may have a second URL, which receives the responses.
         let mut urls = app.account.texts(SAML_LOGOUT_URL);
         let url = match content {
             Content::Request { .. } => urls.next(),
@@ -339,13 +335,18 @@ pub(super) fn session_index(
     session: Option<TokenId>,
 ) -> String {
     match session {
-        Some(session) => format!("_{grant}_{}", mask(sso, app, grant, session)),
+        Some(session) => format!("_{grant}_{}", mask_session_id(sso, app, grant, session)),
         None => format!("_{grant}"),
     }
 }
 
 /// Masks or unmasks a session id by XOR, so that apps cannot use it to correlate their users.
-fn mask(sso: &CurrentIssuer, app: ObjectId, grant: TokenId, session: TokenId) -> TokenId {
+fn mask_session_id(
+    sso: &CurrentIssuer,
+    app: ObjectId,
+    grant: TokenId,
+    session: TokenId,
+) -> TokenId {
     let key = sso
         .secret
         .derive("SessionIndex", format!("{app} {grant}").as_bytes());
@@ -362,6 +363,7 @@ fn named_sessions(
 ) -> Result<Vec<(ObjectId, AccountToken)>, Fault> {
     let mut sessions = Vec::new();
     for index in &request.sessions {
+        // The format is `_GRANT` or `_GRANT_SESSION`; see `session_index`.
         let mut ids = index.split('_').skip(1).map_while(|id| id.parse().ok());
         let Some(id) = ids.next() else {
             continue;
@@ -370,9 +372,10 @@ fn named_sessions(
             let session = view.token(&grant.session)?;
             sessions.extend(session.map(|session| (grant.app, session)));
         } else if let Some(masked) = ids.next()
-            && let Some(session) = view.token(&mask(sso, app.id, id, masked))?
+            && let Some(session) = view.token(&mask_session_id(sso, app.id, id, masked))?
         {
-            // The mask does not authenticate the index. A session keeps one grant of each app.
+            // The grant is gone, and anybody can forge a masked id. So accept the session only if
+            // it has another grant of this app: a session keeps one for each of its apps.
             let tokens = view.tokens_of(&session.account)?;
             let mut grants = tokens.iter().filter_map(|token| token.grant.as_ref());
             if grants.any(|grant| grant.app == app.id && grant.session == session.id) {
