@@ -34,8 +34,8 @@ impl Frontend {
         certificates.authorize_checks(caller).await?;
         let cluster_report = self.all_servers_within(age_max).await?;
         let report = cluster_report.site();
-        let sso = self.issuer();
-        let url = sso.as_ref().map(|sso| sso.issuer.clone());
+        let issuer = self.issuer();
+        let url = issuer.as_ref().map(|issuer| issuer.issuer.clone());
         let servers = cluster_report
             .members
             .iter()
@@ -118,7 +118,7 @@ impl Frontend {
                 || stored
                     .acme
                     .is_some_and(|acme| !acme.settings.email.is_empty()),
-            has_name: sso.is_some_and(|sso| !sso.appearance.name.is_empty()),
+            has_name: issuer.is_some_and(|issuer| !issuer.appearance.name.is_empty()),
             has_users: users.len() > 1,
             has_apps,
             sources: self.service.sources().stored()?,

@@ -25,7 +25,7 @@ impl Frontend {
         // The link omits the default HTTPS port, as browsers do.
         let issuer = self.issuer();
         let address = match &issuer {
-            Some(sso) if self.console_follows_issuer => sso.issuer.authority(),
+            Some(issuer) if self.console_follows_issuer => issuer.issuer.authority(),
             Some(_) | None => &*self.console_address,
         };
         let address = format!("{address}/").replacen(":443/", "/", 1);
@@ -41,8 +41,8 @@ impl Frontend {
     /// URL for an email, of the page with this path below the console.
     pub fn emailed_page(&self, path: &str) -> String {
         match self.issuer() {
-            Some(sso) if self.has_default_console_address => {
-                sso.issuer.url(&format!("/console/{path}"))
+            Some(issuer) if self.has_default_console_address => {
+                issuer.issuer.url(&format!("/console/{path}"))
             }
             Some(_) | None => self.console_link(path),
         }
@@ -52,7 +52,7 @@ impl Frontend {
     #[must_use]
     pub fn url(&self) -> Option<String> {
         match self.issuer() {
-            Some(sso) if self.shared.fallback.has_url => Some(sso.issuer.to_string()),
+            Some(issuer) if self.shared.fallback.has_url => Some(issuer.issuer.to_string()),
             Some(_) | None => self.shared.url.clone(),
         }
     }
@@ -61,7 +61,7 @@ impl Frontend {
     #[must_use]
     pub fn issuer(&self) -> Option<Arc<Issuer>> {
         match self.service.sso().availability().ok()? {
-            SsoAvailability::Ready(sso) => Some(sso),
+            SsoAvailability::Ready(issuer) => Some(issuer),
             SsoAvailability::Off | SsoAvailability::SecretMissing => None,
         }
     }

@@ -208,8 +208,9 @@ impl Frontend {
             // Otherwise an admin could have the stored password sent to a server of their own.
             let kept = stored.filter(|stored| {
                 source.urls.iter().all(|url| stored.urls.contains(url))
-                    && (&stored.bind_dn, &stored.ca, stored.without_tls)
-                        == (&source.bind_dn, &source.ca, source.without_tls)
+                    && stored.bind_dn == source.bind_dn
+                    && stored.ca == source.ca
+                    && stored.without_tls == source.without_tls
             });
             let found = self.secret(&request.bind_password, kept.map(|kept| kept.secret))?;
             let why = "the bind password is missing; enter it again when you change the URL, CA or bind DN";

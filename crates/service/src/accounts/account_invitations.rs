@@ -225,11 +225,11 @@ fn outcomes(
     accounts: &[ObjectSelector],
     obstacle: impl Fn(&DirectoryObject) -> Result<Option<InvitationObstacle>, Fault>,
 ) -> Result<Vec<InvitationOutcome>, Fault> {
-    let outcome = |named: &ObjectSelector| {
-        let Ok(account) = view.find(named)? else {
+    let outcome = |selector: &ObjectSelector| {
+        let Ok(account) = view.find(selector)? else {
             return Ok(InvitationOutcome {
                 account: None,
-                login_name: selector_text(named),
+                login_name: selector_text(selector),
                 obstacle: Some(InvitationObstacle::NotFound),
             });
         };
@@ -243,8 +243,8 @@ fn outcomes(
 }
 
 /// The name or the id in a selector.
-pub(crate) fn selector_text(named: &ObjectSelector) -> String {
-    match named {
+pub(crate) fn selector_text(selector: &ObjectSelector) -> String {
+    match selector {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => id.to_string(),
         ObjectSelector::Username(name) => name.to_string(),
         ObjectSelector::GroupName(name) => name.to_string(),

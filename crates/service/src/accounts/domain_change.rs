@@ -31,21 +31,21 @@ impl Accounts<'_> {
     /// Whether the account has no credentials because the domain change invalidated its passkeys,
     /// which its invitation will explain.
     pub fn awaits_reinvitation(self, id: &ObjectId) -> Result<bool, Fault> {
-        let Some(sso) = self.moved_issuer() else {
+        let Some(issuer) = self.moved_issuer() else {
             return Ok(false);
         };
         let view = self.service.node.read()?;
         let account = view.object(id)?;
         Ok(account.is_some_and(|account| !has_credential(&account))
-            && has_lost_passkeys(&view, &sso, id)?)
+            && has_lost_passkeys(&view, &issuer, id)?)
     }
 
     /// Returns the issuer if its host has ever changed.
     pub(super) fn moved_issuer(self) -> Option<Arc<Issuer>> {
-        let Ok(SsoAvailability::Ready(sso)) = self.service.sso().availability() else {
+        let Ok(SsoAvailability::Ready(issuer)) = self.service.sso().availability() else {
             return None;
         };
-        sso.domain_change().is_some().then_some(sso)
+        issuer.domain_change().is_some().then_some(issuer)
     }
 }
 
@@ -53,7 +53,7 @@ impl Accounts<'_> {
 /// earlier version.
 pub(super) fn is_locked_out(
     view: &ReadView,
-    sso: &Issuer,
+    issuer: &Issuer,
     account: &DirectoryObject,
 ) -> Result<bool, Fault> {
     let passkey = SecondFactorKind::Passkey;
@@ -61,17 +61,17 @@ pub(super) fn is_locked_out(
     let mut kinds = tokens.iter().filter_map(|token| token.second_factor());
     Ok(account.texts(SECOND_FACTORS).eq([passkey.as_str()])
         && kinds.all(|kind| kind == passkey)
-        && former_passkey_changes(view, sso, &account.id)?.is_some())
+        && former_passkey_changes(view, issuer, &account.id)?.is_some())
 }
 
 /// Whether passkeys for a former host were removed from the account, and it has never had a passkey
 /// for the current host.
 pub(super) fn has_lost_passkeys(
     view: &ReadView,
-    sso: &Issuer,
+    issuer: &Issuer,
     account: &ObjectId,
 ) -> Result<bool, Fault> {
-    let changes = former_passkey_changes(view, sso, account)?;
+    let changes = former_passkey_changes(view, issuer, account)?;
     Ok(changes.is_some_and(|changes| changes.iter().any(|change| !change.created)))
 }
 
@@ -79,10 +79,10 @@ pub(super) fn has_lost_passkeys(
 /// the current host.
 fn former_passkey_changes(
     view: &ReadView,
-    sso: &Issuer,
+    issuer: &Issuer,
     account: &ObjectId,
 ) -> Result<Option<Vec<TokenEffect>>, Fault> {
-    let moved_at = sso.first_at_host();
+    let moved_at = issuer.first_at_host();
     if !has_history_since(view, moved_at)? {
         return Ok(None);
     }
@@ -92,7 +92,7 @@ fn former_passkey_changes(
         if record.stamp.time < moved_at {
             return Ok(Some(changes));
         }
-        let is_at_present_host = sso.passkey_host(record.stamp.time) == sso.issuer.host();
+        let is_at_present_host = issuer.passkey_host(record.stamp.time) == issuer.issuer.host();
         for token in record.tokens {
             if token.purpose != TokenPurpose::SecondFactor(SecondFactorKind::Passkey) {
                 continue;

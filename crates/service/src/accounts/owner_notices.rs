@@ -59,13 +59,13 @@ impl Accounts<'_> {
             // During an election, this server keeps its position, because it may win.
             Ok(()) | Err(_) => return Ok((notices, seen)),
         }
-        let sso = self.moved_issuer();
+        let issuer = self.moved_issuer();
         let view = self.service.node.read()?;
         let mut next = view.revision()?;
         let mut remaining = SCAN_STEP_MAX;
         view.changes(seen, |revision, record| {
             if let Some(record) = record.object() {
-                notices.extend(notices_of(&view, sso.as_deref(), revision, record)?);
+                notices.extend(notices_of(&view, issuer.as_deref(), revision, record)?);
             }
             remaining -= 1;
             if remaining == 0 {
@@ -79,7 +79,7 @@ impl Accounts<'_> {
 
 fn notices_of(
     view: &ReadView,
-    sso: Option<&Issuer>,
+    issuer: Option<&Issuer>,
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
@@ -108,8 +108,8 @@ fn notices_of(
     // The password was of no use without a working second factor, and the invitation that follows
     // explains the move.
     if change == Some(CredentialChange::PasswordRemoved)
-        && let Some(sso) = sso
-        && is_locked_out(view, sso, &account)?
+        && let Some(issuer) = issuer
+        && is_locked_out(view, issuer, &account)?
     {
         change = None;
     }

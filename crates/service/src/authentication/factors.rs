@@ -131,7 +131,7 @@ impl Factors<'_> {
     pub(crate) async fn readable_account(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         consistency: ReadConsistency,
     ) -> Result<DirectoryObject, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
@@ -140,7 +140,7 @@ impl Factors<'_> {
             None => Some(self.service.authenticator().authenticate(caller).await?),
         };
         let view = self.service.node.read()?;
-        let account = or_rejected(&view, view.find(named)?)?;
+        let account = or_rejected(&view, view.find(selector)?)?;
         if let Some(reader) = reader.filter(|reader| reader.account() != Some(account.id))
             && usable_roles(caller, &view, &reader)?.is_empty()
         {
@@ -157,10 +157,10 @@ impl Factors<'_> {
     pub async fn list(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<AccountSecondFactors>, ServiceError> {
-        let account = self.readable_account(caller, named, consistency).await?;
+        let account = self.readable_account(caller, selector, consistency).await?;
         let view = self.service.node.read()?;
         let mut tokens = view.tokens_at(&account.id, None)?;
         tokens.sort_by_key(|token| token.created.time);
@@ -189,9 +189,12 @@ impl Factors<'_> {
         user: &ObjectId,
         sends_email: bool,
     ) -> Result<WorkingMethods, ServiceError> {
-        let sso = self.issuer().ok().filter(|sso| sso.relying_party().is_ok());
+        let issuer = self
+            .issuer()
+            .ok()
+            .filter(|issuer| issuer.relying_party().is_ok());
         let support = LoginSupport {
-            passkey_host: sso.as_ref().map(|sso| sso.issuer.host()),
+            passkey_host: issuer.as_ref().map(|issuer| issuer.issuer.host()),
             sends_email,
         };
         let view = self.service.node.read()?;
@@ -225,12 +228,12 @@ impl Factors<'_> {
     pub async fn reset(
         self,
         caller: &Caller,
-        named: ObjectSelector,
+        selector: ObjectSelector,
         request: Option<RequestId>,
     ) -> Result<AtRevision<SecondFactorReset>, ServiceError> {
         const WHAT: &str = "resetting MFA";
         self.service.refresh_permissions(caller).await?;
-        let found = self.service.node.read()?.find(&named)?;
+        let found = self.service.node.read()?.find(&selector)?;
         let action = found.as_ref().ok().map(Action::ChangeFactors);
         let principal = self
             .service
@@ -239,7 +242,7 @@ impl Factors<'_> {
             .await?;
         let by = principal.actor();
         let operation = Operation::RemoveFactors {
-            account: named,
+            account: selector,
             factor: None,
         };
         self.service.check_before_proposal(caller, request).await?;

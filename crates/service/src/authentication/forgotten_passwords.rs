@@ -70,7 +70,7 @@ impl Passwords<'_> {
     pub async fn create_reset_email(
         self,
         caller: &Caller,
-        named: &str,
+        name: &str,
     ) -> Result<Option<PasswordResetLinkEmail>, ServiceError> {
         let rate_limiter = &self.state.reset_rate_limiter;
         // For client addresses that many users share, only the limit of password links for each
@@ -87,7 +87,7 @@ impl Passwords<'_> {
         let view = self.service.node.read()?;
         let gets_email =
             |account: &DirectoryObject| self.may_log_in(account) && !account.text(MAIL).is_empty();
-        let found = find_by_any_name(&view, named)?.filter(gets_email);
+        let found = find_by_any_name(&view, name)?.filter(gets_email);
         drop(view);
         let (id, secret) = self.service.tokens().generate();
         let Some(account) = found else {

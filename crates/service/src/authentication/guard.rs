@@ -44,7 +44,7 @@ use crate::{Caller, ServiceError, accounts::account_invitations::selector_text};
 /// Attempt of a client to log in to an account.
 pub(crate) struct LoginAttempt<'a> {
     pub(crate) caller: &'a Caller,
-    pub(crate) named: &'a ObjectSelector,
+    pub(crate) selector: &'a ObjectSelector,
     /// Account to which the client tries to log in. None if the account does not exist.
     pub(crate) account: Option<&'a DirectoryObject>,
     /// Passwords that the client sent for the login. One of them must match.
@@ -69,14 +69,14 @@ pub(crate) enum PasswordCheckResult {
 
 impl LoginAttempt<'_> {
     pub(crate) fn target(&self) -> LoginTarget {
-        LoginTarget::new(self.named, self.account)
+        LoginTarget::new(self.selector, self.account)
     }
 
     /// Username that the client claims, for the server's log.
     fn username(&self) -> String {
         match self.account {
             Some(account) => account.username().to_owned(),
-            None => selector_text(self.named),
+            None => selector_text(self.selector),
         }
     }
 }

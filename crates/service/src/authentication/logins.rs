@@ -185,11 +185,11 @@ impl<'a> Authenticator<'a> {
         password: &ClearTextPassword,
     ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
-        let named = ObjectSelector::Username(username.clone());
+        let selector = ObjectSelector::Username(username.clone());
         let found = find_by_username_or_alias(&view, username)?;
         let attempt = LoginAttempt {
             caller,
-            named: &named,
+            selector: &selector,
             account: found.as_ref(),
             passwords: &[password],
             verifier: None,

@@ -69,7 +69,7 @@ impl Passwords<'_> {
         drop(view);
         let attempt = LoginAttempt {
             caller,
-            named: account,
+            selector: account,
             account: found.as_ref().ok(),
             passwords: &[&password],
             verifier: verifier.clone(),

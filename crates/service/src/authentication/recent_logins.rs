@@ -117,12 +117,12 @@ impl<'a> Logins<'a> {
     pub async fn recent(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<RecentLogins>, ServiceError> {
         let service = self.service;
         service.wait_until_fresh(caller, consistency).await?;
-        let reader = self.authorize(caller, named).await?;
+        let reader = self.authorize(caller, selector).await?;
         let (others, missing_servers) = self.ask_others(Some(reader.account)).await;
         let now = service.clock.now();
         let mut all = self.table().of_account(&reader.account, now);
@@ -193,10 +193,10 @@ impl<'a> Logins<'a> {
     pub(crate) async fn authorize(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
     ) -> Result<LoginReader, ServiceError> {
         let service = self.service;
-        let found = service.node.read()?.find(named)?;
+        let found = service.node.read()?.find(selector)?;
         let permissions = service.permissions();
         let mut principal = None;
         if caller.has_login() {

@@ -185,8 +185,8 @@ impl Sessions<'_> {
         caller: &Caller,
         account: &ObjectId,
     ) -> Result<Vec<AccountToken>, ServiceError> {
-        let named = ObjectSelector::AccountId(*account);
-        let reader = self.service.logins().authorize(caller, &named).await?;
+        let selector = ObjectSelector::AccountId(*account);
+        let reader = self.service.logins().authorize(caller, &selector).await?;
         let now = self.service.clock.now();
         let view = self.service.node.read()?;
         let mut sessions = Vec::new();

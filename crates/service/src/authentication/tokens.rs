@@ -181,7 +181,7 @@ impl Tokens<'_> {
     ) -> Result<AtRevision<ListPage<TokenWithUsername, ApiTokenCursor>>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let found = match owner {
-            Some(named) => Some(self.service.node.read()?.find(named)?),
+            Some(selector) => Some(self.service.node.read()?.find(selector)?),
             None => None,
         };
         // Clients that may read the change history of an account may also list its access tokens.
@@ -273,7 +273,7 @@ impl Tokens<'_> {
         const WHAT: &str = "revoking a token";
         let view = self.service.node.read()?;
         let account = match tokens {
-            TokenSelector::AllOfAccount(named) => view.find(named)?.ok(),
+            TokenSelector::AllOfAccount(selector) => view.find(selector)?.ok(),
             TokenSelector::Id(id) => match view.token(id)? {
                 Some(token) => view.object(&token.account)?,
                 None => None,

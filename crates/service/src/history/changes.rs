@@ -519,21 +519,21 @@ impl History<'_> {
     /// kept.
     fn resolve_id(
         self,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
     ) -> Result<Result<ObjectId, Rejection>, ServiceError> {
         let view = self.service.node.read()?;
-        let missing = match view.find(named)? {
+        let missing = match view.find(selector)? {
             Ok(object) => return Ok(Ok(object.id)),
             Err(missing) => missing,
         };
-        if let Ok(tombstone) = view.find_deleted(named)? {
+        if let Ok(tombstone) = view.find_deleted(selector)? {
             return Ok(Ok(tombstone.object.id));
         }
-        let (ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) = named else {
+        let (ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) = selector else {
             return Ok(Err(missing));
         };
         let last = last_record_of_deleted(&view, id)?;
-        let existed = last.is_some_and(|(_, record)| record.kind == named.kind());
+        let existed = last.is_some_and(|(_, record)| record.kind == selector.kind());
         Ok(existed.then_some(*id).ok_or(missing))
     }
 

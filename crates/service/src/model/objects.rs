@@ -200,21 +200,21 @@ impl<'a> Objects<'a> {
     pub fn delete(
         self,
         caller: &'a Caller,
-        removal: DeleteRequest,
+        deletion: DeleteRequest,
     ) -> BoxFuture<'a, Result<AtRevision<VisibleObject>, ServiceError>> {
         Box::pin(async move {
             self.service
-                .check_before_proposal(caller, removal.request)
+                .check_before_proposal(caller, deletion.request)
                 .await?;
-            if removal.target.kind() == ObjectKind::Group {
-                return self.service.groups().delete(caller, removal).await;
+            if deletion.target.kind() == ObjectKind::Group {
+                return self.service.groups().delete(caller, deletion).await;
             }
             let claim = AccountChangeToAuthorize {
-                account: &removal.target,
-                current_password: removal.current_password.as_ref(),
+                account: &deletion.target,
+                current_password: deletion.current_password.as_ref(),
                 edits: None,
                 change: &PasswordChange::Keep,
-                request: removal.request,
+                request: deletion.request,
             };
             let authorization = self
                 .service
@@ -225,8 +225,8 @@ impl<'a> Objects<'a> {
                 .permissions()
                 .propose_account_change(caller, &claim, authorization.principal, || {
                     Operation::Delete {
-                        target: removal.target.clone(),
-                        expected_version: removal.expected_version,
+                        target: deletion.target.clone(),
+                        expected_version: deletion.expected_version,
                     }
                 })
                 .await
@@ -238,12 +238,12 @@ impl<'a> Objects<'a> {
     pub async fn get(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         with_groups: bool,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ObjectWithParentGroups>, ServiceError> {
         let (view, visibility) = self.service.authorize_reader(caller, consistency).await?;
-        let object = find_existing(&view, &visibility, named)?;
+        let object = find_existing(&view, &visibility, selector)?;
         let mut result = ObjectWithParentGroups {
             shown: visibility.show(object).with_references(&view)?,
             groups: Vec::new(),
@@ -290,9 +290,9 @@ impl<'a> Objects<'a> {
 pub(crate) fn find_existing(
     view: &ReadView,
     visibility: &Visibility,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<DirectoryObject, ServiceError> {
-    or_rejected(view, visibility.find(view, named)?)
+    or_rejected(view, visibility.find(view, selector)?)
 }
 
 /// Converts a rejection by the state in `view` to the error for the client.

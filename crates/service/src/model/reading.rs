@@ -269,8 +269,8 @@ impl Reader {
     }
 
     /// Returns an account or group by its id or name, if it exists.
-    pub fn find(&self, named: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
-        let found = self.visibility.find(&self.view, named)?.ok();
+    pub fn find(&self, selector: &ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError> {
+        let found = self.visibility.find(&self.view, selector)?.ok();
         Ok(found.map(|object| self.visibility.redact(&object).into_owned()))
     }
 

@@ -313,7 +313,7 @@ impl Permissions<'_> {
         let passwords: Vec<_> = [current, new].into_iter().flatten().collect();
         let verified = self.service.passwords().verify_password(LoginAttempt {
             caller,
-            named: claim.account,
+            selector: claim.account,
             account: Some(account),
             passwords: &passwords,
             verifier,
@@ -378,7 +378,7 @@ impl Permissions<'_> {
                 .passwords()
                 .verify_password(LoginAttempt {
                     caller,
-                    named: claim.account,
+                    selector: claim.account,
                     account,
                     passwords: &[password],
                     verifier: None,

@@ -166,9 +166,9 @@ impl Visibility {
     pub(crate) fn find(
         &self,
         view: &ReadView,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        named.find_in(view, |id| self.object(view, id))
+        selector.find_in(view, |id| self.object(view, id))
     }
 
     /// Reads an object with all its attributes; `None` if it is hidden.

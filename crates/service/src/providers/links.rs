@@ -39,13 +39,13 @@ impl Providers<'_> {
     pub async fn links(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<Vec<ShownLink>>, ServiceError> {
         let account = self
             .service
             .factors()
-            .readable_account(caller, named, consistency)
+            .readable_account(caller, selector, consistency)
             .await?;
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
@@ -73,13 +73,13 @@ impl Providers<'_> {
     pub async fn unlink(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         provider: ObjectId,
     ) -> Result<(), ServiceError> {
         let account = self
             .service
             .factors()
-            .readable_account(caller, named, ReadConsistency::Linearizable)
+            .readable_account(caller, selector, ReadConsistency::Linearizable)
             .await?;
         let principal = self
             .service

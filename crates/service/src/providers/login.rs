@@ -139,13 +139,13 @@ impl Providers<'_> {
     #[must_use]
     pub fn attempt(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         sealed: &str,
         long_next: String,
         state: &str,
     ) -> Option<Attempt> {
         let mut attempt: Attempt =
-            serde_json::from_slice(&sso.secret.open(ATTEMPT_LABEL, sealed)?).ok()?;
+            serde_json::from_slice(&issuer.secret.open(ATTEMPT_LABEL, sealed)?).ok()?;
         if let Some(expected) = attempt.next_digest.take() {
             if digest(&long_next) != expected {
                 return None;

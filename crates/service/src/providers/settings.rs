@@ -109,7 +109,7 @@ impl Providers<'_> {
             .permissions()
             .authorize_admin(caller, MANAGING)
             .await?;
-        let sso = self.issuer()?;
+        let issuer = self.issuer()?;
         settings.complete();
         let mut edits = edits(&settings)?;
         settings.check()?;
@@ -166,7 +166,7 @@ impl Providers<'_> {
             let step = Step::SetSecret {
                 provider: saved.value.object.id,
                 token,
-                secret: service.sso().encrypt(&sso, SECRET, secret.as_bytes()),
+                secret: service.sso().encrypt(&issuer, SECRET, secret.as_bytes()),
             };
             self.propose(caller, admin, step).await?;
         }

@@ -35,7 +35,7 @@ impl Providers<'_> {
     /// Verifies the token of a workload. Returns the id of the credential.
     pub(crate) async fn verify_workload(
         self,
-        sso: &Issuer,
+        issuer: &Issuer,
         service: &DirectoryObject,
         token: &WorkloadToken<'_>,
     ) -> Result<String, GrantError> {
@@ -51,7 +51,7 @@ impl Providers<'_> {
                 continue;
             }
             let verify =
-                |keys: &_| token.verify(settings, keys, &sso.issuer, self.service.clock.now().0);
+                |keys: &_| token.verify(settings, keys, &issuer.issuer, self.service.clock.now().0);
             let source = Source::Provider(&workload.provider);
             match self.with_keys(source, verify).await {
                 Ok(_) => return Ok(workload.id()),

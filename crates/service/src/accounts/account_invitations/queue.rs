@@ -72,11 +72,11 @@ impl AccountInvitations<'_> {
             secrets.push(secret);
         }
         self.propose(InvitationStep::Issue(links.clone())).await?;
-        let sso = self.service.accounts().moved_issuer();
+        let issuer = self.service.accounts().moved_issuer();
         let view = self.service.node.read()?;
         let mut emails = Vec::new();
         for (link, secret) in links.iter().zip(&secrets) {
-            emails.extend(email(&view, sso.as_deref(), link, secret)?);
+            emails.extend(email(&view, issuer.as_deref(), link, secret)?);
         }
         Ok(emails)
     }
@@ -94,7 +94,7 @@ impl AccountInvitations<'_> {
 
 fn email(
     view: &ReadView,
-    sso: Option<&Issuer>,
+    issuer: Option<&Issuer>,
     link: &InvitationLink,
     secret: &TokenSecret,
 ) -> Result<Option<InvitationEmail>, Fault> {
@@ -113,7 +113,7 @@ fn email(
         link: link.id,
         code: secret.text(link.id),
         expires,
-        occasion: occasion(view, sso, &invitation)?,
+        occasion: occasion(view, issuer, &invitation)?,
         recipient: Recipient {
             address: invitation.address,
             ..Recipient::new(&account)
@@ -123,18 +123,18 @@ fn email(
 
 fn occasion(
     view: &ReadView,
-    sso: Option<&Issuer>,
+    issuer: Option<&Issuer>,
     invitation: &AccountInvitation,
 ) -> Result<InvitationOccasion, Fault> {
-    let Some((sso, change)) = sso.zip(sso.and_then(Issuer::domain_change)) else {
+    let Some((issuer, change)) = issuer.zip(issuer.and_then(Issuer::domain_change)) else {
         return Ok(InvitationOccasion::NewAccount);
     };
-    if has_lost_passkeys(view, sso, &invitation.account)? {
+    if has_lost_passkeys(view, issuer, &invitation.account)? {
         return Ok(InvitationOccasion::LoginMoved(change));
     }
     for id in &invitation.links {
         let link = view.token(id)?;
-        if link.is_some_and(|link| sso.passkey_host(link.created.time) == change.from) {
+        if link.is_some_and(|link| issuer.passkey_host(link.created.time) == change.from) {
             return Ok(InvitationOccasion::LinkMoved(change));
         }
     }

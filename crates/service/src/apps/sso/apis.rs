@@ -279,11 +279,11 @@ pub(super) fn named_api(
     client: &DirectoryObject,
     request: &ApiRequest,
 ) -> Result<Option<DirectoryObject>, GrantError> {
-    let mut named = named_apis(view, client, request)?;
-    if named.len() > 1 {
+    let mut apis = named_apis(view, client, request)?;
+    if apis.len() > 1 {
         return Err(GrantError::NoTarget);
     }
-    Ok(named.pop())
+    Ok(apis.pop())
 }
 
 /// Returns the APIs that a request names by URL or by name. Each must be in the client's
@@ -299,7 +299,7 @@ fn named_apis(
         Err(error) if is_strict => return Err(error.clone().into()),
         Ok(_) | Err(_) => &[],
     };
-    let mut named: Vec<DirectoryObject> = Vec::new();
+    let mut apis: Vec<DirectoryObject> = Vec::new();
     for target in targets {
         let api = match view.holder_of(API_ADDRESS, target)? {
             None if !is_strict => continue,
@@ -311,11 +311,11 @@ fn named_apis(
         };
         let api = api.filter(|api| is_api(api) && called_apis(client).any(|id| id == api.id));
         let api = api.ok_or_else(|| GrantError::UnknownTarget(target.clone()))?;
-        if named.iter().all(|earlier| earlier.id != api.id) {
-            named.push(api);
+        if apis.iter().all(|earlier| earlier.id != api.id) {
+            apis.push(api);
         }
     }
-    Ok(named)
+    Ok(apis)
 }
 
 /// The requested scopes that are not those of OpenID Connect, each once.

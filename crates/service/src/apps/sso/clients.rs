@@ -66,7 +66,7 @@ impl Sso<'_> {
     pub async fn authenticate_client(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         sent: &OauthClientCredentials,
     ) -> Result<AuthenticatedClient, GrantError> {
         let (app, revision) = {
@@ -77,7 +77,7 @@ impl Sso<'_> {
         let mut credential = None;
         let mut credential_until = Time::NEVER;
         if let Some(assertion) = &sent.assertion {
-            let id = Box::pin(self.use_assertion(caller, sso, &app, assertion)).await?;
+            let id = Box::pin(self.use_assertion(caller, issuer, &app, assertion)).await?;
             let providers = self.service.providers();
             let expiry = providers.workload_end(&self.service.node.read()?, &app.account, &id)?;
             credential_until = expiry.unwrap_or(Time::NEVER);
@@ -148,13 +148,15 @@ impl Sso<'_> {
     async fn use_assertion(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         assertion: &ClientAssertion,
     ) -> Result<String, GrantError> {
         let providers = self.service.providers();
         if let Some(token) = assertion.workload() {
-            return providers.verify_workload(sso, &app.account, &token).await;
+            return providers
+                .verify_workload(issuer, &app.account, &token)
+                .await;
         }
         let keys: Vec<_> = keys(&app.account).collect();
         let (signed, credential) = match assertion.signed_with(&keys) {
@@ -166,7 +168,8 @@ impl Sso<'_> {
             }
         };
         let allows_endpoint = app.account.is_set(ALLOWS_ENDPOINT_AUDIENCE);
-        let verified = signed.verify(&sso.issuer, allows_endpoint, self.service.clock.now().0)?;
+        let verified =
+            signed.verify(&issuer.issuer, allows_endpoint, self.service.clock.now().0)?;
         let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
         let operation = Operation::UseAssertion(assertion);
         self.use_up(caller, operation, |_| GrantError::ReplayedAssertion)

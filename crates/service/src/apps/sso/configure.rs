@@ -337,12 +337,12 @@ impl Sso<'_> {
     /// Encrypts the present cluster secret and its predecessors with a new one, so that
     /// authenticator apps keep working.
     fn earlier_secrets(self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
-        let SsoAvailability::Ready(sso) = self.availability()? else {
+        let SsoAvailability::Ready(issuer) = self.availability()? else {
             return Ok(Vec::new());
         };
-        let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
-        let drop_count =
-            (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
+        let all = issuer.earlier_secrets.iter().chain([&*issuer.secret]);
+        let drop_count = (issuer.earlier_secrets.len() + 1)
+            .saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
         let encrypt = |secret: &ClusterSecret| {
             new.wrap(EARLIER_SECRET, self.service.random_bytes(), secret.expose())
         };
@@ -456,31 +456,31 @@ impl Sso<'_> {
     ) -> Result<(), ServiceError> {
         let name = algorithm.as_str();
         let now = self.service.clock.now();
-        let Some(mut sso) = self.service.node.read()?.sso_configuration()? else {
+        let Some(mut configuration) = self.service.node.read()?.sso_configuration()? else {
             return Ok(());
         };
-        let Some(step) = sso.next_rotation_step(name, now) else {
+        let Some(step) = configuration.next_rotation_step(name, now) else {
             return Ok(());
         };
-        let Some(secret) = self.service.node.secret(sso.secret) else {
+        let Some(secret) = self.service.node.secret(configuration.secret) else {
             return Ok(());
         };
         let what = match step {
             SigningKeyRotationStep::Publish => {
-                sso.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
+                configuration.publish_key(self.new_signing_key(algorithm, &secret, threads).await?);
                 "published the next key"
             }
             SigningKeyRotationStep::Activate => {
-                sso.activate_newest_key(name, now);
+                configuration.activate_newest_key(name, now);
                 "activated the next key"
             }
             SigningKeyRotationStep::Remove => {
-                sso.remove_oldest_key(name);
+                configuration.remove_oldest_key(name);
                 "removed the previous key"
             }
         };
         self.service
-            .propose_own(Operation::ConfigureSso(Box::new(sso)))
+            .propose_own(Operation::ConfigureSso(Box::new(configuration)))
             .await?;
         info!(
             event = "signing_keys",

@@ -56,7 +56,7 @@ impl Sso<'_> {
     pub async fn issue_tokens(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         grant: OauthGrantToRedeem,
         request: &ApiRequest,
@@ -74,7 +74,7 @@ impl Sso<'_> {
             } => {
                 let redirect_uri = redirect_uri.as_deref();
                 let mut code =
-                    self.verify_code(sso, app, code.expose(), redirect_uri, verifier.as_ref())?;
+                    self.verify_code(issuer, app, code.expose(), redirect_uri, verifier.as_ref())?;
                 client.check_binding(code.proof_key.as_ref())?;
                 if app.registration.is_public {
                     code.bind(client.proof_key.clone());
@@ -82,7 +82,7 @@ impl Sso<'_> {
                 let apis = code.api.iter().chain(&code.further_apis);
                 let allowed: Vec<_> = apis.filter_map(stored_access).collect();
                 let target = self.target(client, request, allowed.iter())?;
-                let redeemed = Box::pin(self.redeem_code(caller, sso, app, &code)).await?;
+                let redeemed = Box::pin(self.redeem_code(caller, issuer, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
                 if api.is_none() {
                     self.check_names_no_api(client, request)?;
@@ -91,26 +91,29 @@ impl Sso<'_> {
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
                 let request = &Requested::new(app, request).rest;
-                self.redeem_refresh_token(caller, sso, client, token, scopes, request)
+                self.redeem_refresh_token(caller, issuer, client, token, scopes, request)
                     .await?
             }
             OauthGrantToRedeem::DeviceCode { code } => {
                 let redeemed =
-                    Box::pin(self.redeem_device_code(caller, sso, client, &code, request)).await?;
+                    Box::pin(self.redeem_device_code(caller, issuer, client, &code, request))
+                        .await?;
                 let target = redeemed.active.token.api.as_ref();
                 let api =
                     self.api_of_grant(&redeemed.active, target, None, GrantError::DeviceCode)?;
                 (redeemed, api)
             }
             OauthGrantToRedeem::ClientCredentials => {
-                return self.issue_machine_token(caller, sso, client, request).await;
+                return self
+                    .issue_machine_token(caller, issuer, client, request)
+                    .await;
             }
             OauthGrantToRedeem::TokenExchange {
                 subject_token,
                 issued_type,
             } => {
                 let response = self
-                    .exchange_token(caller, sso, client, subject_token.expose(), request)
+                    .exchange_token(caller, issuer, client, subject_token.expose(), request)
                     .await?;
                 return Ok(OauthTokenResponse {
                     issued_type: Some(issued_type),
@@ -118,7 +121,8 @@ impl Sso<'_> {
                 });
             }
         };
-        self.sign_tokens(caller, sso, client, redeemed, api).await
+        self.sign_tokens(caller, issuer, client, redeemed, api)
+            .await
     }
 
     /// Chooses among the APIs of a login: the one that the request names, else the first that has
@@ -341,8 +345,8 @@ impl Sso<'_> {
         caller: &Caller,
         account: &ObjectId,
     ) -> Result<Vec<ConnectedApp>, ServiceError> {
-        let named = ObjectSelector::AccountId(*account);
-        self.service.logins().authorize(caller, &named).await?;
+        let selector = ObjectSelector::AccountId(*account);
+        self.service.logins().authorize(caller, &selector).await?;
         self.apps_with_grants(account)
     }
 

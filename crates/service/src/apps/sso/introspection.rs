@@ -17,19 +17,19 @@ impl Sso<'_> {
     /// reported as inactive.
     pub async fn introspect(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         token_text: &str,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
-        if let Some(refresh) = RefreshToken::parse(sso, token_text) {
+        if let Some(refresh) = RefreshToken::parse(issuer, token_text) {
             if refresh.key.is_some() && client.credential.is_none() {
                 return Ok(Err(GrantRefusal::Bound));
             }
             return self
-                .introspect_refresh_token(sso, client, &refresh.presented)
+                .introspect_refresh_token(issuer, client, &refresh.presented)
                 .await;
         }
-        let Ok(mut claims) = self.verify_access_token(sso, token_text) else {
+        let Ok(mut claims) = self.verify_access_token(issuer, token_text) else {
             return Ok(Err(GrantRefusal::Invalid));
         };
         let Some(access) = self.access_of(&claims).await? else {
@@ -62,12 +62,16 @@ impl Sso<'_> {
             access.account_claims()
         };
         let username = access.profile.account().username();
-        Ok(Ok(claims.introspection(&sso.issuer, username, user_claims)))
+        Ok(Ok(claims.introspection(
+            &issuer.issuer,
+            username,
+            user_claims,
+        )))
     }
 
     async fn introspect_refresh_token(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         refresh: &PresentedToken,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
@@ -101,7 +105,7 @@ impl Sso<'_> {
             "username": active.profile.account().username(),
             "sub": active.user.sub,
             "scope": scopes.join(" "),
-            "iss": sso.issuer.as_str(),
+            "iss": issuer.issuer.as_str(),
         });
         if let Some(Time(expires_ms)) = active.token.expires {
             answer["exp"] = json!(expires_ms / 1_000);

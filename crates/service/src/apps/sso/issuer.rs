@@ -245,14 +245,15 @@ impl Sso<'_> {
     }
 
     /// Encrypts a secret for the replicated state. [`Issuer::decrypt`] reverses it.
-    pub(crate) fn encrypt(self, sso: &Issuer, purpose: &str, secret: &[u8]) -> Vec<u8> {
+    pub(crate) fn encrypt(self, issuer: &Issuer, purpose: &str, secret: &[u8]) -> Vec<u8> {
         let salt = self.service.random_bytes();
-        sso.secret.wrap(purpose, salt, secret)
+        issuer.secret.wrap(purpose, salt, secret)
     }
 
     /// Encrypts content that a browser or an app will send back.
-    pub(crate) fn seal(self, sso: &Issuer, purpose: &str, content: &[u8]) -> String {
-        sso.secret
+    pub(crate) fn seal(self, issuer: &Issuer, purpose: &str, content: &[u8]) -> String {
+        issuer
+            .secret
             .seal(purpose, self.service.random_bytes(), content)
     }
 }

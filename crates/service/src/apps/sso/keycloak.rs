@@ -90,12 +90,13 @@ impl SsoApp {
     /// does.
     #[must_use]
     pub fn has_web_origin(&self, origin: &str) -> bool {
-        let listed = || self.account.texts(WEB_ORIGIN);
-        let own = self.registration.redirect_uris.iter().map(String::as_str);
-        (has_keycloak_format(&self.account) || listed().next().is_some())
-            && own
-                .chain(listed())
-                .any(|url| origin_of(url).as_deref() == Some(origin))
+        let web_origins = || self.account.texts(WEB_ORIGIN);
+        if !has_keycloak_format(&self.account) && web_origins().next().is_none() {
+            return false;
+        }
+        let redirect_uris = self.registration.redirect_uris.iter().map(String::as_str);
+        let mut urls = redirect_uris.chain(web_origins());
+        urls.any(|url| origin_of(url).as_deref() == Some(origin))
     }
 }
 

@@ -39,7 +39,7 @@ impl Sso<'_> {
     /// Signs a back-channel logout.
     pub async fn signed_backchannel_logout(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         notice: BackchannelLogout,
     ) -> Result<SignedBackchannelLogout, ServiceError> {
         // If the app was deleted or no longer has a logout URL, the notice gets an empty URL, so
@@ -60,7 +60,7 @@ impl Sso<'_> {
         };
         drop(view);
         let claims = logout_token_claims(
-            &sso.issuer,
+            &issuer.issuer,
             &client_id,
             subject.as_deref(),
             &notice.session.to_string(),
@@ -68,7 +68,7 @@ impl Sso<'_> {
             self.service.clock.now().0,
         );
         let algorithm = app.as_ref().map(signing_algorithm).unwrap_or_default();
-        let key = sso.signing_key(algorithm);
+        let key = issuer.signing_key(algorithm);
         let token = self
             .service
             .signer

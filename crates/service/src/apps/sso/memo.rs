@@ -14,6 +14,7 @@ use quorid_directory::Revision;
 /// Maximum number of values. A grant takes a few KiB.
 const VALUES_MAX: usize = 512;
 
+/// A cache whose values were all read at one revision.
 pub(super) struct Memo<K, V>(Mutex<(Revision, HashMap<K, V>)>);
 
 impl<K, V> Default for Memo<K, V> {

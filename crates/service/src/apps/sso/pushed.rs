@@ -15,7 +15,7 @@ impl Sso<'_> {
     /// Checks the request that an app has pushed, and returns the response with its `request_uri`.
     pub fn push_request(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         sent: &OauthAuthorizationRequest,
     ) -> Result<Value, GrantError> {
@@ -31,9 +31,9 @@ impl Sso<'_> {
             OauthAuthorizationError::Redirect { error, .. } => error,
         })?;
         self.choose_login_apis(app, sent, &mut request)?;
-        if let Some(proved) = &client.proof_key
-            && let Some(named) = request.proof_key.replace(proved.clone())
-            && named != *proved
+        if let Some(proved_key) = &client.proof_key
+            && let Some(requested_key) = request.proof_key.replace(proved_key.clone())
+            && requested_key != *proved_key
         {
             let text = "The dpop_jkt does not match the key of the DPoP proof.";
             return Err(OauthError::new(OauthErrorCode::InvalidDpopProof, text).into());
@@ -43,18 +43,18 @@ impl Sso<'_> {
             expires_at_ms: self.service.clock.now().0 + PushedRequest::LIFETIME_MS,
             request,
         };
-        Ok(pushed.response(&sso.secret, self.service.random_bytes()))
+        Ok(pushed.response(&issuer.secret, self.service.random_bytes()))
     }
 
     /// Decrypts a `request_uri`. `None` unless this app has pushed it, under this client id.
     #[must_use]
     pub fn open_pushed_request(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         uri: &str,
     ) -> Option<PushedRequest> {
-        PushedRequest::open(&sso.secret, uri)
+        PushedRequest::open(&issuer.secret, uri)
             .filter(|pushed| pushed.request.client_id == app.registration.client_id)
     }
 

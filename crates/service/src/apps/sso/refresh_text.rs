@@ -39,20 +39,20 @@ pub(super) struct RefreshToken {
 
 impl RefreshToken {
     /// Returns `None` if the text is not a token, or has a wrong tag.
-    pub(super) fn parse(sso: &CurrentIssuer, text: &str) -> Option<Self> {
+    pub(super) fn parse(issuer: &CurrentIssuer, text: &str) -> Option<Self> {
         if text.starts_with(JWT_HEADER) {
-            return Self::parse(sso, &unwrap(sso, text)?);
+            return Self::parse(issuer, &unwrap(issuer, text)?);
         }
         if let Some(sealed) = text.strip_prefix(BOUND) {
-            let content = sso.secret.open(BOUND, sealed)?;
+            let content = issuer.secret.open(BOUND, sealed)?;
             let (key, token) = std::str::from_utf8(&content).ok()?.split_once(' ')?;
             return Some(Self {
                 key: Some(ProofKey::parse(key)?),
-                ..Self::parse(sso, token)?
+                ..Self::parse(issuer, token)?
             });
         }
         let untagged = PresentedToken::parse(text);
-        let presented = untagged.or_else(|| parse_tagged(sso, text))?;
+        let presented = untagged.or_else(|| parse_tagged(issuer, text))?;
         Some(Self {
             presented,
             has_tag: untagged.is_none(),
@@ -63,12 +63,12 @@ impl RefreshToken {
     /// Whether the cluster has issued this token for the grant, in any rotation. A token issued
     /// before feature level 14 has no tag, so it is recognized by deriving the current token from
     /// it.
-    pub(super) fn was_issued(&self, sso: &CurrentIssuer, stored: &AccountToken) -> bool {
+    pub(super) fn was_issued(&self, issuer: &CurrentIssuer, stored: &AccountToken) -> bool {
         let is_rotated = stored
             .grant
             .as_ref()
             .is_some_and(|grant| grant.previous.is_some());
-        let next = |digest: &_| is_rotated.then(|| next_secret(sso, digest).digest());
+        let next = |digest: &_| is_rotated.then(|| next_secret(issuer, digest).digest());
         self.has_tag
             || successors(Some(self.presented.digest), next)
                 .take(1 + UNTAGGED_ROTATIONS_MAX)
@@ -77,10 +77,10 @@ impl RefreshToken {
 }
 
 /// Parses a token that ends with a tag; `None` if the tag is wrong.
-fn parse_tagged(sso: &CurrentIssuer, text: &str) -> Option<PresentedToken> {
+fn parse_tagged(issuer: &CurrentIssuer, text: &str) -> Option<PresentedToken> {
     let (token, sent_tag) = text.rsplit_once('_')?;
     let presented = PresentedToken::parse(token)?;
-    is_equal(&tag(sso, &presented), sent_tag).then_some(presented)
+    is_equal(&tag(issuer, &presented), sent_tag).then_some(presented)
 }
 
 /// Compares in constant time.
@@ -90,37 +90,37 @@ fn is_equal(expected: &str, sent: &str) -> bool {
 
 /// The refresh token of a grant, as its app gets it.
 pub(super) fn issue(
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     id: TokenId,
     secret: &TokenSecret,
 ) -> SecretFromOauthClient {
     let digest = secret.digest();
-    let tag = tag(sso, &PresentedToken { id, digest });
+    let tag = tag(issuer, &PresentedToken { id, digest });
     SecretFromOauthClient::new(format!("{}_{tag}", *secret.text(id)))
 }
 
 /// Binds a refresh token to a key. The salt is fixed, so that a retry gets the same text.
 pub(super) fn bind(
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     token: &SecretFromOauthClient,
     key: &ProofKey,
 ) -> SecretFromOauthClient {
     let content = Zeroizing::new(format!("{} {}", key.as_str(), token.expose()));
-    let sealed = sso.secret.seal(BOUND, [0; 32], content.as_bytes());
+    let sealed = issuer.secret.seal(BOUND, [0; 32], content.as_bytes());
     SecretFromOauthClient::new(format!("{BOUND}{sealed}"))
 }
 
 /// Puts a refresh token into a JWT with Keycloak's claims. Only this cluster can verify it.
 pub(super) fn wrap(
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     token: &SecretFromOauthClient,
     client_id: &str,
     active: &ActiveGrant,
 ) -> SecretFromOauthClient {
     let mut claims = json!({
         "typ": "Refresh",
-        "iss": sso.issuer.as_str(),
-        "aud": sso.issuer.as_str(),
+        "iss": issuer.issuer.as_str(),
+        "aud": issuer.issuer.as_str(),
         "azp": client_id,
         "sub": active.user.sub,
         "iat": active.token.created.time.0 / 1_000,
@@ -130,13 +130,13 @@ pub(super) fn wrap(
         claims["exp"] = json!(end.0 / 1_000);
     }
     let content = Zeroizing::new(BASE64URL_NOPAD.encode(claims.to_string().as_bytes()));
-    let signature = jwt_signature(sso, &content);
+    let signature = jwt_signature(issuer, &content);
     SecretFromOauthClient::new(format!("{JWT_HEADER}{}.{signature}", *content))
 }
 
-fn unwrap(sso: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
+fn unwrap(issuer: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
     let (content, sent) = jwt.strip_prefix(JWT_HEADER)?.split_once('.')?;
-    if !is_equal(&jwt_signature(sso, content), sent) {
+    if !is_equal(&jwt_signature(issuer, content), sent) {
         return None;
     }
     let json = BASE64URL_NOPAD.decode(content.as_bytes()).ok()?;
@@ -144,16 +144,20 @@ fn unwrap(sso: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
     Some(Zeroizing::new(claims["token"].as_str()?.to_owned()))
 }
 
-fn jwt_signature(sso: &CurrentIssuer, content: &str) -> String {
-    BASE64URL_NOPAD.encode(&*sso.secret.derive("refresh token JWT", content.as_bytes()))
+fn jwt_signature(issuer: &CurrentIssuer, content: &str) -> String {
+    BASE64URL_NOPAD.encode(
+        &*issuer
+            .secret
+            .derive("refresh token JWT", content.as_bytes()),
+    )
 }
 
 /// The secret that replaces one with this digest. It is derived, so that a retry gets the same.
-pub(super) fn next_secret(sso: &CurrentIssuer, digest: &TokenSecretDigest) -> TokenSecret {
-    sso.derive_secret("next refresh token", digest.as_bytes())
+pub(super) fn next_secret(issuer: &CurrentIssuer, digest: &TokenSecretDigest) -> TokenSecret {
+    issuer.derive_secret("next refresh token", digest.as_bytes())
 }
 
-fn tag(sso: &CurrentIssuer, token: &PresentedToken) -> String {
+fn tag(issuer: &CurrentIssuer, token: &PresentedToken) -> String {
     let content = [token.id.as_bytes().as_slice(), token.digest.as_bytes()].concat();
-    HEXLOWER.encode(&sso.secret.derive("refresh token tag", &content)[..TAG_BYTES])
+    HEXLOWER.encode(&issuer.secret.derive("refresh token tag", &content)[..TAG_BYTES])
 }

@@ -61,12 +61,12 @@ impl Sso<'_> {
     pub async fn log_out_by_refresh_token(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         text: &str,
     ) -> Result<(), GrantError> {
         let refused = GrantError::RefreshToken;
-        let sent = RefreshToken::parse(sso, text).ok_or(refused(GrantRefusal::Malformed))?;
+        let sent = RefreshToken::parse(issuer, text).ok_or(refused(GrantRefusal::Malformed))?;
         let stored = self.service.node.read()?.token(&sent.presented.id)?;
         let ended = || refused(InvalidGrant::Ended.into());
         let token = stored.as_ref().ok_or_else(ended)?;
@@ -74,7 +74,7 @@ impl Sso<'_> {
         if grant.app != app.id {
             return Err(refused(GrantRefusal::OtherApp));
         }
-        if !sent.was_issued(sso, token) {
+        if !sent.was_issued(issuer, token) {
             return Err(refused(GrantRefusal::WrongSecret));
         }
         if grant.outlives_session() {
@@ -92,12 +92,12 @@ impl Sso<'_> {
     pub async fn revoke(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         text: &str,
     ) -> Result<(), GrantError> {
-        let refresh = RefreshToken::parse(sso, text).map(|token| token.presented);
-        let id = match (refresh, self.verify_access_token(sso, text)) {
+        let refresh = RefreshToken::parse(issuer, text).map(|token| token.presented);
+        let id = match (refresh, self.verify_access_token(issuer, text)) {
             (Some(token), _) => Some(token.id),
             (None, Ok(claims)) => match &claims.origin {
                 TokenOrigin::Grant(id)

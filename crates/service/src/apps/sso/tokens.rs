@@ -46,7 +46,7 @@ impl Sso<'_> {
     pub(super) async fn sign_tokens(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         redeemed: Redeemed,
         api: Option<ScopedApi>,
@@ -73,7 +73,9 @@ impl Sso<'_> {
             }),
             ..Access::of_grant(&active, scopes)
         };
-        let (claims, response) = self.sign_access_token(caller, sso, client, &access).await?;
+        let (claims, response) = self
+            .sign_access_token(caller, issuer, client, &access)
+            .await?;
         let id_token = if scopes.contains(OauthScope::Openid) {
             let claimed_until = active
                 .profile
@@ -92,9 +94,9 @@ impl Sso<'_> {
                 issued_at_ms: claims.issued_at_ms,
                 expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
             };
-            let mut id_claims = id_token.claims(&sso.issuer);
+            let mut id_claims = id_token.claims(&issuer.issuer);
             id_claims.insert("acr".to_owned(), acr(&amr).into());
-            let key = sso.signing_key(app.signing_algorithm);
+            let key = issuer.signing_key(app.signing_algorithm);
             let signer = &self.service.signer;
             let token = signer.sign_token(caller.source(), key, ID_TOKEN_TYPE, id_claims.into());
             Some(SecretFromOauthClient::new(token.await?))
@@ -107,10 +109,10 @@ impl Sso<'_> {
         if let Some(key) = &client.proof_key
             && app.registration.is_public
         {
-            refresh_token = refresh_text::bind(sso, &refresh_token, key);
+            refresh_token = refresh_text::bind(issuer, &refresh_token, key);
         }
         if has_keycloak_format(&app.account) {
-            refresh_token = refresh_text::wrap(sso, &refresh_token, &claims.client_id, &active);
+            refresh_token = refresh_text::wrap(issuer, &refresh_token, &claims.client_id, &active);
         }
         Ok(OauthTokenResponse {
             refresh_token: Flow::may_refresh(&app.account).then_some(refresh_token),
@@ -123,12 +125,14 @@ impl Sso<'_> {
     pub(super) async fn issue_audited_token(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         access: &Access,
         action: &'static str,
     ) -> Result<OauthTokenResponse, GrantError> {
-        let (claims, response) = self.sign_access_token(caller, sso, client, access).await?;
+        let (claims, response) = self
+            .sign_access_token(caller, issuer, client, access)
+            .await?;
         let audit = self.service.audit();
         audit.token_issued(caller, action, client, access.profile.account(), &claims);
         Ok(response)
@@ -139,7 +143,7 @@ impl Sso<'_> {
     async fn sign_access_token(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         access: &Access,
     ) -> Result<(OauthAccessTokenClaims, OauthTokenResponse), GrantError> {
@@ -156,8 +160,8 @@ impl Sso<'_> {
             ..access.token_claims(&view, client)?
         };
         drop(view);
-        payload.extend(claims.claims(&sso.issuer));
-        let key = sso.signing_key(signing_algorithm(access.receiver()));
+        payload.extend(claims.claims(&issuer.issuer));
+        let key = issuer.signing_key(signing_algorithm(access.receiver()));
         let token = self
             .service
             .signer
@@ -216,10 +220,10 @@ impl Sso<'_> {
     /// may have ended.
     pub fn verify_access_token(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         text: &str,
     ) -> Result<OauthAccessTokenClaims, OauthError> {
-        let claims = sso.verify_signature(text)?;
+        let claims = issuer.verify_signature(text)?;
         claims.check_lifetime(self.service.clock.now().0)?;
         Ok(claims)
     }

@@ -53,9 +53,9 @@ impl Factors<'_> {
         let seed = earlier.unwrap_or_else(|| TotpSeed::new(self.service.random_bytes()));
         let revision = self.service.node.applied();
         let step = SecondFactorStep::TotpEnrolment;
-        let sso = self.issuer()?;
+        let issuer = self.issuer()?;
         Ok(TotpEnrolment {
-            uri: seed.uri(sso.organisation(), user.account.username()),
+            uri: seed.uri(issuer.organisation(), user.account.username()),
             text: seed.text(),
             sealed: self.seal_step(step, Some(user.account.id), revision, seed.expose())?,
         })
@@ -139,8 +139,8 @@ impl Factors<'_> {
         let tokens = self.service.node.read()?.tokens_at(&account.id, None)?;
         let existing = passkey_verifiers(&tokens);
         let random = self.service.random_bytes();
-        let sso = self.issuer()?;
-        let party = sso.relying_party()?;
+        let issuer = self.issuer()?;
+        let party = issuer.relying_party()?;
         Ok(if is_passwordless {
             party.begin_passwordless_registration(&owner, &existing, random)?
         } else {
@@ -171,8 +171,10 @@ impl Factors<'_> {
         label: TokenLabel,
         is_unconfirmed: bool,
     ) -> Result<NewSecondFactor, SecondFactorError> {
-        let sso = self.issuer()?;
-        let passkey = sso.relying_party()?.finish_registration(state, response)?;
+        let issuer = self.issuer()?;
+        let passkey = issuer
+            .relying_party()?
+            .finish_registration(state, response)?;
         let mut factor = self.passkey_factor(passkey, label);
         factor.credential.is_unconfirmed = is_unconfirmed;
         Ok(factor)

@@ -147,7 +147,7 @@ impl Factors<'_> {
             };
             let method = LoginWay::RememberedDevice;
             let first_step = FirstStep::without_link(account, principal);
-            let session = self.conclude(caller, first_step, (method, Ok(proof)), browser);
+            let session = self.complete_login(caller, first_step, (method, Ok(proof)), browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;
@@ -348,7 +348,7 @@ impl Factors<'_> {
         if first_step.link.is_some() {
             method = LoginWay::ProviderAndFactor;
         }
-        self.conclude(caller, first_step, (method, proof), browser)
+        self.complete_login(caller, first_step, (method, proof), browser)
             .await
     }
 
@@ -385,7 +385,7 @@ impl Factors<'_> {
         })?;
         let id = proof.token;
         let first_step = FirstStep::without_link(account, Principal::Token { id, account });
-        self.conclude(caller, first_step, (method, Ok(proof)), browser)
+        self.complete_login(caller, first_step, (method, Ok(proof)), browser)
             .await
     }
 
@@ -398,7 +398,7 @@ impl Factors<'_> {
     }
 
     /// Begins the session if the factor was right, and records the outcome of the login.
-    pub(super) async fn conclude(
+    pub(super) async fn complete_login(
         self,
         caller: &Caller,
         first_step: FirstStep,
@@ -437,8 +437,8 @@ impl Factors<'_> {
         let (passkey, verifier) = of_kind(tokens, SecondFactorKind::Passkey)
             .find(|(token, _)| *token.digest.as_bytes() == assertion.id_digest())
             .ok_or(SecondFactorError::UnknownPasskey)?;
-        let sso = self.issuer()?;
-        let verified = sso
+        let issuer = self.issuer()?;
+        let verified = issuer
             .relying_party()?
             .finish_login(&state.data, assertion, verifier)?;
         Ok(SecondFactorProof {

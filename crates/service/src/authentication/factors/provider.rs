@@ -52,12 +52,13 @@ impl Factors<'_> {
                 let sealed = self.seal_step(step, Some(account), self.service.revision(), &data)?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
-            let first = FirstStep {
+            let first_step = FirstStep {
                 account,
                 principal,
                 link: Some(link),
             };
-            let session = self.conclude(caller, first, (LoginWay::Provider, Ok(proof)), browser);
+            let session =
+                self.complete_login(caller, first_step, (LoginWay::Provider, Ok(proof)), browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;

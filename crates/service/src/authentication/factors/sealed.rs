@@ -68,7 +68,7 @@ impl Factors<'_> {
     /// Returns the issuer, whose cluster secret and host name second factors need.
     pub(crate) fn issuer(self) -> Result<Arc<Issuer>, SecondFactorError> {
         match self.service.sso().availability()? {
-            SsoAvailability::Ready(sso) => Ok(sso),
+            SsoAvailability::Ready(issuer) => Ok(issuer),
             SsoAvailability::Off => Err(SecondFactorError::NotSetUp),
             SsoAvailability::SecretMissing => Err(SecondFactorError::SecretMissing),
         }
@@ -101,9 +101,9 @@ impl Factors<'_> {
         step: SecondFactorStep,
         sealed: &str,
     ) -> Result<SecondFactorStepState, SecondFactorError> {
-        let sso = self.issuer()?;
+        let issuer = self.issuer()?;
         let open = || {
-            let content = sso.secret.open(step.purpose(), sealed)?;
+            let content = issuer.secret.open(step.purpose(), sealed)?;
             let (expires, rest) = content.split_first_chunk()?;
             let (revision, rest) = rest.split_first_chunk()?;
             let (account, data) = rest.split_first_chunk()?;

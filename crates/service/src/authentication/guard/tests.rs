@@ -109,7 +109,7 @@ impl<'a> SimulatedLoginClient<'a> {
     async fn log_in(&self, name: &str, typed: &str, is: &StoredHash) -> Result<bool, ServiceError> {
         let attempt = LoginAttempt {
             caller: &self.caller,
-            named: &ObjectSelector::Username(Username::parse(name).expect("valid")),
+            selector: &ObjectSelector::Username(Username::parse(name).expect("valid")),
             account: None,
             passwords: &[&password(typed)],
             verifier: Some(is.clone()),

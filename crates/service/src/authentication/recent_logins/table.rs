@@ -16,7 +16,7 @@ pub(super) const HOURS: u64 = 7 * 24;
 /// Number of entries that a full table keeps. The room up to the maximum makes evictions rare.
 const AFTER_EVICTION: usize = RecentLogins::OF_SERVER_MAX / 10 * 9;
 
-/// A login without its account and time.
+/// A login attempt without its account and time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Attempt {
     pub(super) address: Option<IpAddr>,

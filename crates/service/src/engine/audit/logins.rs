@@ -19,7 +19,7 @@ impl Audit<'_> {
     /// Creates the audit line for a login whose password is about to be checked.
     pub(crate) fn login_line(self, attempt: &LoginAttempt<'_>) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let line = match (attempt.account, attempt.named) {
+        let line = match (attempt.account, attempt.selector) {
             (Some(account), _) => object_line(account),
             (None, id @ ObjectSelector::AccountId(_)) => selector_line(id),
             // An unknown username is often a password that was typed into the wrong field.

@@ -45,15 +45,15 @@ impl Sso<'_> {
     /// Encrypts an authorization request for the time in which the user logs in. The request proves
     /// nothing, so a stale issuer will do.
     #[must_use]
-    pub fn seal_authorization(self, sso: &Issuer, pending: &PendingAuthorization) -> String {
-        pending.seal(&sso.secret, self.service.random_bytes())
+    pub fn seal_authorization(self, issuer: &Issuer, pending: &PendingAuthorization) -> String {
+        pending.seal(&issuer.secret, self.service.random_bytes())
     }
 
     /// Decrypts an authorization request. Returns none unless the current cluster secret has
     /// encrypted it.
     #[must_use]
-    pub fn open_authorization(self, sso: &Issuer, sealed: &str) -> Option<PendingAuthorization> {
-        PendingAuthorization::open(&sso.secret, sealed, self.service.clock.now().0).ok()
+    pub fn open_authorization(self, issuer: &Issuer, sealed: &str) -> Option<PendingAuthorization> {
+        PendingAuthorization::open(&issuer.secret, sealed, self.service.clock.now().0).ok()
     }
 
     /// Returns a code for a user who is logged in. The rules check the user's access when it is
@@ -61,7 +61,7 @@ impl Sso<'_> {
     #[must_use]
     pub fn issue_code(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         request: &AuthorizationRequest,
         user: &SessionUser,
         level: &str,
@@ -85,20 +85,20 @@ impl Sso<'_> {
         }
         code.api = apis.next();
         code.further_apis = apis.collect();
-        code.seal(&sso.secret, self.service.random_bytes())
+        code.seal(&issuer.secret, self.service.random_bytes())
     }
 
     /// Decrypts a code, and checks that it is fresh and was issued for this app, redirect URI and
     /// PKCE verifier.
     pub fn verify_code(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         text: &str,
         redirect_uri: Option<&str>,
         verifier: Option<&SecretFromOauthClient>,
     ) -> Result<VerifiedCode, GrantError> {
-        let code = AuthorizationCode::open(&sso.secret, text, self.service.clock.now().0)
+        let code = AuthorizationCode::open(&issuer.secret, text, self.service.clock.now().0)
             .map_err(OauthError::from)?;
         code.check_redemption(&app.registration.client_id, redirect_uri, verifier)?;
         if app.registration.needs_pkce && code.code_challenge.is_none() {
@@ -115,7 +115,7 @@ impl Sso<'_> {
     pub async fn redeem_code(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         code: &VerifiedCode,
     ) -> Result<Redeemed, GrantError> {
@@ -123,10 +123,10 @@ impl Sso<'_> {
         if is_planted(PlantedBug::CodeRedeemedAgain) {
             request = self.service.new_request_id();
         }
-        let id = sso.derive_id("grant id", request.as_bytes());
+        let id = issuer.derive_id("grant id", request.as_bytes());
         let key = code.proof_key.as_ref().map_or("", ProofKey::as_str);
         let seed = [request.as_bytes(), key.as_bytes()].concat();
-        let secret = sso.derive_secret("refresh token", &seed);
+        let secret = issuer.derive_secret("refresh token", &seed);
         // Take the time before proposing, so that a slow proposal does not make a retry look like a
         // stolen code.
         let received_at = self.service.clock.now();
@@ -152,7 +152,7 @@ impl Sso<'_> {
             scopes: OauthScopeSet::parse(&active.grant.scopes),
             active,
             nonce: code.nonce.clone(),
-            refresh_token: refresh_text::issue(sso, id, &secret),
+            refresh_token: refresh_text::issue(issuer, id, &secret),
         })
     }
 }

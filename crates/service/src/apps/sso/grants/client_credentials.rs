@@ -19,12 +19,12 @@ impl Sso<'_> {
     pub(super) async fn issue_machine_token(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         request: &ApiRequest,
     ) -> Result<OauthTokenResponse, GrantError> {
         let access = self.machine_access(client, request)?;
-        self.issue_audited_token(caller, sso, client, &access, "issue_token")
+        self.issue_audited_token(caller, issuer, client, &access, "issue_token")
             .await
     }
 

@@ -94,7 +94,7 @@ impl Sso<'_> {
     pub async fn begin_device_login(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         request: &ApiRequest,
     ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
@@ -104,7 +104,7 @@ impl Sso<'_> {
         let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
         let digest = TokenSecret::new(self.service.random_bytes()).digest();
         let token = NewTokenSpec {
-            id: pending_id(sso, &code),
+            id: pending_id(issuer, &code),
             digest,
             purpose: TokenPurpose::DeviceLogin,
             scope: TokenScope::Read,
@@ -126,7 +126,7 @@ impl Sso<'_> {
             digest: *digest.as_bytes(),
         };
         let content = serde_json::to_vec(&content).unwrap_or_default();
-        let sealed = self.seal(sso, DEVICE_CODE, &content);
+        let sealed = self.seal(issuer, DEVICE_CODE, &content);
         Ok((code, SecretFromOauthClient::new(sealed)))
     }
 
@@ -136,19 +136,19 @@ impl Sso<'_> {
     pub async fn waiting_device(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         user: &SessionUser,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
         // Derive a separate counter: apps know the session's id, and wrong tokens sent with that id
         // must not throttle the user.
-        let counter = sso.derive_id("device code guesses", user.session.as_bytes());
+        let counter = issuer.derive_id("device code guesses", user.session.as_bytes());
         let target = LoginTarget::of_token(counter);
         self.service.passwords().check_delay(caller, target)?;
-        let found = self.find_waiting_device(sso, code)?;
+        let found = self.find_waiting_device(issuer, code)?;
         if found.is_none() {
             // The digest lets the counter recognize a repetition of the same wrong code.
-            let (_, secret) = derived_grant(sso, code.as_str().as_bytes());
+            let (_, secret) = derived_grant(issuer, code.as_str().as_bytes());
             let guess = PresentedToken {
                 id: counter,
                 digest: secret.digest(),
@@ -163,12 +163,12 @@ impl Sso<'_> {
 
     fn find_waiting_device(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        let token = view.token(&pending_id(sso, code))?;
+        let token = view.token(&pending_id(issuer, code))?;
         let Some(token) = token.filter(|token| token.is_pending_login(now)) else {
             return Ok(None);
         };
@@ -183,7 +183,7 @@ impl Sso<'_> {
     pub async fn decide_device_login(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         user: &SessionUser,
         device: &PendingDeviceLogin,
         api: Option<&LoginApi>,
@@ -203,7 +203,7 @@ impl Sso<'_> {
         let scopes = self.scopes_of_grant(&device.app, &user.account.id, requested, &[])?;
         let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in)
             .for_device(pending);
-        let (id, secret) = derived_grant(sso, device.token.digest.as_bytes());
+        let (id, secret) = derived_grant(issuer, device.token.digest.as_bytes());
         let api = api.map(LoginApi::access);
         let operation = Operation::CreateToken {
             account: ObjectSelector::AccountId(user.account.id),
@@ -220,18 +220,22 @@ impl Sso<'_> {
     pub(super) async fn redeem_device_code(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         sealed: &SecretFromOauthClient,
         request: &ApiRequest,
     ) -> Result<Redeemed, GrantError> {
         let app = &client.app;
         let (code, digest) =
-            open_device_code(sso, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
+            open_device_code(issuer, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
         let now = self.service.clock.now();
         // Read before the grant: an approval in between removes the pending login.
-        let pending = self.service.node.read()?.token(&pending_id(sso, &code))?;
-        let (grant, secret) = derived_grant(sso, digest.as_bytes());
+        let pending = self
+            .service
+            .node
+            .read()?
+            .token(&pending_id(issuer, &code))?;
+        let (grant, secret) = derived_grant(issuer, digest.as_bytes());
         if let Ok(active) = self.grant(&grant).await?
             && active.grant.app == app.id
         {
@@ -243,7 +247,7 @@ impl Sso<'_> {
             return Ok(Redeemed {
                 scopes: OauthScopeSet::parse(&active.grant.scopes),
                 nonce: None,
-                refresh_token: refresh_text::issue(sso, active.token.id, &secret),
+                refresh_token: refresh_text::issue(issuer, active.token.id, &secret),
                 active,
             });
         }
@@ -260,11 +264,11 @@ impl Sso<'_> {
 
 /// Decrypts a device code of this app.
 fn open_device_code(
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     app: &SsoApp,
     sealed: &SecretFromOauthClient,
 ) -> Option<(DeviceLoginUserCode, TokenSecretDigest)> {
-    let content = sso.secret.open(DEVICE_CODE, sealed.expose())?;
+    let content = issuer.secret.open(DEVICE_CODE, sealed.expose())?;
     let content: DeviceCode = serde_json::from_slice(&content).ok()?;
     if content.client_id != app.registration.client_id {
         return None;
@@ -274,13 +278,13 @@ fn open_device_code(
 }
 
 /// Derives the id and the refresh token of a device's grant.
-fn derived_grant(sso: &CurrentIssuer, seed: &[u8]) -> (TokenId, TokenSecret) {
-    let secret = sso.derive_secret("device refresh token", seed);
-    (sso.derive_id("device grant", seed), secret)
+fn derived_grant(issuer: &CurrentIssuer, seed: &[u8]) -> (TokenId, TokenSecret) {
+    let secret = issuer.derive_secret("device refresh token", seed);
+    (issuer.derive_id("device grant", seed), secret)
 }
 
-fn pending_id(sso: &CurrentIssuer, code: &DeviceLoginUserCode) -> TokenId {
-    sso.derive_id("device code", code.as_str().as_bytes())
+fn pending_id(issuer: &CurrentIssuer, code: &DeviceLoginUserCode) -> TokenId {
+    issuer.derive_id("device code", code.as_str().as_bytes())
 }
 
 #[cfg(test)]

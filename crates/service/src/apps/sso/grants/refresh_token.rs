@@ -26,7 +26,7 @@ impl Sso<'_> {
     pub(super) async fn redeem_refresh_token(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         mut refresh_token: SecretFromOauthClient,
         narrowed: Option<OauthScopeSet>,
@@ -34,7 +34,7 @@ impl Sso<'_> {
     ) -> Result<(Redeemed, Option<ScopedApi>), GrantError> {
         let app = &client.app;
         let refused = GrantError::RefreshToken;
-        let sent = RefreshToken::parse(sso, refresh_token.expose())
+        let sent = RefreshToken::parse(issuer, refresh_token.expose())
             .ok_or(refused(GrantRefusal::Malformed))?;
         // Check the binding first, so that a rotated token sent without its key does not count as a
         // reuse.
@@ -47,7 +47,7 @@ impl Sso<'_> {
         if active.grant.app != app.id {
             return Err(refused(GrantRefusal::OtherApp));
         }
-        if !sent.was_issued(sso, &active.token) {
+        if !sent.was_issued(issuer, &active.token) {
             return Err(refused(GrantRefusal::WrongSecret));
         }
         // The scopes are checked first, so that a refused request does not use up the token.
@@ -80,10 +80,10 @@ impl Sso<'_> {
         }
         let mut expected = token.digest;
         if app.registration.is_public {
-            let next = next_secret(sso, &token.digest);
+            let next = next_secret(issuer, &token.digest);
             active = Box::pin(self.replace_refresh_token(caller, &token, &next)).await?;
             expected = next.digest();
-            refresh_token = refresh_text::issue(sso, token.id, &next);
+            refresh_token = refresh_text::issue(issuer, token.id, &next);
         }
         // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
         if active.token.digest != expected {

@@ -79,8 +79,8 @@ impl Sso<'_> {
     }
 
     /// Finds an enabled SAML app by its id or username.
-    pub fn saml_app_named(self, named: &ObjectSelector) -> Result<Option<SsoApp>, ServiceError> {
-        Ok(self.enabled_saml_app(self.service.node.read()?.find(named)?.ok()))
+    pub fn saml_app_named(self, selector: &ObjectSelector) -> Result<Option<SsoApp>, ServiceError> {
+        Ok(self.enabled_saml_app(self.service.node.read()?.find(selector)?.ok()))
     }
 
     fn enabled_saml_app(self, account: Option<DirectoryObject>) -> Option<SsoApp> {
@@ -91,7 +91,7 @@ impl Sso<'_> {
     /// Returns the unsigned response that tells an app why nobody is logged in.
     pub fn refuse_saml(
         self,
-        sso: &Issuer,
+        issuer: &Issuer,
         request: &AuthorizationRequest,
         status: Status,
         message: &str,
@@ -99,7 +99,7 @@ impl Sso<'_> {
         let login = request.saml.as_ref();
         let refusal = Refusal {
             id: &self.new_token_id(),
-            issuer: &sso.issuer.url(METADATA_PATH),
+            issuer: &issuer.issuer.url(METADATA_PATH),
             consumer: &request.target.redirect_uri,
             request: login.and_then(|login| login.request_id.as_deref()),
             status,
@@ -113,19 +113,19 @@ impl Sso<'_> {
     pub async fn issue_assertion(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         (request, saml): (&AuthorizationRequest, &SamlLogin),
         user: &SessionUser,
         level: Option<&str>,
     ) -> Result<String, SamlError> {
-        let (certificate, key) = sso
+        let (certificate, key) = issuer
             .saml_signing_key(app.account.text(SAML_KEY))
             .cloned()
             .ok_or(SamlError::NoKey)?;
         let account = user.account.id;
         let seed = self.service.random_bytes::<16>();
-        let id = sso.derive_id("grant id", &seed);
+        let id = issuer.derive_id("grant id", &seed);
         let scopes = request.scopes.to_string();
         let mut grant = OauthAppGrant::new(app.id, user.session, scopes, user.logged_in);
         grant.is_transient = saml.is_transient;
@@ -133,9 +133,14 @@ impl Sso<'_> {
         grant.indexes_session =
             directory_level.map_err(ServiceError::from)? >= FeatureLevel::SAFE_DEFAULTS;
         let indexed_session = grant.indexes_session.then_some(user.session);
-        let session_index = logout::session_index(sso, app.id, id, indexed_session);
+        let session_index = logout::session_index(issuer, app.id, id, indexed_session);
         // Nobody gets the secret, so the grant gives no tokens.
-        let token = grant_token(app, id, &sso.derive_secret("refresh token", &seed), grant);
+        let token = grant_token(
+            app,
+            id,
+            &issuer.derive_secret("refresh token", &seed),
+            grant,
+        );
         let active = self
             .store_grant(caller, (user.session, account), None, token)
             .await?;
@@ -154,13 +159,13 @@ impl Sso<'_> {
             session_end = session_end.min(Time(now_ms + app.id_token_lifetime_ms));
         }
         let (format, name) = if saml.is_transient {
-            (NameFormat::Transient, transient_name(sso, id))
+            (NameFormat::Transient, transient_name(issuer, id))
         } else {
             (app.saml().format, active.user.sub.clone())
         };
         let assertion = Assertion {
             id: &format!("{}{}", self.new_token_id(), id),
-            issuer: &sso.issuer.url(METADATA_PATH),
+            issuer: &issuer.issuer.url(METADATA_PATH),
             audience: app.saml_entity().unwrap_or_default(),
             consumer: &request.target.redirect_uri,
             request: saml.request_id.as_deref(),
@@ -183,7 +188,7 @@ impl Sso<'_> {
 }
 
 /// The transient `NameID` of a grant. It is derived, so that a logout request can repeat it.
-fn transient_name(sso: &CurrentIssuer, grant: TokenId) -> String {
-    let name = sso.secret.derive("transient NameID", grant.as_bytes());
+fn transient_name(issuer: &CurrentIssuer, grant: TokenId) -> String {
+    let name = issuer.secret.derive("transient NameID", grant.as_bytes());
     format!("_{}", HEXLOWER.encode(&name[..16]))
 }

@@ -25,7 +25,7 @@ impl Sso<'_> {
     pub(super) async fn exchange_token(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         subject_token: &str,
         request: &ApiRequest,
@@ -33,7 +33,7 @@ impl Sso<'_> {
         let refused = GrantError::SubjectToken;
         let actor = &*client.app.account;
         let subject_claims = self
-            .verify_access_token(sso, subject_token)
+            .verify_access_token(issuer, subject_token)
             .map_err(|_| refused(GrantRefusal::Invalid))?;
         let Some(subject) = self.access_of(&subject_claims).await? else {
             return Err(refused(GrantRefusal::Ended));
@@ -83,7 +83,7 @@ impl Sso<'_> {
             actors: subject.actors.into_iter().chain([actor.clone()]).collect(),
             ..subject
         };
-        self.issue_audited_token(caller, sso, client, &access, "exchange_token")
+        self.issue_audited_token(caller, issuer, client, &access, "exchange_token")
             .await
     }
 }

@@ -110,7 +110,7 @@ impl Sso<'_> {
     /// A replay ends nothing, because the sessions that it names have ended.
     pub fn sessions_to_end(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         url: &str,
         app: &SsoApp,
         request: &LogoutRequest,
@@ -138,7 +138,8 @@ impl Sso<'_> {
         if let Err(why) = request.check(url, self.service.clock.now().0) {
             return Ok(Err(why));
         }
-        let sessions = named_sessions(&self.service.node.read()?, sso, app, request)?.into_iter();
+        let sessions =
+            named_sessions(&self.service.node.read()?, issuer, app, request)?.into_iter();
         // An app may end only the sessions whose index it has received itself.
         let own = sessions.filter(|(recipient, _)| *recipient == app.id);
         Ok(Ok(own.map(|(_, session)| session).collect()))
@@ -147,12 +148,12 @@ impl Sso<'_> {
     /// Whether a session that a request names is active, whoever has sent the request.
     pub fn names_active_session(
         self,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         request: &LogoutRequest,
     ) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
-        for (_, session) in named_sessions(&view, sso, app, request)? {
+        for (_, session) in named_sessions(&view, issuer, app, request)? {
             if !session.has_ended(&view, self.service.clock.now())? {
                 return Ok(true);
             }
@@ -226,7 +227,7 @@ impl Sso<'_> {
     pub async fn next_logout_request(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         logout: &mut SamlLogout,
     ) -> Result<Option<Signed>, ServiceError> {
         while let Some(participant) = logout.apps.pop() {
@@ -240,11 +241,11 @@ impl Sso<'_> {
             };
             let name = match participant.name {
                 Some(name) => (app.saml().format, name),
-                None => (NameFormat::Transient, transient_name(sso, id)),
+                None => (NameFormat::Transient, transient_name(issuer, id)),
             };
-            let session = session_index(sso, app.id, id, session);
+            let session = session_index(issuer, app.id, id, session);
             let content = Content::Request { name, session };
-            if let Some(signed) = self.sign_logout(caller, sso, &app, content).await? {
+            if let Some(signed) = self.sign_logout(caller, issuer, &app, content).await? {
                 return Ok(Some(signed));
             }
             logout.is_partial = true;
@@ -257,7 +258,7 @@ impl Sso<'_> {
     pub async fn logout_response(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         logout: &mut SamlLogout,
     ) -> Result<Option<Signed>, ServiceError> {
         let Some(origin) = logout.origin.take() else {
@@ -269,21 +270,21 @@ impl Sso<'_> {
             status: logout.status(),
         };
         match self.saml_app_by_id(&origin.app)? {
-            Some(app) => self.sign_logout(caller, sso, &app, content).await,
+            Some(app) => self.sign_logout(caller, issuer, &app, content).await,
             None => Ok(None),
         }
     }
 
     /// Encrypts a logout for a cookie.
     #[must_use]
-    pub fn seal_logout(self, sso: &Issuer, logout: &SamlLogout) -> String {
-        self.seal(sso, PURPOSE, &logout.to_json())
+    pub fn seal_logout(self, issuer: &Issuer, logout: &SamlLogout) -> String {
+        self.seal(issuer, PURPOSE, &logout.to_json())
     }
 
     /// Decrypts the logout in a cookie.
     #[must_use]
-    pub fn open_logout(self, sso: &CurrentIssuer, sealed: &str) -> Option<SamlLogout> {
-        serde_json::from_slice(&sso.secret.open(PURPOSE, sealed)?).ok()
+    pub fn open_logout(self, issuer: &CurrentIssuer, sealed: &str) -> Option<SamlLogout> {
+        serde_json::from_slice(&issuer.secret.open(PURPOSE, sealed)?).ok()
     }
 
     fn saml_app_by_id(self, id: &str) -> Result<Option<SsoApp>, ServiceError> {
@@ -295,7 +296,7 @@ impl Sso<'_> {
     async fn sign_logout(
         self,
         caller: &Caller,
-        sso: &CurrentIssuer,
+        issuer: &CurrentIssuer,
         app: &SsoApp,
         content: Content,
     ) -> Result<Option<Signed>, ServiceError> {
@@ -305,13 +306,13 @@ impl Sso<'_> {
             Content::Request { .. } => urls.next(),
             Content::Response { .. } => urls.last(),
         };
-        let key = sso.saml_signing_key(app.account.text(SAML_KEY)).cloned();
+        let key = issuer.saml_signing_key(app.account.text(SAML_KEY)).cloned();
         let (Some(url), Some((certificate, key))) = (url, key) else {
             return Ok(None);
         };
         let message = LogoutMessage {
             id: self.new_token_id(),
-            issuer: sso.issuer.url(METADATA_PATH),
+            issuer: issuer.issuer.url(METADATA_PATH),
             destination: url.to_owned(),
             binding: if app.account.is_set(SAML_LOGOUT_POST) {
                 Binding::Post
@@ -329,25 +330,25 @@ impl Sso<'_> {
 /// The `SessionIndex` of a grant. From feature level 16, it names the session too, which can
 /// outlast the stored grant.
 pub(super) fn session_index(
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     app: ObjectId,
     grant: TokenId,
     session: Option<TokenId>,
 ) -> String {
     match session {
-        Some(session) => format!("_{grant}_{}", mask_session_id(sso, app, grant, session)),
+        Some(session) => format!("_{grant}_{}", mask_session_id(issuer, app, grant, session)),
         None => format!("_{grant}"),
     }
 }
 
 /// Masks or unmasks a session id by XOR, so that apps cannot use it to correlate their users.
 fn mask_session_id(
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     app: ObjectId,
     grant: TokenId,
     session: TokenId,
 ) -> TokenId {
-    let key = sso
+    let key = issuer
         .secret
         .derive("SessionIndex", format!("{app} {grant}").as_bytes());
     TokenId::from_bytes(array::from_fn(|at| session.as_bytes()[at] ^ key[at]))
@@ -357,7 +358,7 @@ fn mask_session_id(
 /// `SessionIndex`.
 fn named_sessions(
     view: &ReadView,
-    sso: &CurrentIssuer,
+    issuer: &CurrentIssuer,
     app: &SsoApp,
     request: &LogoutRequest,
 ) -> Result<Vec<(ObjectId, AccountToken)>, Fault> {
@@ -372,7 +373,7 @@ fn named_sessions(
             let session = view.token(&grant.session)?;
             sessions.extend(session.map(|session| (grant.app, session)));
         } else if let Some(masked) = ids.next()
-            && let Some(session) = view.token(&mask_session_id(sso, app.id, id, masked))?
+            && let Some(session) = view.token(&mask_session_id(issuer, app.id, id, masked))?
         {
             // The grant is gone, and anybody can forge a masked id. So accept the session only if
             // it has another grant of this app: a session keeps one for each of its apps.
