@@ -44,12 +44,10 @@ impl ApiRequest {
         let targets: Result<_, _> = targets.map(|target| target.map(str::to_owned)).collect();
         let invalid =
             |error: OauthError| OauthError::new(OauthErrorCode::InvalidTarget, error.description());
+        let scope = parameters.get("scope").ok().flatten().unwrap_or_default();
         Self {
             targets: targets.map_err(invalid),
-            ..Self::new(
-                parameters.get("scope").ok().flatten().unwrap_or_default(),
-                "",
-            )
+            ..Self::new(scope, "")
         }
     }
 

@@ -1,4 +1,4 @@
-use crate::{OauthScope, OauthScopeSet, redirect_uri::is_below};
+use crate::{OauthScope, OauthScopeSet, redirect_uri::is_below, redirect_uri_matches};
 
 /// Registration of an app (an OAuth client): an application to which users log in with single
 /// sign-on.
@@ -26,6 +26,12 @@ pub struct OidcAppRegistration {
 }
 
 impl OidcAppRegistration {
+    /// Whether a URL matches one of the registered redirect URIs.
+    pub(crate) fn has_redirect_uri(&self, url: &str) -> bool {
+        let mut registered = self.redirect_uris.iter();
+        registered.any(|uri| redirect_uri_matches(uri, url))
+    }
+
     /// Whether a URL is a page below one of the redirect URIs, and the app allows such URLs.
     pub(crate) fn has_page(&self, url: &str) -> bool {
         self.allows_path_wildcards && self.redirect_uris.iter().any(|base| is_below(base, url))

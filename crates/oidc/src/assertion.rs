@@ -3,9 +3,10 @@
 use serde_json::{Map, Value};
 
 use crate::{
-    DEVICE_PATH, INTROSPECT_PATH, JwtVerificationKey, OauthError, OauthErrorCode, OidcIssuerUrl,
-    PUSH_PATH, REVOKE_PATH, SecretFromOauthClient, TOKEN_PATH,
-    jwt::{Jwt, audiences},
+    DEVICE_PATH, INTROSPECT_PATH, JwtVerificationKey, OauthError, OidcIssuerUrl, PUSH_PATH,
+    REVOKE_PATH, SecretFromOauthClient, TOKEN_PATH,
+    error::invalid_client,
+    jwt::{Jwt, audiences, expiry_s, is_premature},
     provider::{self, KeySet, WorkloadToken},
 };
 
@@ -44,10 +45,6 @@ pub struct VerifiedAssertion {
     pub id: String,
     /// Time from which it is invalid, in ms since 1970.
     pub expires_at_ms: u64,
-}
-
-fn invalid_client(description: &str) -> OauthError {
-    OauthError::new(OauthErrorCode::InvalidClient, description)
 }
 
 impl ClientAssertion {
@@ -144,22 +141,12 @@ impl SignedAssertion {
             )));
         }
         let now_s = now_ms as f64 / 1_000.0;
-        let is_future = |time: &Value| {
-            time.as_f64()
-                .is_none_or(|seconds| seconds > now_s + CLOCK_AHEAD_MAX_S)
-        };
-        if ["nbf", "iat"]
-            .iter()
-            .any(|name| claims.get(*name).is_some_and(is_future))
-        {
+        if is_premature(claims, now_s + CLOCK_AHEAD_MAX_S) {
             return Err(invalid_client(
                 "The client_assertion is not valid yet. Check the client's clock.",
             ));
         }
-        let expiry_s = claims
-            .get("exp")
-            .and_then(Value::as_f64)
-            .unwrap_or_default();
+        let expiry_s = expiry_s(claims);
         if expiry_s <= now_s || expiry_s > now_s + LIFETIME_MAX_S + CLOCK_AHEAD_MAX_S {
             return Err(invalid_client(
                 "The exp of the client_assertion must be within the next hour.",

@@ -12,12 +12,14 @@ use crate::{
     ProofKey,
     api::API_PARAMETERS,
     claims::{PASSWORD_ACR, SECOND_FACTOR_ACR},
-    closest_redirect_uri, first_difference,
+    closest_redirect_uri,
+    error::invalid_request,
+    first_difference,
     parameters::{
         OauthRequestParameters, ParameterSpec, REFUSED, TOKEN_BYTES_MAX, URI_BYTES_MAX,
         WORD_BYTES_MAX,
     },
-    pushed, redirect_uri_matches,
+    pushed,
 };
 
 /// Maximum length of the OAuth parameter `state`, in bytes. The value is echoed in a redirect, and
@@ -180,11 +182,9 @@ impl AuthorizationRequest {
     /// Whether the app's registration, which may have changed since the request arrived, still
     /// allows it.
     pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
-        let sent = &self.target.redirect_uri;
-        let mut registered = app.redirect_uris.iter();
+        let uri = &self.target.redirect_uri;
         let has_pkce = self.code_challenge.is_some();
-        let is_uri_allowed = registered.any(|uri| redirect_uri_matches(uri, sent))
-            || (has_pkce && app.has_page(sent));
+        let is_uri_allowed = app.has_redirect_uri(uri) || (has_pkce && app.has_page(uri));
         is_uri_allowed && (!app.needs_pkce || has_pkce || self.saml.is_some())
     }
 
@@ -265,9 +265,9 @@ impl NonRedirectableError {
     /// registered one.
     pub fn difference(&self) -> Option<String> {
         match self {
-            Self::UnregisteredRedirectUri { sent, closest } => closest
+            Self::UnregisteredRedirectUri { sent: uri, closest } => closest
                 .as_ref()
-                .map(|closest| first_difference(closest, sent)),
+                .map(|closest| first_difference(closest, uri)),
             Self::MissingClientId
             | Self::InvalidParameter(_)
             | Self::UnknownClient { .. }
@@ -275,10 +275,6 @@ impl NonRedirectableError {
             | Self::MissingRedirectUri => None,
         }
     }
-}
-
-fn invalid(description: &str) -> OauthError {
-    OauthError::new(OauthErrorCode::InvalidRequest, description)
 }
 
 impl OauthAuthorizationRequest {
@@ -329,20 +325,19 @@ impl OauthAuthorizationRequest {
         &self,
         app: &OidcAppRegistration,
     ) -> Result<AuthorizationRequest, OauthAuthorizationError> {
-        let sent = self.parameters.text("redirect_uri");
-        let sent = sent.map_err(|error| {
+        let uri = self.parameters.text("redirect_uri");
+        let uri = uri.map_err(|error| {
             OauthAuthorizationError::Page(NonRedirectableError::InvalidParameter(error))
         })?;
-        let has_redirect_uri = sent.is_some();
+        let has_redirect_uri = uri.is_some();
         let redirect_uri = self
-            .redirect_uri(app, sent)
+            .redirect_uri(app, uri)
             .map_err(OauthAuthorizationError::Page)?;
         // `response_mode` and `state` are read first, because every error response to the app needs
         // them.
         let mode = self.response_mode();
         let state = self.parameters.text("state");
-        let mut registered = app.redirect_uris.iter();
-        let is_page = !registered.any(|uri| redirect_uri_matches(uri, &redirect_uri));
+        let is_page = !app.has_redirect_uri(&redirect_uri);
         let mut target = OauthRedirectTarget::new(
             redirect_uri,
             *mode.as_ref().unwrap_or(&OauthResponseMode::Query),
@@ -358,45 +353,36 @@ impl OauthAuthorizationRequest {
     fn redirect_uri(
         &self,
         app: &OidcAppRegistration,
-        sent: Option<String>,
+        uri: Option<String>,
     ) -> Result<String, NonRedirectableError> {
         if self.client_id != app.client_id {
             return Err(NonRedirectableError::UnknownClient {
                 client_id: self.client_id.clone(),
             });
         }
-        let Some(sent) = sent else {
+        let Some(uri) = uri else {
             return match &app.redirect_uris[..] {
                 [only] => Ok(only.clone()),
                 _ => Err(NonRedirectableError::MissingRedirectUri),
             };
         };
-        if app
-            .redirect_uris
-            .iter()
-            .any(|registered| redirect_uri_matches(registered, &sent))
-            || app.has_page(&sent)
-        {
-            return Ok(sent);
+        if app.has_redirect_uri(&uri) || app.has_page(&uri) {
+            return Ok(uri);
         }
-        let closest = closest_redirect_uri(&app.redirect_uris, &sent).map(str::to_owned);
-        Err(NonRedirectableError::UnregisteredRedirectUri { sent, closest })
+        let closest = closest_redirect_uri(&app.redirect_uris, &uri).map(str::to_owned);
+        Err(NonRedirectableError::UnregisteredRedirectUri { sent: uri, closest })
     }
 
     fn response_mode(&self) -> Result<OauthResponseMode, OauthError> {
-        match self.parameters.get("response_mode")? {
-            Some(name) => OauthResponseMode::parse(name)
-                .ok_or_else(|| invalid("The response_mode must be query, fragment or form_post.")),
-            // An app that requests a token directly (the unsupported implicit flow) expects the
-            // error in the URL fragment.
-            None if self
-                .parameters
-                .get("response_type")?
-                .is_some_and(|kind| kind.contains("token")) =>
-            {
-                Ok(OauthResponseMode::Fragment)
-            }
-            None => Ok(OauthResponseMode::Query),
+        if let Some(name) = self.parameters.get("response_mode")? {
+            let text = "The response_mode must be query, fragment or form_post.";
+            return OauthResponseMode::parse(name).ok_or_else(|| invalid_request(text));
+        }
+        // An app that requests a token directly (the unsupported implicit flow) expects the error
+        // in the URL fragment.
+        match self.parameters.get("response_type")? {
+            Some(kind) if kind.contains("token") => Ok(OauthResponseMode::Fragment),
+            Some(_) | None => Ok(OauthResponseMode::Query),
         }
     }
 
@@ -426,18 +412,18 @@ impl OauthAuthorizationRequest {
                     text,
                 ));
             }
-            None => return Err(invalid("The response_type parameter is missing.")),
+            None => return Err(invalid_request("The response_type parameter is missing.")),
         }
         let scopes = OauthScopeSet::parse(parameters.get("scope")?.unwrap_or_default());
         let code_challenge = self.code_challenge(app)?;
         if target.is_page && code_challenge.is_none() {
-            return Err(invalid(
+            return Err(invalid_request(
                 "A redirect URI that is a subpath of a registered one requires a code_challenge (PKCE).",
             ));
         }
         let (acr_values, is_acr_essential) = match self.claimed_acr() {
             Some(claimed) => claimed,
-            None => (self.words("acr_values")?, false),
+            None => (self.parameters.words("acr_values")?, false),
         };
         Ok(AuthorizationRequest {
             client_id: self.client_id.clone(),
@@ -452,7 +438,7 @@ impl OauthAuthorizationRequest {
             max_age_s: self.max_age_s()?,
             login_hint: parameters.text("login_hint")?,
             id_token_hint: parameters.text("id_token_hint")?,
-            ui_locales: self.words("ui_locales")?,
+            ui_locales: self.parameters.words("ui_locales")?,
             acr_values,
             is_acr_essential,
             levels: Vec::new(),
@@ -484,22 +470,19 @@ impl OauthAuthorizationRequest {
         (!values.is_empty()).then_some((values, is_essential))
     }
 
-    fn words(&self, name: &str) -> Result<Vec<String>, OauthError> {
-        let text = self.parameters.get(name)?.unwrap_or_default();
-        Ok(text.split_ascii_whitespace().map(str::to_owned).collect())
-    }
-
     fn prompt(&self) -> Result<Vec<OidcPromptParameter>, OauthError> {
-        let known = |name: &String| {
+        let parse = |name: &String| {
             OidcPromptParameter::ALL
                 .into_iter()
                 .find(|prompt| prompt.as_str() == name)
         };
-        let prompt: Option<Vec<_>> = self.words("prompt")?.iter().map(known).collect();
-        let prompt = prompt
-            .ok_or_else(|| invalid("The prompt must be none, login, consent or select_account."))?;
+        let names = self.parameters.words("prompt")?;
+        let prompt: Option<Vec<_>> = names.iter().map(parse).collect();
+        let prompt = prompt.ok_or_else(|| {
+            invalid_request("The prompt must be none, login, consent or select_account.")
+        })?;
         if prompt.contains(&OidcPromptParameter::None) && prompt.len() > 1 {
-            return Err(invalid(
+            return Err(invalid_request(
                 "The prompt value none cannot be combined with other values.",
             ));
         }
@@ -512,7 +495,7 @@ impl OauthAuthorizationRequest {
         };
         match text.parse() {
             Ok(seconds) if !text.starts_with('+') => Ok(Some(seconds)),
-            _ => Err(invalid("The max_age must be a number of seconds.")),
+            _ => Err(invalid_request("The max_age must be a number of seconds.")),
         }
     }
 
@@ -522,21 +505,25 @@ impl OauthAuthorizationRequest {
     ) -> Result<Option<PkceCodeChallenge>, OauthError> {
         let Some(challenge) = self.parameters.get("code_challenge")? else {
             return if app.needs_pkce && app.is_public {
-                Err(invalid(
+                Err(invalid_request(
                     "The app has no client secret, so it must send a code_challenge (PKCE).",
                 ))
             } else if app.needs_pkce {
-                Err(invalid("This app must send a code_challenge (PKCE)."))
+                Err(invalid_request(
+                    "This app must send a code_challenge (PKCE).",
+                ))
             } else {
                 Ok(None)
             };
         };
         if self.parameters.get("code_challenge_method")? != Some("S256") {
-            return Err(invalid("The code_challenge_method must be S256."));
+            return Err(invalid_request("The code_challenge_method must be S256."));
         }
         let challenge = PkceCodeChallenge::parse(challenge);
         challenge.map(Some).ok_or_else(|| {
-            invalid("The code_challenge must be a SHA-256 digest in base64url: 43 characters.")
+            invalid_request(
+                "The code_challenge must be a SHA-256 digest in base64url: 43 characters.",
+            )
         })
     }
 }

@@ -8,8 +8,9 @@ use percent_encoding::percent_decode_str;
 use zeroize::Zeroizing;
 
 use crate::{
-    ClientAssertion, OauthError, OauthErrorCode, OidcAppRegistration, SecretFromOauthClient,
+    ClientAssertion, OauthError, OidcAppRegistration, SecretFromOauthClient,
     assertion::JWT_BEARER,
+    error::{invalid_client, invalid_request},
     parameters::{OauthRequestParameters, ParameterSpec, TOKEN_BYTES_MAX, WORD_BYTES_MAX},
 };
 
@@ -46,10 +47,6 @@ pub struct OauthClientCredentials {
     pub assertion: Option<ClientAssertion>,
 }
 
-fn invalid_client(description: &str) -> OauthError {
-    OauthError::new(OauthErrorCode::InvalidClient, description)
-}
-
 impl OauthClientCredentials {
     /// Reads the credentials from the header `Authorization` or from the form of a request, but not
     /// from both (RFC 6749, section 2.3).
@@ -80,11 +77,11 @@ impl OauthClientCredentials {
         let client = Self::from_header(header)?;
         if form_secret.is_some() {
             let text = "The client secret is in both the header and the form. Send it only once.";
-            return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
+            return Err(invalid_request(text));
         }
         if form_id.is_some_and(|id| id != client.client_id) {
             let text = "The client ids in the header and in the form differ.";
-            return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
+            return Err(invalid_request(text));
         }
         Ok(client)
     }

@@ -167,7 +167,10 @@ impl AuthorizationCode {
         now_ms: u64,
     ) -> Result<Self, InvalidOauthCodeReason> {
         let code: Self = open_json(secret, Self::PURPOSE, text)?;
-        check_age(code.issued_at_ms, now_ms, Self::LIFETIME_MS)?;
+        // The issuing server's clock may be ahead, so a time in the near future is accepted too.
+        if now_ms.abs_diff(code.issued_at_ms) > Self::LIFETIME_MS {
+            return Err(InvalidOauthCodeReason::Expired);
+        }
         Ok(code)
     }
 
@@ -196,10 +199,8 @@ impl AuthorizationCode {
             }
             None | Some(_) => {}
         }
-        match (
-            &self.code_challenge,
-            verifier.map(SecretFromOauthClient::expose),
-        ) {
+        let verifier = verifier.map(SecretFromOauthClient::expose);
+        match (&self.code_challenge, verifier) {
             (None, None) => Ok(()),
             (Some(challenge), Some(verifier))
                 if is_verifier(verifier) && challenge.matches(verifier) =>
@@ -242,17 +243,4 @@ pub(crate) fn open_json<T: DeserializeOwned>(
         .open(purpose, text)
         .ok_or(InvalidOauthCodeReason::Invalid)?;
     serde_json::from_slice(&json).map_err(|_| InvalidOauthCodeReason::Invalid)
-}
-
-/// Fails if a code or request was issued more than `age_max_ms` ago. The issuing server's clock may
-/// be ahead, so a time up to `age_max_ms` in the future is accepted too.
-fn check_age(
-    issued_at_ms: u64,
-    now_ms: u64,
-    age_max_ms: u64,
-) -> Result<(), InvalidOauthCodeReason> {
-    if now_ms.abs_diff(issued_at_ms) > age_max_ms {
-        return Err(InvalidOauthCodeReason::Expired);
-    }
-    Ok(())
 }

@@ -68,14 +68,10 @@ impl ProofKey {
             claims["htm"] == target.method,
             "is for another method (htm)",
         )?;
-        if !claims["htu"]
-            .as_str()
-            .is_some_and(|url| is_endpoint(url, issuer, target.path))
-        {
-            return Err(invalid_proof(&format!(
-                "is for a URL (htu) other than {}",
-                issuer.url(target.path)
-            )));
+        let url = claims["htu"].as_str();
+        if !url.is_some_and(|url| is_endpoint(url, issuer, target.path)) {
+            let why = format!("is for a URL (htu) other than {}", issuer.url(target.path));
+            return Err(invalid_proof(&why));
         }
         let age_s = claims["iat"]
             .as_f64()
@@ -90,14 +86,14 @@ impl ProofKey {
             require(claims["ath"] == digest, "is for another access token (ath)")?;
         }
         let key = jwt
-            .own_key()
+            .header_key()
             .filter(|key| !key.contains_key("d"))
             .and_then(Key::parse);
         let key = key.ok_or_else(|| {
             invalid_proof("needs an RSA, P-256, P-384 or Ed25519 public key as its jwk")
         })?;
         let is_signed =
-            jwt.passes(|message, signature| key.verifies(jwt.algorithm(), message, signature));
+            jwt.verify_with(|message, signature| key.verifies(jwt.algorithm(), message, signature));
         require(is_signed, "is not signed by its jwk")?;
         Ok(Some(Self(key.thumbprint())))
     }

@@ -1,3 +1,5 @@
+//! The errors that apps receive, with their HTTP status and `WWW-Authenticate` header.
+
 use serde_json::{Value, json};
 use strum::IntoStaticStr;
 
@@ -69,6 +71,14 @@ impl OauthErrorCode {
     pub fn as_str(self) -> &'static str {
         self.into()
     }
+}
+
+pub(crate) fn invalid_request(description: &str) -> OauthError {
+    OauthError::new(OauthErrorCode::InvalidRequest, description)
+}
+
+pub(crate) fn invalid_client(description: &str) -> OauthError {
+    OauthError::new(OauthErrorCode::InvalidClient, description)
 }
 
 /// Error that an app receives: a machine-readable code, and a description for its developer.

@@ -88,7 +88,8 @@ impl<'a> Jwt<'a> {
         &self.header.alg
     }
 
-    pub(crate) fn own_key(&self) -> Option<&Map<String, Value>> {
+    /// The public key in the header.
+    pub(crate) fn header_key(&self) -> Option<&Map<String, Value>> {
         self.header.jwk.as_ref()?.as_object()
     }
 
@@ -98,7 +99,7 @@ impl<'a> Jwt<'a> {
 
     /// Whether `verifies` accepts the signed text and its signature, and the header has no critical
     /// extension.
-    pub(crate) fn passes(&self, verifies: impl FnOnce(&[u8], &[u8]) -> bool) -> bool {
+    pub(crate) fn verify_with(&self, verifies: impl FnOnce(&[u8], &[u8]) -> bool) -> bool {
         self.header.crit.is_none() && verifies(self.signed.as_bytes(), &self.signature)
     }
 
@@ -109,7 +110,7 @@ impl<'a> Jwt<'a> {
     /// The key defines the algorithm. The token only names it, and must name the right one.
     pub(crate) fn is_signed_by(&self, key: &JwtVerificationKey) -> bool {
         self.header.alg == key.algorithm().as_str()
-            && self.passes(|message, signature| key.verifies(message, signature))
+            && self.verify_with(|message, signature| key.verifies(message, signature))
     }
 }
 
@@ -119,6 +120,18 @@ pub(crate) fn audiences(claims: &Map<String, Value>) -> &[Value] {
         Some(Value::Array(all)) => all,
         one => one.map(std::slice::from_ref).unwrap_or_default(),
     }
+}
+
+/// The claim `exp`, in seconds since 1970. Without it, the token counts as expired.
+pub(crate) fn expiry_s(claims: &Map<String, Value>) -> f64 {
+    let expiry = claims.get("exp").and_then(Value::as_f64);
+    expiry.unwrap_or_default()
+}
+
+/// Whether the claim `nbf` or `iat` is later than `latest_s`, or is not a number.
+pub(crate) fn is_premature(claims: &Map<String, Value>, latest_s: f64) -> bool {
+    let mut times = ["nbf", "iat"].iter().filter_map(|name| claims.get(*name));
+    times.any(|time| time.as_f64().is_none_or(|time_s| time_s > latest_s))
 }
 
 fn decode(part: &str) -> Option<Vec<u8>> {

@@ -137,10 +137,10 @@ impl JwtSigningKey {
         bytes: &[u8],
         nonces: SignatureNonces,
     ) -> Result<Self, InvalidJwtSigningKey> {
+        let invalid = InvalidJwtSigningKey(algorithm);
         let (private, key) = match algorithm {
             JwtSigningAlgorithm::Rs256 => {
-                let pair = ring::rsa::KeyPair::from_pkcs8(bytes)
-                    .map_err(|_| InvalidJwtSigningKey(algorithm))?;
+                let pair = ring::rsa::KeyPair::from_pkcs8(bytes).map_err(|_| invalid)?;
                 let parts = ring::rsa::PublicKeyComponents::<Vec<u8>>::from(pair.public());
                 let key = PublicKey::Rsa {
                     modulus: parts.n,
@@ -150,7 +150,7 @@ impl JwtSigningKey {
             }
             JwtSigningAlgorithm::Es256 => {
                 let pair = p256::ecdsa::SigningKey::from_pkcs8_der(bytes);
-                let pair = pair.map_err(|_| InvalidJwtSigningKey(algorithm))?;
+                let pair = pair.map_err(|_| invalid)?;
                 let point = pair.verifying_key().to_sec1_point(false);
                 let key = PublicKey::from_point(point.as_bytes());
                 let private = match nonces {
@@ -162,12 +162,10 @@ impl JwtSigningKey {
                             point.as_bytes(),
                             &SystemRandom::new(),
                         );
-                        PrivateKey::P256(Box::new(
-                            pair.map_err(|_| InvalidJwtSigningKey(algorithm))?,
-                        ))
+                        PrivateKey::P256(Box::new(pair.map_err(|_| invalid)?))
                     }
                 };
-                (private, key.ok_or(InvalidJwtSigningKey(algorithm))?)
+                (private, key.ok_or(invalid)?)
             }
         };
         Ok(Self {
@@ -188,13 +186,9 @@ impl JwtSigningKey {
                 let mut signature = vec![0; pair.public().modulus_len()];
                 // The padding of RS256 is not random, so `ring` draws no random bytes here.
                 let random = SystemRandom::new();
-                pair.sign(
-                    &signature::RSA_PKCS1_SHA256,
-                    &random,
-                    message,
-                    &mut signature,
-                )
-                .expect("the buffer is as long as the modulus");
+                let padding = &signature::RSA_PKCS1_SHA256;
+                pair.sign(padding, &random, message, &mut signature)
+                    .expect("the buffer is as long as the modulus");
                 signature
             }
             PrivateKey::P256(pair) => {
@@ -254,29 +248,11 @@ pub struct JwtVerificationKey {
 
 impl JwtVerificationKey {
     fn new(key: PublicKey) -> Self {
-        let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
-        // For the key's thumbprint, the JSON members must be in alphabetical order and without
-        // spaces (RFC 7638, section 3).
-        let canonical = match &key {
-            PublicKey::Rsa { modulus, exponent } => {
-                format!(
-                    r#"{{"e":"{}","kty":"RSA","n":"{}"}}"#,
-                    encode(exponent),
-                    encode(modulus)
-                )
-            }
-            PublicKey::P256 { x, y } => {
-                format!(
-                    r#"{{"crv":"P-256","kty":"EC","x":"{}","y":"{}"}}"#,
-                    encode(x),
-                    encode(y)
-                )
-            }
+        let id = match &key {
+            PublicKey::Rsa { modulus, exponent } => rsa_thumbprint(modulus, exponent),
+            PublicKey::P256 { x, y } => ec_thumbprint("P-256", x, y),
         };
-        Self {
-            id: encode(&Sha256::digest(canonical)),
-            key,
-        }
+        Self { id, key }
     }
 
     /// Reads the base64 of a `SubjectPublicKeyInfo`. Returns `None` unless it is a key of RSA or
@@ -388,6 +364,25 @@ impl JwtVerificationKey {
         };
         key.verify(padding, message, signature).is_ok()
     }
+}
+
+pub(crate) fn rsa_thumbprint(modulus: &[u8], exponent: &[u8]) -> String {
+    let n = BASE64_URL_SAFE_NO_PAD.encode(modulus);
+    let e = BASE64_URL_SAFE_NO_PAD.encode(exponent);
+    thumbprint(&format!(r#"{{"e":"{e}","kty":"RSA","n":"{n}"}}"#))
+}
+
+pub(crate) fn ec_thumbprint(curve: &str, x: &[u8], y: &[u8]) -> String {
+    let x = BASE64_URL_SAFE_NO_PAD.encode(x);
+    let y = BASE64_URL_SAFE_NO_PAD.encode(y);
+    let jwk = format!(r#"{{"crv":"{curve}","kty":"EC","x":"{x}","y":"{y}"}}"#);
+    thumbprint(&jwk)
+}
+
+/// The thumbprint of a JSON Web Key, whose members must be in alphabetical order and without spaces
+/// (RFC 7638, section 3).
+pub(crate) fn thumbprint(jwk: &str) -> String {
+    BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(jwk))
 }
 
 /// The hash function of an RSA signature.

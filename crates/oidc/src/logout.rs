@@ -49,17 +49,14 @@ impl OidcLogoutRequest {
             ("ui_locales", WORD_BYTES_MAX),
         ];
         let parameters = OauthRequestParameters::read(pairs, &known);
-        let ui_locales = parameters.get("ui_locales")?.unwrap_or_default();
+        let ui_locales = parameters.words("ui_locales")?;
         Ok(Self {
             id_token_hint: parameters.text("id_token_hint")?,
             logout_hint: parameters.text("logout_hint")?,
             client_id: parameters.text("client_id")?,
             post_logout_redirect_uri: parameters.text("post_logout_redirect_uri")?,
             state: parameters.text("state")?,
-            ui_locales: ui_locales
-                .split_ascii_whitespace()
-                .map(str::to_owned)
-                .collect(),
+            ui_locales,
         })
     }
 

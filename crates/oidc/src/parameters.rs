@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use zeroize::Zeroizing;
 
-use crate::{OauthError, OauthErrorCode, SecretFromOauthClient};
+use crate::{OauthError, SecretFromOauthClient, error::invalid_request};
 
 /// Longest token, code or `id_token_hint` in bytes. An ID token contains the names of all groups of
 /// a user.
@@ -25,21 +25,21 @@ const RESOURCES_MAX: usize = 16;
 /// Name of a parameter and its longest value in bytes.
 pub(crate) type ParameterSpec = (&'static str, usize);
 
-enum ParsedOauthParameterValue {
+enum Value {
     Valid(Zeroizing<String>),
     Repeated,
     TooLong { bytes_max: usize },
 }
 
 /// Known parameters of an OAuth request. Unknown parameters are ignored, as RFC 6749 demands.
-pub(crate) struct OauthRequestParameters(Vec<(&'static str, ParsedOauthParameterValue)>);
+pub(crate) struct OauthRequestParameters(Vec<(&'static str, Value)>);
 
 impl OauthRequestParameters {
     pub(crate) fn read<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
         known: &[ParameterSpec],
     ) -> Self {
-        let mut parameters = Self(Vec::new());
+        let mut parameters: Vec<(&'static str, Value)> = Vec::new();
         for (name, value) in pairs {
             // A parameter without a value counts as omitted (RFC 6749, section 3.1).
             if value.is_empty() {
@@ -49,25 +49,16 @@ impl OauthRequestParameters {
                 continue;
             };
             let allowed = if name == RESOURCE { RESOURCES_MAX } else { 1 };
-            if let Some((_, first)) = parameters
-                .0
-                .iter_mut()
-                .filter(|(first, _)| *first == name)
-                .nth(allowed - 1)
-            {
-                *first = ParsedOauthParameterValue::Repeated;
+            let mut earlier = parameters.iter_mut().filter(|(other, _)| *other == name);
+            if let Some((_, last)) = earlier.nth(allowed - 1) {
+                *last = Value::Repeated;
             } else if value.len() > bytes_max {
-                parameters
-                    .0
-                    .push((name, ParsedOauthParameterValue::TooLong { bytes_max }));
+                parameters.push((name, Value::TooLong { bytes_max }));
             } else {
-                let value = Zeroizing::new(value.into_owned());
-                parameters
-                    .0
-                    .push((name, ParsedOauthParameterValue::Valid(value)));
+                parameters.push((name, Value::Valid(Zeroizing::new(value.into_owned()))));
             }
         }
-        parameters
+        Self(parameters)
     }
 
     /// Value of a parameter, `None` if the request does not have it, or the error
@@ -81,17 +72,17 @@ impl OauthRequestParameters {
         &'a self,
         name: &str,
     ) -> impl Iterator<Item = Result<&'a str, OauthError>> {
-        let invalid = |text: String| Err(OauthError::new(OauthErrorCode::InvalidRequest, &text));
+        let invalid = |text: String| Err(invalid_request(&text));
         let values = self.0.iter().filter(move |(known, _)| *known == name);
         values.map(move |(name, value)| match value {
-            ParsedOauthParameterValue::Valid(value) => Ok(value.as_str()),
-            ParsedOauthParameterValue::Repeated if *name == RESOURCE => invalid(format!(
+            Value::Valid(value) => Ok(value.as_str()),
+            Value::Repeated if *name == RESOURCE => invalid(format!(
                 "The request has the parameter {name} more than {RESOURCES_MAX} times."
             )),
-            ParsedOauthParameterValue::Repeated => invalid(format!(
+            Value::Repeated => invalid(format!(
                 "The request has the parameter {name} more than once."
             )),
-            ParsedOauthParameterValue::TooLong { bytes_max } => invalid(format!(
+            Value::TooLong { bytes_max } => invalid(format!(
                 "The parameter {name} is longer than {bytes_max} bytes."
             )),
         })
@@ -106,16 +97,19 @@ impl OauthRequestParameters {
         Ok(self.get(name)?.map(str::to_owned))
     }
 
+    /// The items of a space-separated list; none if the request does not have the parameter.
+    pub(crate) fn words(&self, name: &str) -> Result<Vec<String>, OauthError> {
+        let text = self.get(name)?.unwrap_or_default();
+        Ok(text.split_ascii_whitespace().map(str::to_owned).collect())
+    }
+
     pub(crate) fn secret(&self, name: &str) -> Result<Option<SecretFromOauthClient>, OauthError> {
         Ok(self.text(name)?.map(SecretFromOauthClient::new))
     }
 
     /// Value of a parameter that the request must have.
     pub(crate) fn required_secret(&self, name: &str) -> Result<SecretFromOauthClient, OauthError> {
-        let missing = || {
-            let text = format!("The {name} parameter is missing.");
-            OauthError::new(OauthErrorCode::InvalidRequest, &text)
-        };
+        let missing = || invalid_request(&format!("The {name} parameter is missing."));
         self.secret(name)?.ok_or_else(missing)
     }
 }

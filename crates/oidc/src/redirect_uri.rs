@@ -9,9 +9,9 @@ const LOOPBACK_HOSTS: [&str; 3] = ["127.0.0.1", "[::1]", "localhost"];
 /// Whether a request's redirect URI matches a registered one. Both must be equal as text, except
 /// for the port of a loopback address.
 pub fn redirect_uri_matches(registered: &str, sent: &str) -> bool {
-    let without_port = |uri| loopback_without_port(uri);
     registered == sent
-        || without_port(registered).is_some_and(|parts| without_port(sent) == Some(parts))
+        || loopback_without_port(registered)
+            .is_some_and(|parts| loopback_without_port(sent) == Some(parts))
 }
 
 /// Parameters of a response. A redirect URI that has one could pass it off as the server's.
@@ -148,7 +148,8 @@ impl<'a> UriParts<'a> {
 /// A sentence for users who set up an app: the first difference between a registered address and
 /// the one that the app sent.
 pub fn first_difference(registered: &str, sent: &str) -> String {
-    let (ours, theirs) = (UriParts::split(registered), UriParts::split(sent));
+    let ours = UriParts::split(registered);
+    let theirs = UriParts::split(sent);
     let port = |port: Option<&str>| match port {
         Some(port) => format!("port {port}"),
         None => "no port".to_owned(),

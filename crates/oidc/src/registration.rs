@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
-    OauthError, OauthErrorCode, OidcAppRegistration, redirect_uri_matches,
+    OauthError, OauthErrorCode, OidcAppRegistration,
     token::{AUTHORIZATION_CODE_GRANT, REFRESH_TOKEN_GRANT},
 };
 
@@ -43,17 +43,9 @@ impl RegistrationRequest {
         &self,
         mut apps: impl Iterator<Item = &'a OidcAppRegistration>,
     ) -> Result<&'a OidcAppRegistration, OauthError> {
-        let is_registered = |app: &OidcAppRegistration, sent| {
-            app.redirect_uris
-                .iter()
-                .any(|registered| redirect_uri_matches(registered, sent))
-        };
         let is_match = |app: &&OidcAppRegistration| {
-            app.is_public
-                && self
-                    .redirect_uris
-                    .iter()
-                    .all(|sent| is_registered(app, sent))
+            let mut uris = self.redirect_uris.iter();
+            app.is_public && uris.all(|uri| app.has_redirect_uri(uri))
         };
         apps.find(is_match).ok_or_else(|| {
             let text = format!(

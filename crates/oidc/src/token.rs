@@ -3,13 +3,15 @@
 
 use std::borrow::Cow;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::{
     ApiRequest, OauthClientCredentials, OauthError, OauthErrorCode, OauthScopeSet,
     SecretFromOauthClient,
     api::API_PARAMETERS,
+    claims::to_map,
     client::CLIENT_PARAMETERS,
+    error::invalid_request,
     parameters::{
         OauthRequestParameters, ParameterSpec, REFUSED, TOKEN_BYTES_MAX, URI_BYTES_MAX,
         WORD_BYTES_MAX,
@@ -87,14 +89,15 @@ impl OauthGrantToRedeem {
     }
 
     fn exchange(form: &OauthRequestParameters) -> Result<Self, OauthError> {
-        let invalid = |text: &str| OauthError::new(OauthErrorCode::InvalidRequest, text);
         let token_type = |name, default| {
             let sent = form.get(name)?.or(default);
             let known = ACCESS_TOKEN_URNS.into_iter().find(|urn| Some(*urn) == sent);
-            known.ok_or_else(|| invalid(&format!("The {name} must be {}", ACCESS_TOKEN_URNS[0])))
+            known.ok_or_else(|| {
+                invalid_request(&format!("The {name} must be {}", ACCESS_TOKEN_URNS[0]))
+            })
         };
         if form.has("actor_token") {
-            return Err(invalid(
+            return Err(invalid_request(
                 "An actor_token is not supported: the client is the actor.",
             ));
         }
@@ -152,11 +155,14 @@ impl OauthTokenRequest {
             Some(DEVICE_CODE_GRANT) => OauthGrantToRedeem::DeviceCode {
                 code: form.required_secret("device_code")?,
             },
-            Some(CLIENT_CREDENTIALS_GRANT) => form
-                .get("scope")
-                .and(Ok(OauthGrantToRedeem::ClientCredentials))?,
+            // These two grants reject a `scope` that is repeated or too long.
+            Some(CLIENT_CREDENTIALS_GRANT) => {
+                form.get("scope")?;
+                OauthGrantToRedeem::ClientCredentials
+            }
             Some(TOKEN_EXCHANGE_GRANT) => {
-                form.get("scope").and(OauthGrantToRedeem::exchange(&form))?
+                form.get("scope")?;
+                OauthGrantToRedeem::exchange(&form)?
             }
             Some(other) => {
                 let text = format!("The grant_type {other} is not supported.");
@@ -164,7 +170,7 @@ impl OauthTokenRequest {
             }
             None => {
                 let text = "The grant_type parameter is missing.";
-                return Err(OauthError::new(OauthErrorCode::InvalidRequest, text));
+                return Err(invalid_request(text));
             }
         };
         let api = ApiRequest::read(&form);
@@ -231,14 +237,11 @@ pub fn bearer_token<'a>(
     form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
 ) -> Result<SecretFromOauthClient, OauthError> {
     let form = OauthRequestParameters::read(form, &[("access_token", TOKEN_BYTES_MAX)]);
-    let header = authorization_header.and_then(|header| {
-        let (scheme, token) = header.trim().split_once(' ')?;
-        scheme.eq_ignore_ascii_case("Bearer").then(|| token.trim())
-    });
+    let header = authorization_header.and_then(|header| credentials(header, "Bearer"));
     match (header, form.secret("access_token")?) {
         (Some(_), Some(_)) => {
             let text = "The access token is in both the header and the form. Send it only once.";
-            Err(OauthError::new(OauthErrorCode::InvalidRequest, text))
+            Err(invalid_request(text))
         }
         (Some(token), None) if token.len() <= TOKEN_BYTES_MAX => {
             Ok(SecretFromOauthClient::new(token.to_owned()))
@@ -255,10 +258,14 @@ pub fn bearer_token<'a>(
 /// Reads an access token that the header `Authorization` presents with a proof (RFC 9449, section
 /// 7.1).
 pub fn dpop_token(authorization_header: Option<&str>) -> Option<SecretFromOauthClient> {
-    let (scheme, token) = authorization_header?.trim().split_once(' ')?;
-    scheme
-        .eq_ignore_ascii_case("DPoP")
-        .then(|| SecretFromOauthClient::new(token.trim().to_owned()))
+    let token = credentials(authorization_header?, "DPoP")?;
+    Some(SecretFromOauthClient::new(token.to_owned()))
+}
+
+/// The credentials in an `Authorization` header, if it has this scheme.
+fn credentials<'a>(header: &'a str, scheme: &str) -> Option<&'a str> {
+    let (name, rest) = header.trim().split_once(' ')?;
+    name.eq_ignore_ascii_case(scheme).then(|| rest.trim())
 }
 
 /// Response to a token request.
@@ -283,23 +290,16 @@ pub struct OauthTokenResponse {
 impl OauthTokenResponse {
     /// JSON body of the response. It needs the header `Cache-Control: no-store`.
     pub fn to_json(&self) -> Value {
-        let mut body = Map::new();
-        body.insert("access_token".to_owned(), json!(self.access_token.expose()));
-        body.insert("token_type".to_owned(), json!(self.token_type));
-        body.insert("expires_in".to_owned(), json!(self.expires_in_s));
-        body.insert("scope".to_owned(), json!(self.scope));
-        body.extend(
-            self.issued_type
-                .map(|urn| ("issued_token_type".to_owned(), json!(urn))),
-        );
-        for (name, token) in [
-            ("refresh_token", &self.refresh_token),
-            ("id_token", &self.id_token),
-        ] {
-            if let Some(token) = token {
-                body.insert(name.to_owned(), json!(token.expose()));
-            }
-        }
-        Value::Object(body)
+        let expose = SecretFromOauthClient::expose;
+        let refresh_token = self.refresh_token.as_ref().map(expose);
+        Value::Object(to_map(vec![
+            ("access_token", json!(self.access_token.expose())),
+            ("token_type", json!(self.token_type)),
+            ("expires_in", json!(self.expires_in_s)),
+            ("scope", json!(self.scope)),
+            ("issued_token_type", json!(self.issued_type)),
+            ("refresh_token", json!(refresh_token)),
+            ("id_token", json!(self.id_token.as_ref().map(expose))),
+        ]))
     }
 }

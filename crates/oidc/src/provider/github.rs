@@ -28,12 +28,9 @@ pub fn requests(settings: &Settings, tokens: &Tokens) -> Vec<Request> {
         "user".to_owned(),
         format!("user/emails?per_page={PAGE_MAX}"),
     ];
-    paths.extend(
-        settings
-            .all_scopes()
-            .contains(&"read:org")
-            .then(|| format!("user/orgs?per_page={PAGE_MAX}")),
-    );
+    if settings.all_scopes().contains(&"read:org") {
+        paths.push(format!("user/orgs?per_page={PAGE_MAX}"));
+    }
     paths
         .iter()
         .map(|path| tokens.request(format!("{api}/{path}")))
@@ -63,6 +60,7 @@ pub fn claims(settings: &Settings, responses: &[Vec<u8>]) -> Result<Claims, Erro
             .map(|(_, domain)| settings.preset.domain(domain));
         domain.is_some_and(|domain| settings.admits.contains(&domain))
     };
+    // Prefer a verified address, then one in an admitted domain, then the primary one.
     emails.sort_by_key(|address| {
         (
             !has_flag(address, "verified"),

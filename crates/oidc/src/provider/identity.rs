@@ -45,11 +45,11 @@ impl Identity {
         for (name, value) in claims {
             flatten(name, value, &mut flat);
         }
-        let verification = flat.get(if is_entra {
-            "xms_edov"
+        let verification = if is_entra {
+            flat.get("xms_edov")
         } else {
-            "email_verified"
-        });
+            flat.get("email_verified")
+        };
         let is_verified =
             verification.map(|values| *values == ["true"] || (is_entra && *values == ["1"]));
         let address = Some(text(claims, "email")).filter(|email| !email.is_empty());
@@ -61,17 +61,13 @@ impl Identity {
         let domain = mail
             .and_then(|email| email.split_once('@'))
             .map(|(_, domain)| domain.to_ascii_lowercase());
-        flat.insert(
-            "email_domain".to_owned(),
-            domain.into_iter().collect::<Vec<_>>(),
-        );
-        flat.insert(
-            "email".to_owned(),
-            mail.map(str::to_owned).into_iter().collect::<Vec<_>>(),
-        );
+        // Only a verified address counts for admission, whatever claims the provider has sent.
+        let mail = mail.map(str::to_owned);
+        flat.insert("email_domain".to_owned(), domain.into_iter().collect());
+        flat.insert("email".to_owned(), mail.as_slice().to_vec());
         Ok(Self {
             subject: subject.to_owned(),
-            mail: mail.map(str::to_owned),
+            mail,
             has_unverified_email: address.is_some() && is_verified == Some(false),
             claims: flat,
         })
@@ -114,15 +110,9 @@ impl Identity {
 
     /// The name by which the user knows the account at the provider; may be empty.
     pub fn label(&self) -> &str {
-        let names = [
-            self.text("preferred_username"),
-            self.text("email"),
-            self.text("nickname"),
-        ];
-        names
-            .into_iter()
-            .find(|name| !name.is_empty())
-            .unwrap_or_default()
+        let names = ["preferred_username", "email", "nickname"].map(|claim| self.text(claim));
+        let name = names.into_iter().find(|name| !name.is_empty());
+        name.unwrap_or_default()
     }
 
     /// Checks that the user has one of the admitted values of each claim in `provider_admits`.
@@ -151,19 +141,15 @@ impl Identity {
             .any(|claim| !self.withholds(claim))
     }
 
+    /// The claims in `provider_admits` of which the user has no admitted value.
     fn unmet_claims<'a>(&self, settings: &'a Settings) -> impl Iterator<Item = &'a str> {
-        let admitted = settings
-            .admits
-            .iter()
-            .map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-        admitted
-            .clone()
-            .map(|(claim, _)| claim)
-            .filter(move |claim| {
-                !admitted
-                    .clone()
-                    .any(|(name, value)| name == *claim && self.has(name, value))
-            })
+        let rules = settings.admits.iter();
+        let rules = rules.map(|rule| rule.split_once('=').unwrap_or((rule, "")));
+        let claims = rules.clone().map(|(claim, _)| claim);
+        claims.filter(move |claim| {
+            let mut rules = rules.clone();
+            !rules.any(|(name, value)| name == *claim && self.has(name, value))
+        })
     }
 
     /// Whether the user is a guest in a tenant of Entra ID. Guests have the tenant's `tid`. The

@@ -7,10 +7,12 @@ use base64::{
 };
 use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 
 use super::{Claims, Error, invalid, object, quoted, text};
-use crate::jwt::Jwt;
+use crate::{
+    jwt::Jwt,
+    keys::{ec_thumbprint, rsa_thumbprint, thumbprint},
+};
 
 /// Maximum number of keys that are tried for one token. A token without a `kid` matches every key.
 const KEYS_MAX: usize = 32;
@@ -88,9 +90,10 @@ impl KeySet {
                 "the token matches more than {KEYS_MAX} keys; it needs a kid that tells them apart"
             ));
         }
-        if !candidates
-            .any(|key| jwt.passes(|message, signature| key.verifies(algorithm, message, signature)))
-        {
+        let is_signer = |key: &Key| {
+            jwt.verify_with(|message, signature| key.verifies(algorithm, message, signature))
+        };
+        if !candidates.any(is_signer) {
             return Err(Error::UnknownKey);
         }
         jwt.claims()
@@ -117,8 +120,9 @@ impl Key {
         };
         // Others leave out the leading zeros of a coordinate.
         let point = |width: usize| {
-            let (x, y) = (bytes("x")?, bytes("y")?);
-            let zeros = |of: &[u8]| Some(vec![0; width.checked_sub(of.len())?]);
+            let x = bytes("x")?;
+            let y = bytes("y")?;
+            let zeros = |number: &[u8]| Some(vec![0; width.checked_sub(number.len())?]);
             Some([vec![4], zeros(&x)?, x, zeros(&y)?, y].concat())
         };
         let material = match (text(key, "kty"), text(key, "crv")) {
@@ -140,34 +144,28 @@ impl Key {
         })
     }
 
-    /// The thumbprint by RFC 7638: the digest of the key's members, in alphabetical order and
-    /// without spaces.
+    /// The thumbprint by RFC 7638.
     pub(crate) fn thumbprint(&self) -> String {
-        let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
-        let of_point = |curve: &str, point: &[u8]| {
+        let point_thumbprint = |curve: &str, point: &[u8]| {
             let (x, y) = point[1..].split_at(point.len() / 2);
-            format!(
-                r#"{{"crv":"{curve}","kty":"EC","x":"{}","y":"{}"}}"#,
-                encode(x),
-                encode(y)
-            )
+            ec_thumbprint(curve, x, y)
         };
-        let canonical = match &self.material {
-            Material::Rsa(key) => format!(
-                r#"{{"e":"{}","kty":"RSA","n":"{}"}}"#,
-                encode(&key.e),
-                encode(&key.n)
-            ),
-            Material::P256(point) => of_point("P-256", point),
-            Material::P384(point) => of_point("P-384", point),
+        match &self.material {
+            Material::Rsa(key) => rsa_thumbprint(&key.n, &key.e),
+            Material::P256(point) => point_thumbprint("P-256", point),
+            Material::P384(point) => point_thumbprint("P-384", point),
             Material::Ed25519(x) => {
-                format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{}"}}"#, encode(x))
+                let x = BASE64_URL_SAFE_NO_PAD.encode(x);
+                thumbprint(&format!(r#"{{"crv":"Ed25519","kty":"OKP","x":"{x}"}}"#))
             }
-        };
-        encode(&Sha256::digest(canonical))
+        }
     }
 
     fn to_spki(&self) -> Option<Vec<u8>> {
+        // DER tags.
+        const INTEGER: u8 = 0x02;
+        const BIT_STRING: u8 = 0x03;
+        const SEQUENCE: u8 = 0x30;
         // The object identifiers of RFC 3279 and RFC 5480.
         const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
         const P256: &[u8] =
@@ -178,19 +176,18 @@ impl Key {
             } else {
                 &[]
             };
-            der(0x02, &[sign, number])
+            der(INTEGER, &[sign, number])
         };
         let (algorithm, key) = match (&self.material, self.algorithm.as_str()) {
             (Material::Rsa(key), "" | "RS256") => {
-                (RSA, der(0x30, &[&integer(&key.n)?, &integer(&key.e)?])?)
+                (RSA, der(SEQUENCE, &[&integer(&key.n)?, &integer(&key.e)?])?)
             }
             (Material::P256(point), "" | "ES256") => (P256, point.clone()),
             _ => return None,
         };
-        der(
-            0x30,
-            &[&der(0x30, &[algorithm])?, &der(0x03, &[&[0], &key])?],
-        )
+        let algorithm = der(SEQUENCE, &[algorithm])?;
+        let key = der(BIT_STRING, &[&[0], &key])?;
+        der(SEQUENCE, &[&algorithm, &key])
     }
 
     /// Verifies a signature. The token names the algorithm, which must match the key.

@@ -79,25 +79,18 @@ impl Login {
             ("code_challenge", &challenge),
             ("code_challenge_method", "S256"),
         ]);
+        // Other providers ignore `select_account`, or refuse it.
+        let has_chooser = matches!(
+            settings.preset,
+            Preset::Google | Preset::Entra | Preset::Github
+        );
         if self.is_fresh && supports_reauthentication(settings) {
             // With `max_age`, the provider must send `auth_time`. Vault refuses 0.
             query.extend_pairs([("prompt", "login"), ("max_age", "60")]);
-        } else if self.is_fresh {
+        } else if self.is_fresh || (self.chooses_account && has_chooser) {
             query.append_pair("prompt", "select_account");
         } else if self.chooses_account {
-            // Other providers ignore `select_account`, or refuse it.
-            let has_chooser = matches!(
-                settings.preset,
-                Preset::Google | Preset::Entra | Preset::Github
-            );
-            query.append_pair(
-                "prompt",
-                if has_chooser {
-                    "select_account"
-                } else {
-                    "login"
-                },
-            );
+            query.append_pair("prompt", "login");
         }
         if settings.has(Quirk::FormPost) {
             query.append_pair("response_mode", "form_post");
@@ -193,14 +186,10 @@ impl Login {
                  scope and turn off ID token encryption",
             );
         };
-        let claims = token::verify(
-            &jwt,
-            &["JWT", "JOSE", "id_token+jwt"],
-            settings,
-            keys,
-            now_ms,
-        )?;
-        let (audiences, client) = (audiences(&claims), settings.client_id.as_str());
+        let types = ["JWT", "JOSE", "id_token+jwt"];
+        let claims = token::verify(&jwt, &types, settings, keys, now_ms)?;
+        let audiences = audiences(&claims);
+        let client = settings.client_id.as_str();
         let is_for_client = match claims.get("azp") {
             Some(party) => party == client && audiences.iter().any(|audience| audience == client),
             None => audiences == [client],

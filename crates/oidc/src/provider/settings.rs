@@ -233,6 +233,7 @@ impl Settings {
         }
     }
 
+    /// Replaces a preset that only fills in settings with the scope and the quirk that it implies.
     fn expand_plain_preset(&mut self) {
         let scope = match self.preset {
             // Otherwise the claim rules of the web API do not reach the ID token.
@@ -311,12 +312,7 @@ impl Settings {
                  claim",
             );
         }
-        if self.preset == Preset::Google
-            && self
-                .admits
-                .iter()
-                .any(|rule| rule.starts_with("email_domain="))
-        {
+        if self.preset == Preset::Google && self.restricts("email_domain=") {
             return invalid(
                 "at Google, an email address does not prove membership in a domain; admit users by \
                  hd=DOMAIN instead",
@@ -350,20 +346,20 @@ impl Settings {
 
     /// Whether a token or a response with this `iss` names the provider.
     pub fn is_issuer(&self, claimed: &str) -> bool {
-        claimed == self.issuer
-            || match self.preset {
-                Preset::Google => self
-                    .issuer
-                    .split_once("://")
-                    .is_some_and(|(_, host)| host == claimed),
-                Preset::Github => claimed.strip_suffix("/login/oauth") == Some(self.base()),
-                Preset::Oidc
-                | Preset::Entra
-                | Preset::Gitlab
-                | Preset::Adfs
-                | Preset::Okta
-                | Preset::Keycloak => false,
-            }
+        if claimed == self.issuer {
+            return true;
+        }
+        // Google may leave out the scheme, and GitHub adds a path.
+        if self.preset == Preset::Google {
+            let without_scheme = self.issuer.split_once("://").map(|(_, host)| host);
+            return without_scheme == Some(claimed);
+        }
+        self.preset == Preset::Github && claimed.strip_suffix("/login/oauth") == Some(self.base())
+    }
+
+    /// Whether `admits` has a rule with this prefix: the name of a claim and `=`.
+    fn restricts(&self, prefix: &str) -> bool {
+        self.admits.iter().any(|rule| rule.starts_with(prefix))
     }
 
     /// The issuer without a slash at its end.
@@ -378,11 +374,7 @@ impl Settings {
         scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
         if self.preset == Preset::Github {
             scopes = vec!["user:email"];
-            let names_organisation = self
-                .admits
-                .iter()
-                .any(|rule| rule.starts_with("organisation="));
-            scopes.extend(names_organisation.then_some("read:org"));
+            scopes.extend(self.restricts("organisation=").then_some("read:org"));
         }
         for scope in &self.scopes {
             if !scopes.contains(&scope.as_str()) {

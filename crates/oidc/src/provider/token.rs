@@ -1,11 +1,9 @@
 //! The checks that all tokens of a provider get, and those for the token of a workload.
 
-use serde_json::Value;
-
 use super::{Claims, Error, KeySet, Settings, invalid, quoted, text};
 use crate::{
     OidcIssuerUrl,
-    jwt::{Jwt, audiences},
+    jwt::{Jwt, audiences, expiry_s, is_premature},
 };
 
 /// Time by which the clocks of a provider and a server may differ, in seconds.
@@ -43,14 +41,7 @@ pub(super) fn verify(
         ));
     }
     let now_s = now_ms as f64 / 1_000.0;
-    let is_future = |time: &Value| {
-        time.as_f64()
-            .is_none_or(|seconds| seconds > now_s + CLOCK_SKEW_S)
-    };
-    if ["nbf", "iat"]
-        .iter()
-        .any(|name| claims.get(*name).is_some_and(is_future))
-    {
+    if is_premature(&claims, now_s + CLOCK_SKEW_S) {
         return invalid(
             "the token is not valid yet; check the clocks of the identity provider and the servers",
         );
@@ -61,13 +52,6 @@ pub(super) fn verify(
         );
     }
     Ok(claims)
-}
-
-fn expiry_s(claims: &Claims) -> f64 {
-    claims
-        .get("exp")
-        .and_then(Value::as_f64)
-        .unwrap_or_default()
 }
 
 /// A provider's JWT that a workload presents instead of a client secret. Nothing in it is verified
@@ -99,19 +83,14 @@ impl<'a> WorkloadToken<'a> {
         &self,
         settings: &Settings,
         keys: &KeySet,
-        own: &OidcIssuerUrl,
+        own_issuer: &OidcIssuerUrl,
         now_ms: u64,
     ) -> Result<(), Error> {
-        let claims = verify(
-            &self.jwt,
-            &["JWT", "JOSE", "at+jwt"],
-            settings,
-            keys,
-            now_ms,
-        )?;
+        let types = ["JWT", "JOSE", "at+jwt"];
+        let claims = verify(&self.jwt, &types, settings, keys, now_ms)?;
         // Any other audience could replay the token here.
-        if audiences(&claims) != [own.as_str()] {
-            return invalid(format!("the only aud of the token must be {own}"));
+        if audiences(&claims) != [own_issuer.as_str()] {
+            return invalid(format!("the only aud of the token must be {own_issuer}"));
         }
         if expiry_s(&claims) > now_ms as f64 / 1_000.0 + WORKLOAD_LIFETIME_MAX_S {
             return invalid("the token must expire within a day");
