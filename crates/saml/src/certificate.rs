@@ -22,12 +22,8 @@ impl Certificate {
             .push(DnType::CommonName, "Quorid SAML");
         parameters.not_before = date_time_ymd(year - 1, 12, 31);
         parameters.not_after = date_time_ymd(year + 10, 12, 31);
-        Ok(Self(
-            parameters
-                .self_signed(&KeyPair::try_from(private_key)?)?
-                .der()
-                .to_vec(),
-        ))
+        let certificate = parameters.self_signed(&KeyPair::try_from(private_key)?)?;
+        Ok(Self(certificate.der().to_vec()))
     }
 
     /// Name by which admins choose the key: the first 8 bytes of the certificate's SHA-256

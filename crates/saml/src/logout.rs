@@ -10,7 +10,7 @@ use crate::{
     Certificate, ForbiddenCharacter, NameFormat, PROTOCOL,
     reader::{Error, children, parse, text},
     request::{KIB_MAX, decode, identify},
-    response::{RSA_SHA256, signed, time},
+    response::{RSA_SHA256, message, signed, status_code, time},
     writer::{Element, SAML, SAMLP},
 };
 
@@ -20,9 +20,6 @@ const LIFETIME_MS: u64 = 5 * 60 * 1_000;
 const SESSIONS_MAX: usize = 16;
 const COMPRESSION_LEVEL: u8 = 6;
 const SUCCESS: &str = "urn:oasis:names:tc:SAML:2.0:status:Success";
-const PARTIAL: &str = "urn:oasis:names:tc:SAML:2.0:status:PartialLogout";
-const REQUESTER: &str = "urn:oasis:names:tc:SAML:2.0:status:Requester";
-const DENIED: &str = "urn:oasis:names:tc:SAML:2.0:status:RequestDenied";
 const RSA_SHA384: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha384";
 const RSA_SHA512: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha512";
 
@@ -134,34 +131,34 @@ impl QuerySignature {
     pub fn find(query: &str) -> Result<Option<Self>, Error> {
         let [request, relay_state, algorithm, signature] =
             ["SAMLRequest", "RelayState", "SigAlg", "Signature"].map(|name| {
-                let mut found = query.split('&').filter_map(|pair| {
+                let mut pairs = query.split('&').filter_map(|pair| {
                     let (key, value) = form_urlencoded::parse(pair.as_bytes()).next()?;
                     (key == name).then_some((pair, value))
                 });
-                match (found.next(), found.next()) {
+                match (pairs.next(), pairs.next()) {
                     (first, None) => Ok(first),
                     (_, Some(_)) => Err(Error::Content("it has a duplicate parameter")),
                 }
             });
         let relay_state = relay_state?;
-        let (Some(request), Some(algorithm), Some(signature)) = (request?, algorithm?, signature?)
+        let (Some(request), Some(algorithm), Some((_, signature))) =
+            (request?, algorithm?, signature?)
         else {
             return Ok(None);
         };
-        let signature_algorithm = match &*algorithm.1 {
+        // Each parameter is a pair of its text in the query, and its decoded value.
+        let (_, algorithm_uri) = &algorithm;
+        let signature_algorithm = match &**algorithm_uri {
             RSA_SHA256 => SignatureAlgorithm::RsaSha256,
             RSA_SHA384 => SignatureAlgorithm::RsaSha384,
             RSA_SHA512 => SignatureAlgorithm::RsaSha512,
             _ => return Ok(None),
         };
-        let signature = signature.1.replace(['\r', '\n'], "").replace(' ', "+");
+        let signature = signature.replace(['\r', '\n'], "").replace(' ', "+");
         let parts = [Some(request), relay_state, Some(algorithm)].into_iter();
+        let parts: Vec<_> = parts.flatten().map(|(pair, _)| pair).collect();
         Ok(Some(Self {
-            message: parts
-                .flatten()
-                .map(|(pair, _)| pair)
-                .collect::<Vec<_>>()
-                .join("&"),
+            message: parts.join("&"),
             algorithm: signature_algorithm,
             signature: BASE64_STANDARD.decode(signature).unwrap_or_default(),
         }))
@@ -279,19 +276,16 @@ impl LogoutMessage {
     }
 
     fn element(&self, id: &str) -> Element {
-        let message = |name| {
-            Element::new(SAMLP, name)
-                .attribute("ID", id)
-                .attribute("Version", "2.0")
-                .attribute("IssueInstant", &time(self.issued_at_ms))
+        let new_message = |name| {
+            let element = Element::new(SAMLP, name);
+            message(element, id, &self.issuer, self.issued_at_ms)
                 .attribute("Destination", &self.destination)
-                .child(Element::new(SAML, "Issuer").text(&self.issuer))
         };
         match &self.content {
             Content::Request {
                 name: (format, name),
                 session,
-            } => message("LogoutRequest")
+            } => new_message("LogoutRequest")
                 .attribute("NotOnOrAfter", &time(self.issued_at_ms + LIFETIME_MS))
                 .children([
                     Element::new(SAML, "NameID")
@@ -302,13 +296,16 @@ impl LogoutMessage {
             Content::Response {
                 request, status, ..
             } => {
-                let code = |value| Element::new(SAMLP, "StatusCode").attribute("Value", value);
                 let code = match status {
-                    LogoutStatus::Success => code(SUCCESS),
-                    LogoutStatus::Partial => code(SUCCESS).child(code(PARTIAL)),
-                    LogoutStatus::Denied => code(REQUESTER).child(code(DENIED)),
+                    LogoutStatus::Success => status_code("Success"),
+                    LogoutStatus::Partial => {
+                        status_code("Success").child(status_code("PartialLogout"))
+                    }
+                    LogoutStatus::Denied => {
+                        status_code("Requester").child(status_code("RequestDenied"))
+                    }
                 };
-                message("LogoutResponse")
+                new_message("LogoutResponse")
                     .attribute("InResponseTo", request)
                     .child(Element::new(SAMLP, "Status").child(code))
             }

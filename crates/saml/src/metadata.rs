@@ -78,6 +78,7 @@ impl ServiceProvider {
         let mut consumers: Vec<_> = consumers
             .filter(|consumer| consumer.attribute("Binding") == Some(POST_BINDING))
             .collect();
+        // `isDefault="true"` comes first, then no such attribute, then `isDefault="false"`.
         consumers.sort_by_key(|consumer| {
             (
                 !flag(*consumer, "isDefault"),

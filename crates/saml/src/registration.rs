@@ -123,17 +123,17 @@ impl<'a> Registration<'a> {
         {
             return Err(Unmet::NameQualifier(quoted(other)));
         }
-        let asked = request.name_format.as_deref().unwrap_or(self.format.uri());
+        let requested = request.name_format.as_deref().unwrap_or(self.format.uri());
         // Several libraries write the version 2.0 into the formats of SAML 1.1.
         let is_requested = |format: NameFormat| {
-            asked == format.uri() || asked == format.uri().replace("1.1", "2.0")
+            requested == format.uri() || requested == format.uri().replace("1.1", "2.0")
         };
         if !is_requested(self.format)
             && !is_requested(NameFormat::Unspecified)
             && !is_requested(NameFormat::Transient)
         {
             return Err(Unmet::NameFormat {
-                asked: quoted(asked),
+                asked: quoted(requested),
                 given: self.format,
             });
         }

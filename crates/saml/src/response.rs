@@ -91,13 +91,8 @@ impl UnsignedResponse {
         sign: impl Fn(&[u8]) -> Vec<u8>,
     ) -> Result<String, ForbiddenCharacter> {
         let assertion = signed(self.assertion, &self.assertion_id, certificate, &sign)?;
-        signed(
-            self.response.child(assertion),
-            &self.response_id,
-            certificate,
-            &sign,
-        )?
-        .canonical()
+        let response = self.response.child(assertion);
+        signed(response, &self.response_id, certificate, &sign)?.canonical()
     }
 }
 
@@ -105,22 +100,16 @@ impl Assertion<'_> {
     /// Builds the response.
     #[must_use]
     pub fn response(&self) -> UnsignedResponse {
-        let message = |element: Element, id: &str| {
-            let element = element.attribute("ID", id).attribute("Version", "2.0");
-            element
-                .attribute("IssueInstant", &time(self.issued_at_ms))
-                .child(Element::new(SAML, "Issuer").text(self.issuer))
-        };
         let assertion_id = format!("_a{}", self.id);
-        let assertion =
-            message(Element::new(SAML, "Assertion"), &assertion_id).children(self.statements());
+        let assertion = Element::new(SAML, "Assertion");
+        let assertion = message(assertion, &assertion_id, self.issuer, self.issued_at_ms)
+            .children(self.statements());
         let response_id = format!("_r{}", self.id);
-        let success = Element::new(SAMLP, "StatusCode")
-            .attribute("Value", "urn:oasis:names:tc:SAML:2.0:status:Success");
-        let response = message(Element::new(SAMLP, "Response"), &response_id)
+        let response = Element::new(SAMLP, "Response");
+        let response = message(response, &response_id, self.issuer, self.issued_at_ms)
             .attribute("Destination", self.consumer)
             .optional("InResponseTo", self.request)
-            .child(Element::new(SAMLP, "Status").child(success));
+            .child(Element::new(SAMLP, "Status").child(status_code("Success")));
         UnsignedResponse {
             response,
             response_id,
@@ -131,11 +120,11 @@ impl Assertion<'_> {
 
     fn statements(&self) -> Vec<Element> {
         let saml = |name| Element::new(SAML, name);
-        let until =
+        let expiry =
             time((self.issued_at_ms + LIFETIME_MS).min(self.session_ends_ms.unwrap_or(u64::MAX)));
         let bearer = saml("SubjectConfirmationData")
             .optional("InResponseTo", self.request)
-            .attribute("NotOnOrAfter", &until)
+            .attribute("NotOnOrAfter", &expiry)
             .attribute("Recipient", self.consumer);
         let (format, name) = self.name;
         let mut statements = vec![
@@ -150,7 +139,7 @@ impl Assertion<'_> {
                     "NotBefore",
                     &time(self.issued_at_ms.saturating_sub(SKEW_MS)),
                 )
-                .attribute("NotOnOrAfter", &until)
+                .attribute("NotOnOrAfter", &expiry)
                 .child(saml("AudienceRestriction").child(saml("Audience").text(self.audience))),
             saml("AuthnStatement")
                 .attribute("AuthnInstant", &time(self.authenticated_at_ms))
@@ -163,17 +152,12 @@ impl Assertion<'_> {
         ];
         let attributes = self.attributes.iter().map(|(name, values)| {
             let format = if name.contains(':') { "uri" } else { "basic" };
+            let format = format!("urn:oasis:names:tc:SAML:2.0:attrname-format:{format}");
+            let values = values.iter();
             saml("Attribute")
                 .attribute("Name", name)
-                .attribute(
-                    "NameFormat",
-                    &format!("urn:oasis:names:tc:SAML:2.0:attrname-format:{format}"),
-                )
-                .children(
-                    values
-                        .iter()
-                        .map(|value| saml("AttributeValue").text(value)),
-                )
+                .attribute("NameFormat", &format)
+                .children(values.map(|value| saml("AttributeValue").text(value)))
         });
         // The schema allows no empty statement.
         if !self.attributes.is_empty() {
@@ -218,30 +202,36 @@ impl Refusal<'_> {
     /// Writes the response.
     pub fn response(&self) -> Result<String, ForbiddenCharacter> {
         let samlp = |name| Element::new(SAMLP, name);
-        let code = |name| {
-            samlp("StatusCode").attribute(
-                "Value",
-                &format!("urn:oasis:names:tc:SAML:2.0:status:{name}"),
-            )
-        };
         let (party, cause) = match self.status {
             Status::NoPassive => ("Responder", "NoPassive"),
             Status::InvalidNameIdPolicy => ("Requester", "InvalidNameIDPolicy"),
             Status::NoAuthnContext => ("Responder", "NoAuthnContext"),
         };
         let status = samlp("Status").children([
-            code(party).child(code(cause)),
+            status_code(party).child(status_code(cause)),
             samlp("StatusMessage").text(self.message),
         ]);
-        samlp("Response")
-            .attribute("ID", &format!("_r{}", self.id))
-            .attribute("Version", "2.0")
-            .attribute("IssueInstant", &time(self.issued_at_ms))
+        let id = format!("_r{}", self.id);
+        message(samlp("Response"), &id, self.issuer, self.issued_at_ms)
             .attribute("Destination", self.consumer)
             .optional("InResponseTo", self.request)
-            .children([Element::new(SAML, "Issuer").text(self.issuer), status])
+            .child(status)
             .canonical()
     }
+}
+
+/// Adds the attributes and the `Issuer` that every message and assertion has.
+pub(crate) fn message(element: Element, id: &str, issuer: &str, issued_at_ms: u64) -> Element {
+    element
+        .attribute("ID", id)
+        .attribute("Version", "2.0")
+        .attribute("IssueInstant", &time(issued_at_ms))
+        .child(Element::new(SAML, "Issuer").text(issuer))
+}
+
+pub(crate) fn status_code(name: &str) -> Element {
+    let value = format!("urn:oasis:names:tc:SAML:2.0:status:{name}");
+    Element::new(SAMLP, "StatusCode").attribute("Value", &value)
 }
 
 /// Adds an enveloped signature after the first child, which is the `Issuer`.
