@@ -19,27 +19,19 @@ pub const SCIM_PRESETS: [ScimPreset; 10] = [
     preset(
         "atlassian",
         "Atlassian",
-        false,
         &["group_path", "pathless_patch", "put", "mail_filter"],
     ),
     preset(
         "aws",
         "AWS IAM Identity Center",
-        false,
         &["mail_filter", "member_list"],
     ),
-    preset(
-        "bitwarden",
-        "Bitwarden",
-        true,
-        &["mail_filter", "member_list"],
-    ),
-    preset("github", "GitHub organization", false, &["groups"]),
+    preset("bitwarden", "Bitwarden", &["mail_filter", "member_list"]).with_email_usernames(),
+    preset("github", "GitHub organization", &["groups"]),
     // It accepts a removal by filter and ignores it, and a group's name cannot change.
     preset(
         "gitlab",
         "GitLab",
-        false,
         &[
             "put",
             "mail_filter",
@@ -48,35 +40,31 @@ pub const SCIM_PRESETS: [ScimPreset; 10] = [
             "pathless_patch",
         ],
     ),
-    preset("grafana", "Grafana", false, &[]),
+    preset("grafana", "Grafana", &[]),
     // Members cannot be removed from a group there.
-    preset("nextcloud", "Nextcloud", false, &["patch", "groups"]),
-    preset(
-        "sentry",
-        "Sentry",
-        true,
-        &["external_id_filter", "mail_filter"],
-    ),
-    preset("slack", "Slack", false, &["external_id_filter"]),
-    preset(
-        "zulip",
-        "Zulip",
-        true,
-        &["external_id_filter", "mail_filter"],
-    ),
+    preset("nextcloud", "Nextcloud", &["patch", "groups"]),
+    preset("sentry", "Sentry", &["external_id_filter", "mail_filter"]).with_email_usernames(),
+    preset("slack", "Slack", &["external_id_filter"]),
+    preset("zulip", "Zulip", &["external_id_filter", "mail_filter"]).with_email_usernames(),
 ];
 
 const fn preset(
     name: &'static str,
     title: &'static str,
-    needs_address: bool,
     lacks: &'static [&'static str],
 ) -> ScimPreset {
     ScimPreset {
         name,
         title,
-        needs_address,
+        needs_address: false,
         lacks,
+    }
+}
+
+impl ScimPreset {
+    const fn with_email_usernames(mut self) -> Self {
+        self.needs_address = true;
+        self
     }
 }
 
