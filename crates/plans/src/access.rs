@@ -112,71 +112,57 @@ impl Table {
                     pages.extend(response.page);
                 }
                 changes.sort_by_key(|change| change.time.map(|time| (time.seconds, time.nanos)));
-                (
-                    CHANGE_COLUMNS,
-                    changes.into_iter().map(change_cells).collect(),
-                )
+                let rows = changes.into_iter().map(change_cells).collect();
+                (CHANGE_COLUMNS, rows)
             }
         };
-        let is_complete = pages
-            .last()
-            .is_some_and(|page| page.next_page_token.is_empty());
+        let last_token = pages.last().map(|page| page.next_page_token.clone());
         Ok(Self {
             columns,
             rows,
-            next_page_token: pages
-                .last()
-                .map(|page| page.next_page_token.clone())
-                .unwrap_or_default(),
+            is_complete: last_token.as_deref() == Some(""),
+            next_page_token: last_token.unwrap_or_default(),
             state: pages.into_iter().next().unwrap_or_default(),
-            is_complete,
         })
     }
 
     /// Headings and rows for display, without the columns that are empty.
     pub fn shown(&self) -> (Vec<&'static str>, Vec<Vec<&str>>) {
-        let with_heading = self
-            .columns
-            .iter()
-            .enumerate()
-            .filter_map(|(index, (_, heading))| Some((index, (*heading)?)));
-        let (positions, headings): (Vec<_>, _) = with_heading
-            .filter(|(index, _)| self.rows.iter().any(|row| !row[*index].is_empty()))
-            .unzip();
-        (
-            headings,
-            self.rows
-                .iter()
-                .map(|row| positions.iter().map(|index| row[*index].as_str()).collect())
-                .collect(),
-        )
+        let mut headings = Vec::new();
+        let mut rows = vec![Vec::new(); self.rows.len()];
+        for (index, (_, heading)) in self.columns.iter().enumerate() {
+            if let Some(heading) = heading
+                && self.rows.iter().any(|row| !row[index].is_empty())
+            {
+                headings.push(*heading);
+                for (cells, row) in rows.iter_mut().zip(&self.rows) {
+                    cells.push(row[index].as_str());
+                }
+            }
+        }
+        (headings, rows)
     }
 
     /// The header and the records of a CSV file. Purged accounts and lost periods have records of
     /// their own, so that the file shows what is missing.
     pub fn records(&self) -> impl Iterator<Item = Vec<String>> {
-        let names = || self.columns.iter().map(|(name, _)| *name);
-        let purged = self.state.purged.iter().map(move |id| {
-            let cell = |name| match name {
-                "account_id" => id.clone(),
-                "kind" => "purged".to_owned(),
-                _ => String::new(),
-            };
-            names().map(cell).collect()
-        });
-        let lost = self.state.lost_periods.iter().map(move |period| {
-            let cell = |name| match name {
-                "real_name" => lost(period),
-                "kind" => "lost_period".to_owned(),
-                _ => String::new(),
-            };
-            names().map(cell).collect()
-        });
-        [names().map(str::to_owned).collect()]
-            .into_iter()
+        let header = self.columns.iter().map(|(name, _)| (*name).to_owned());
+        let purged = self.state.purged.iter();
+        let periods = self.state.lost_periods.iter().map(lost_period_text);
+        std::iter::once(header.collect())
             .chain(self.rows.iter().cloned())
-            .chain(purged)
-            .chain(lost)
+            .chain(purged.map(move |id| self.gap_record("purged", "account_id", id)))
+            .chain(periods.map(move |text| self.gap_record("lost_period", "real_name", &text)))
+    }
+
+    /// A record that is empty except for its kind and one other column.
+    fn gap_record(&self, kind: &str, column: &str, value: &str) -> Vec<String> {
+        let cells = self.columns.iter().map(|(name, _)| match *name {
+            "kind" => kind,
+            name if name == column => value,
+            _ => "",
+        });
+        cells.map(str::to_owned).collect()
     }
 }
 
@@ -191,11 +177,11 @@ pub fn gaps(page: &AccessPage) -> Vec<String> {
     });
     purged
         .into_iter()
-        .chain(page.lost_periods.iter().map(lost))
+        .chain(page.lost_periods.iter().map(lost_period_text))
         .collect()
 }
 
-fn lost(period: &LostPeriod) -> String {
+fn lost_period_text(period: &LostPeriod) -> String {
     format!(
         "a restore from a backup lost the changes between {} and {}, so access during that time is not known",
         text(period.start),
@@ -206,7 +192,7 @@ fn lost(period: &LostPeriod) -> String {
 fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
     let account = entry.account.unwrap_or_default();
     let resource = entry.resource.unwrap_or_default();
-    let through =
+    let access_paths =
         if entry.paths.is_empty() && (!entry.refusal.is_empty() || resource.kind == "role") {
             String::new()
         } else {
@@ -227,7 +213,7 @@ fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
         resource.kind,
         resource.name,
         entry.refusal_text,
-        through,
+        access_paths,
         entry.roles.join(", "),
         entry.scopes.join(", "),
         entry.clients.join(", "),
@@ -293,7 +279,7 @@ pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
 fn sentences(effects: AccessEffects) -> Vec<String> {
     // Losses come first.
     let mut losses = BTreeMap::<String, Vec<String>>::new();
-    let mut gains = losses.clone();
+    let mut gains = BTreeMap::<String, Vec<String>>::new();
     for change in effects.changes {
         let account = change.account.unwrap_or_default().login_name;
         let resource = change.resource.unwrap_or_default();
@@ -306,10 +292,9 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
             (&mut losses, "lost", change.lost),
             (&mut gains, "gained", change.gained),
         ] {
-            let item = match (
-                change.change == direction,
-                permissions.join(" and ").as_str(),
-            ) {
+            // Either the whole resource is gained or lost, or only some permissions in it.
+            let is_whole_resource = change.change == direction;
+            let item = match (is_whole_resource, permissions.join(" and ").as_str()) {
                 (false, "") => continue,
                 (false, permissions) => format!("{permissions} in {name}"),
                 (true, "") => name.clone(),
@@ -335,11 +320,9 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
         };
         sentences.extend(has_more.then(|| format!("{total} would {verb} access")));
     }
-    sentences.extend(
-        effects
-            .partial
-            .then(|| "there may be more: the server has not examined all accounts".to_owned()),
-    );
+    if effects.partial {
+        sentences.push("there may be more: the server has not examined all accounts".to_owned());
+    }
     sentences
 }
 

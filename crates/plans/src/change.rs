@@ -42,19 +42,25 @@ impl Change {
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, old, new } = self;
+        let list = |values: &[String]| abbreviate(values, SHOWN_MAX);
         match (old.is_empty(), new.is_empty()) {
             (true, true) => write!(f, "{name}: changes"),
-            (true, false) => write!(f, "{name}: adds {}", format_list(new)),
-            (false, true) => write!(f, "{name}: removes {}", format_list(old)),
-            (false, false) => write!(f, "{name}: {} -> {}", format_list(old), format_list(new)),
+            (true, false) => write!(f, "{name}: adds {}", list(new)),
+            (false, true) => write!(f, "{name}: removes {}", list(old)),
+            (false, false) => write!(f, "{name}: {} -> {}", list(old), list(new)),
         }
     }
 }
 
-fn format_list(values: &[String]) -> String {
-    match values.split_at_checked(SHOWN_MAX) {
-        Some((shown, more)) if !more.is_empty() => {
-            format!("{} and {} more", shown.join(", "), more.len())
+/// Joins the first `count_max` values with commas, and counts the rest.
+pub(crate) fn abbreviate<'a>(
+    values: impl IntoIterator<Item = &'a String>,
+    count_max: usize,
+) -> String {
+    let values: Vec<_> = values.into_iter().map(String::as_str).collect();
+    match values.split_at_checked(count_max) {
+        Some((first, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", first.join(", "), rest.len())
         }
         Some(_) | None => values.join(", "),
     }

@@ -10,12 +10,14 @@ use quorid_directory::{AccountBar, MAIL, SECOND_FACTORS, SecondFactorKind};
 use quorid_oidc::OidcIssuerUrl;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 
-use crate::{Error, Result, names::Names};
+use crate::{Error, Result, change::abbreviate, names::Names};
 
 /// Number of users whose MFA methods are read at the same time.
 const IN_FLIGHT: usize = 16;
 /// Maximum number of users that a sentence names.
 const NAMES_MAX: usize = 5;
+/// Sends an invitation even if the user has one already.
+const RESEND: bool = true;
 
 /// Users who have no passkey that works on a host. Excludes users who cannot log in anyway.
 #[derive(Debug, Default)]
@@ -63,22 +65,17 @@ impl Stranded {
             invitations: invitations_elsewhere(issuer.host(), client).await?,
             ..Self::default()
         };
-        while let Some((account, listed)) = holders.try_next().await? {
+        while let Some((account, mfa)) = holders.try_next().await? {
             let text = |attribute| {
-                names
-                    .values(&account.attributes, attribute)
-                    .first()
-                    .map_or("", String::as_str)
+                let values = names.values(&account.attributes, attribute);
+                values.first().map_or("", String::as_str)
             };
-            let mut passkeys = listed
-                .factors
-                .iter()
-                .filter(|factor| factor.kind == passkey);
+            let mut passkeys = mfa.factors.iter().filter(|factor| factor.kind == passkey);
             if AccountBar::evaluate(text, now).is_some() || passkeys.any(is_usable) {
                 continue;
             }
-            if listed.recovery_codes_left > 0
-                || listed.factors.iter().any(|factor| factor.kind != passkey)
+            if mfa.recovery_codes_left > 0
+                || mfa.factors.iter().any(|factor| factor.kind != passkey)
             {
                 stranded.others += 1;
                 if !account.has_password {
@@ -95,7 +92,7 @@ impl Stranded {
         }
         stranded
             .locked_out
-            .sort_by(|one, other| one.login_name.cmp(&other.login_name));
+            .sort_by(|a, b| a.login_name.cmp(&b.login_name));
         stranded.without_password.sort();
         Ok(stranded)
     }
@@ -120,7 +117,7 @@ impl Stranded {
         if !self.without_password.is_empty() {
             warnings.push(format!(
                 "some of these users have no password, and need a link from `quorid password-link`: {}",
-                abbreviate(self.without_password.iter().map(String::as_str))
+                abbreviate(&self.without_password, NAMES_MAX)
             ));
         }
         if !self.invitations.is_empty() {
@@ -135,10 +132,10 @@ impl Stranded {
     /// The first few usernames of the users whose invitation has another host.
     #[must_use]
     pub fn invited_names(&self) -> String {
+        let invitations = self.invitations.iter();
         abbreviate(
-            self.invitations
-                .iter()
-                .map(|invitation| invitation.login_name.as_str()),
+            invitations.map(|invitation| &invitation.login_name),
+            NAMES_MAX,
         )
     }
 
@@ -148,7 +145,7 @@ impl Stranded {
         for batch in self.invitations.chunks(INVITATIONS_MAX) {
             let ids = batch.iter().map(|invitation| &invitation.account_id);
             let accounts: Vec<_> = ids.map(|id| AccountName::meant_by(id)).collect();
-            results.extend(client.send_invitations(&accounts, true, None).await?);
+            results.extend(client.send_invitations(&accounts, RESEND, None).await?);
         }
         Ok(results)
     }
@@ -156,7 +153,8 @@ impl Stranded {
     /// The first few usernames of the users who are locked out.
     #[must_use]
     pub fn names(&self) -> String {
-        abbreviate(self.locked_out.iter().map(|user| user.login_name.as_str()))
+        let names = self.locked_out.iter().map(|user| &user.login_name);
+        abbreviate(names, NAMES_MAX)
     }
 }
 
@@ -175,16 +173,6 @@ async fn invitations_elsewhere(host: &str, client: &Client) -> Result<Vec<Accoun
     });
     invitations.sort_by(|one, other| one.login_name.cmp(&other.login_name));
     Ok(invitations)
-}
-
-fn abbreviate<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
-    let more = names.len().saturating_sub(NAMES_MAX);
-    let names = names.take(NAMES_MAX).collect::<Vec<_>>().join(", ");
-    if more == 0 {
-        names
-    } else {
-        format!("{names} and {more} more")
-    }
 }
 
 fn users(count: usize) -> String {
@@ -229,7 +217,7 @@ impl LockedOutUser {
         // Fails without an SMTP server, before anything is removed.
         client
             .dry_run()
-            .send_invitations(&account, true, None)
+            .send_invitations(&account, RESEND, None)
             .await?;
         if self.has_password {
             let change = UpdateAccount {
@@ -241,7 +229,7 @@ impl LockedOutUser {
         client.reset_factors_to_reinvite(&account[0], None).await?;
         // The passkeys are gone, so a later run would not find this user. Report a failure per
         // user.
-        let why = match client.send_invitations(&account, true, None).await {
+        let why = match client.send_invitations(&account, RESEND, None).await {
             Ok(mut results) => results
                 .pop()
                 .filter(|result| !result.skipped.is_empty())

@@ -1,4 +1,4 @@
-//! Entries of a file of configuration, and their values.
+//! The entries of a configuration file, and their values.
 
 use std::collections::BTreeMap;
 
@@ -59,4 +59,9 @@ impl Values {
             Self::List(texts) => texts.clone(),
         }
     }
+}
+
+/// `None` for the default value, so that a file omits its key.
+pub(crate) fn non_default<T: Default + PartialEq>(value: T) -> Option<T> {
+    (value != T::default()).then_some(value)
 }

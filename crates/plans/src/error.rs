@@ -1,6 +1,6 @@
 //! The error of a spec or a plan. Each interface maps it to its own.
 
-use quorid_api::{Code, Reason};
+use quorid_api::{Code, Reason, Rejected};
 
 /// Result of checking a spec or executing a plan.
 pub type Result<T = (), E = Error> = std::result::Result<T, E>;
@@ -68,6 +68,11 @@ impl Error {
         Self::new(ErrorKind::Input, message)
     }
 
+    /// Creates an error of the kind [`Refused`](ErrorKind::Refused).
+    pub(crate) fn refused(reason: Reason, message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Refused(reason), message)
+    }
+
     /// Adds a next step.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
@@ -92,21 +97,31 @@ impl Error {
         self.concerns_one_object() || (rejects_denied && self.is_denied())
     }
 
+    /// Whether a sync must stop. It continues if only one object is rejected or denied.
+    pub(crate) fn stops_sync(&self) -> bool {
+        !self.concerns_one_object() && !self.is_denied()
+    }
+
+    /// The server's response, if a server has rejected the request.
+    pub(crate) fn rejection(&self) -> Option<&Rejected> {
+        if let ErrorKind::Request(error) = &self.kind
+            && let quorid_api::Error::Rejected(rejected) = &**error
+        {
+            return Some(rejected);
+        }
+        None
+    }
+
     /// Whether a server has rejected a request for this reason.
     pub(crate) fn is_rejection(&self, reason: &Reason) -> bool {
-        let ErrorKind::Request(error) = &self.kind else {
-            return false;
-        };
-        matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.reason == *reason)
+        self.rejection().is_some_and(|why| why.reason == *reason)
     }
 
     /// Whether the client does not have the permissions for a request.
     #[must_use]
     pub fn is_denied(&self) -> bool {
-        let ErrorKind::Request(error) = &self.kind else {
-            return false;
-        };
-        matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.code == Code::PermissionDenied)
+        self.rejection()
+            .is_some_and(|why| why.code == Code::PermissionDenied)
     }
 
     /// Whether the error concerns only the object of one request, so that an import can continue.
@@ -118,10 +133,9 @@ impl Error {
             | ErrorKind::Refused(_)
             | ErrorKind::InvalidLine
             | ErrorKind::KindDiffers => true,
-            ErrorKind::Request(error) => matches!(
-                &**error,
-                quorid_api::Error::Rejected(rejected) if PER_OBJECT_CODES.contains(&rejected.code)
-            ),
+            ErrorKind::Request(_) => self
+                .rejection()
+                .is_some_and(|why| PER_OBJECT_CODES.contains(&why.code)),
             ErrorKind::Invalid
             | ErrorKind::Input
             | ErrorKind::Truncated

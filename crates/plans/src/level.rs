@@ -1,9 +1,9 @@
 //! Finds out what the feature level of a directory allows.
 
-use quorid_api::{Attribute, Client, Draft, Error as ApiError, NewAccount, Reason};
+use quorid_api::{Client, Draft, Error as ApiError, NewAccount, Reason};
 use quorid_directory::{AttributeNumber, Schema};
 
-use crate::Result;
+use crate::{Result, names::single_value};
 
 /// Whether users can have a built-in attribute, of which `value` is a valid example. Uses a dry
 /// run, because not every client may read the feature level.
@@ -16,15 +16,17 @@ pub(crate) async fn supports(
     let sample = NewAccount {
         login_name: "sample".to_owned(),
         real_name: "Sample".to_owned(),
-        attributes: vec![Attribute {
-            name: schema.name(attribute).name.into_owned(),
-            values: vec![value.to_owned()],
-        }],
+        attributes: vec![single_value(&schema.name(attribute).name, value)],
         ..NewAccount::default()
     };
     // The sample must stay out of the draft of the caller's own dry run.
-    let client = client.dry_run().drafting(&Draft::default());
-    match client.create_account(sample).await {
+    accepts(&client.dry_run().drafting(&Draft::default()), sample).await
+}
+
+/// Whether the feature level has the attributes of a sample account. Ignores other rejections: the
+/// plan will hit them again and explain them.
+pub(crate) async fn accepts(dry_run: &Client, sample: NewAccount) -> Result<bool> {
+    match dry_run.create_account(sample).await {
         Err(ApiError::Rejected(why)) => {
             Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))
         }

@@ -28,6 +28,7 @@ pub mod members;
 pub mod names;
 pub mod provider;
 pub mod provisioning;
+mod requests;
 pub mod requirement;
 pub mod reserved;
 pub mod rule;

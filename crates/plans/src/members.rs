@@ -1,6 +1,6 @@
 //! Changes any number of members, split into requests that fit the server's size limit.
 
-use quorid_api::{ChangeMembers, Client, Error as ApiError, GroupName, MemberChanges};
+use quorid_api::{ChangeMembers, Client, Error as ApiError, GroupName, MemberChanges, MemberName};
 
 use crate::Result;
 
@@ -17,6 +17,16 @@ pub async fn change_members(
     change_members_as(client, "", group, members).await
 }
 
+/// Like [`change_members`], for additions only.
+pub(crate) async fn add_members(
+    client: &Client,
+    group: &str,
+    add: Vec<MemberName>,
+) -> Result<(), ApiError> {
+    let remove = Vec::new();
+    change_members(client, group, MemberChanges { add, remove }).await
+}
+
 /// Like [`change_members`], but adds and removes only the given origin of each membership, unless
 /// `origin` is empty.
 pub(crate) async fn change_members_as(
@@ -27,19 +37,14 @@ pub(crate) async fn change_members_as(
 ) -> Result<(), ApiError> {
     for MemberChanges { add, remove } in parts(members, NAMES_BYTES_MAX) {
         if !add.is_empty() || !remove.is_empty() {
-            let group = GroupName::meant_by(group);
-            client
-                .change_members_as(
-                    origin,
-                    ChangeMembers {
-                        group,
-                        etag: None,
-                        add,
-                        remove,
-                        request_id: None,
-                    },
-                )
-                .await?;
+            let request = ChangeMembers {
+                group: GroupName::meant_by(group),
+                etag: None,
+                add,
+                remove,
+                request_id: None,
+            };
+            client.change_members_as(origin, request).await?;
         }
     }
     Ok(())

@@ -1,12 +1,15 @@
-//! Names of built-in attributes in a cluster, where custom attributes may have taken the usual
-//! ones.
+//! Names and values of attributes in requests and responses.
+//!
+//! A built-in attribute has its default name, unless a custom attribute that is older has taken it.
 
-use quorid_api::{Attribute, Client, Error as ApiError, Read};
-use quorid_directory::{AttributeNumber, Schema, is_true};
+use quorid_api::{
+    Attribute, AttributeEdit, Client, Error as ApiError, Read, proto::attribute_edit::Action,
+};
+use quorid_directory::{AttributeNumber, AttributeSyntax, Schema, SchemaAttribute, is_true};
 
 use crate::Result;
 
-/// The usual and the actual name of each built-in attribute for which they differ.
+/// The default and the actual name of each built-in attribute for which they differ.
 #[derive(Clone, Debug)]
 pub struct Names(Vec<(&'static str, String)>);
 
@@ -15,18 +18,18 @@ impl Names {
     pub async fn read(client: &Client, read: Read) -> Result<Self, ApiError> {
         let rows = client.list_attributes(read).await?.into_iter();
         let renamed = rows.filter_map(|row| {
-            let usual = &*Schema::builtin()
+            let default = &*Schema::builtin()
                 .by_number(AttributeNumber(row.number))?
                 .name;
-            (usual != row.name).then_some((usual, row.name))
+            (default != row.name).then_some((default, row.name))
         });
         Ok(Self(renamed.collect()))
     }
 
     /// Name of a built-in attribute in requests and responses.
-    pub fn actual<'a>(&'a self, usual: &'a str) -> &'a str {
-        let found = self.0.iter().find(|(name, _)| *name == usual);
-        found.map_or(usual, |(_, actual)| actual)
+    pub fn actual<'a>(&'a self, default: &'a str) -> &'a str {
+        let found = self.0.iter().find(|(name, _)| *name == default);
+        found.map_or(default, |(_, actual)| actual)
     }
 
     /// Like [`actual`](Self::actual), by the attribute's number.
@@ -44,16 +47,16 @@ impl Names {
         is_set(self.values(attributes, number))
     }
 
-    /// Gives the built-in attributes of a response their usual names, and drops custom attributes
+    /// Gives the built-in attributes of a response their default names, and drops custom attributes
     /// with these names.
     pub fn normalize(&self, attributes: &mut Vec<Attribute>) {
-        for (usual, actual) in &self.0 {
-            attributes.retain(|attribute| attribute.name != *usual);
+        for (default, actual) in &self.0 {
+            attributes.retain(|attribute| attribute.name != *default);
             if let Some(attribute) = attributes
                 .iter_mut()
                 .find(|attribute| attribute.name == *actual)
             {
-                attribute.name = (*usual).to_owned();
+                attribute.name = (*default).to_owned();
             }
         }
     }
@@ -61,8 +64,42 @@ impl Names {
 
 /// The name that a built-in attribute has unless a custom one has taken it.
 pub fn usual_name(number: AttributeNumber) -> &'static str {
-    let row = Schema::builtin().by_number(number);
-    &row.expect("the attribute is built in").name
+    &builtin_row(Schema::builtin(), number).name
+}
+
+/// The definition of a built-in attribute, which every schema has.
+pub(crate) fn builtin_row(schema: &Schema, number: AttributeNumber) -> &SchemaAttribute {
+    schema.by_number(number).expect("the attribute is built in")
+}
+
+/// Normalizes the name of a group or a service for comparison.
+pub(crate) fn name_key(name: &str) -> String {
+    let normal = AttributeSyntax::GroupName.parse(name);
+    normal
+        .map_or_else(|_| name.to_owned(), |parsed| parsed.to_string())
+        .to_ascii_lowercase()
+}
+
+pub(crate) fn has_attribute(attributes: &[Attribute], name: &str) -> bool {
+    attributes.iter().any(|attribute| attribute.name == name)
+}
+
+/// Creates an attribute with one value.
+pub(crate) fn single_value(name: &str, value: &str) -> Attribute {
+    Attribute {
+        name: name.to_owned(),
+        values: vec![value.to_owned()],
+    }
+}
+
+/// Applies an edit to the values of its attribute. Ignores values that the server would assign.
+pub(crate) fn apply_edit(values: &mut Vec<String>, edit: &AttributeEdit) {
+    match edit.action() {
+        Action::Add => values.extend_from_slice(&edit.values),
+        Action::Remove => values.retain(|value| !edit.values.contains(value)),
+        Action::Replace | Action::Clear => values.clone_from(&edit.values),
+        Action::Assign | Action::Unspecified => {}
+    }
 }
 
 /// Values of one attribute among those of an account or group.

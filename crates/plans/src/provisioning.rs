@@ -3,15 +3,18 @@
 mod options;
 
 use quorid_api::{
-    AccountName, AttributeEdit, Client, Error as ApiError, NewAccount, Read, Reason, Receiver,
-    UpdateAccount,
+    AccountName, AttributeEdit, Client, Error as ApiError, Read, Reason, Receiver,
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
 use quorid_directory::{AttributeSyntax, provisioning::Protocol};
 use quorid_service::provisioning::{State, check_secret, normal_header};
 
 pub use self::options::ScimOptions;
-use crate::{Error, Result, names::Names};
+use crate::{
+    Error, Result,
+    names::Names,
+    requests::{account_update, new_service, replace_or_clear},
+};
 
 /// Maximum number of users that a warning names.
 const NAMED_MAX: usize = 10;
@@ -55,35 +58,23 @@ impl TargetSpec {
         self.prepare_app(client).await?;
         let app = AccountName::meant_by(&self.app);
         let names = Names::read(client, Read::Stale).await?;
-        let mut change = UpdateAccount::of(app.clone());
-        change.edits.push(AttributeEdit::replace(
-            names.by_number(protocol.address()),
-            [address],
-        ));
+        let address_attribute = names.by_number(protocol.address());
+        let mut edits = vec![AttributeEdit::replace(address_attribute, [address])];
         if protocol == Protocol::Scim {
             for (number, values) in options {
-                change.edits.push(if values.is_empty() {
-                    AttributeEdit::clear(names.by_number(number))
-                } else {
-                    AttributeEdit::replace(names.by_number(number), values)
-                });
+                edits.push(replace_or_clear(names.by_number(number), values));
             }
         }
+        let change = account_update(app.clone(), edits);
         client.update_account(change).await?;
+        let send = |control| client.control_receiver(&app, protocol.as_str(), control);
         if self.paused {
-            client
-                .control_receiver(&app, protocol.as_str(), Control::Pause(()))
-                .await?;
+            send(Control::Pause(())).await?;
         }
         if !header.is_empty() {
-            client
-                .control_receiver(&app, protocol.as_str(), Control::Header(header.to_string()))
-                .await?;
+            send(Control::Header(header.to_string())).await?;
         }
-        let secret = Control::Secret(secret.to_owned());
-        Ok(client
-            .control_receiver(&app, protocol.as_str(), secret)
-            .await?)
+        Ok(send(Control::Secret(secret.to_owned())).await?)
     }
 
     /// Rejects an app that already has a target for this protocol. For a webhook, creates the
@@ -106,12 +97,7 @@ impl TargetSpec {
             Err(ApiError::Rejected(why))
                 if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
             {
-                let service = NewAccount {
-                    login_name: app.clone(),
-                    service: true,
-                    ..NewAccount::default()
-                };
-                client.create_account(service).await?;
+                client.create_account(new_service(app, Vec::new())).await?;
                 Ok(())
             }
             Err(error) => Err(error.into()),

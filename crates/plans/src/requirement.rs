@@ -50,7 +50,7 @@ pub struct AffectedUser {
 /// All users whose logins one requirement changes.
 pub struct Impact {
     requirement: LoginRequirement,
-    is_of_app: bool,
+    is_for_app: bool,
     /// The affected users, in the order of their usernames.
     pub users: Vec<AffectedUser>,
 }
@@ -75,8 +75,8 @@ impl Impact {
                 users_among(client, names, groups_where(client, has_role).await?).await?
             }
         };
-        let is_of_app = matches!(scope, Scope::App(_));
-        Ok(Self::among(users, requirement, is_of_app))
+        let is_for_app = matches!(scope, Scope::App(_));
+        Ok(Self::among(users, requirement, is_for_app))
     }
 
     /// The impact of a requirement on the users for whom it is set.
@@ -84,25 +84,25 @@ impl Impact {
     pub fn among(
         mut users: Vec<AffectedUser>,
         requirement: LoginRequirement,
-        is_of_app: bool,
+        is_for_app: bool,
     ) -> Self {
         // An app's requirement affects only browser logins, which already ask for MFA if the user
         // has set it up.
-        if is_of_app && requirement == LoginRequirement::SecondFactor {
+        if is_for_app && requirement == LoginRequirement::SecondFactor {
             users.retain(|user| !user.has_second_factor);
         }
         users.sort();
         users.dedup();
         Self {
             requirement,
-            is_of_app,
+            is_for_app,
             users,
         }
     }
 
     /// Whether LDAP, SCIM and the API reject the passwords of the affected users.
     pub fn need_tokens(&self) -> bool {
-        self.requirement == LoginRequirement::SecondFactor && !self.is_of_app
+        self.requirement == LoginRequirement::SecondFactor && !self.is_for_app
     }
 
     /// One warning for each consequence of the requirement that concerns somebody.
@@ -110,7 +110,7 @@ impl Impact {
         let all: Vec<_> = self.users.iter().collect();
         let without_factor = self.users.iter().filter(|user| !user.has_second_factor);
         let without_factor: Vec<_> = without_factor.collect();
-        let (consequence, users) = match (self.requirement, self.is_of_app) {
+        let (consequence, users) = match (self.requirement, self.is_for_app) {
             (LoginRequirement::SecondFactor, false) => {
                 ("must set up MFA at the next browser login", &without_factor)
             }
@@ -168,11 +168,10 @@ impl Warnings {
             value.is_ok_and(|value| value.as_text().is_some_and(is_true))
         };
         // Most edits concern no requirement, and need no request for the names.
-        let usual = LoginRequirement::ALL.map(|requirement| usual_name(requirement.attribute()));
-        if !edits
-            .iter()
-            .any(|edit| usual.iter().any(|name| edit.attribute.ends_with(name)))
-        {
+        let suffixes = LoginRequirement::ALL.map(|requirement| usual_name(requirement.attribute()));
+        let is_requirement =
+            |edit: &AttributeEdit| suffixes.iter().any(|name| edit.attribute.ends_with(name));
+        if !edits.iter().any(is_requirement) {
             return Self::default();
         }
         let names = match Names::read(client, Read::Linearizable).await {
@@ -282,11 +281,11 @@ async fn direct_members(client: &Client, group: GroupName) -> Result<Vec<MemberN
 /// Returns the groups that meet a condition. Reads all groups, because the API cannot search them.
 async fn groups_where(
     client: &Client,
-    is_wanted: impl Fn(&Group) -> bool,
+    condition: impl Fn(&Group) -> bool,
 ) -> Result<Vec<MemberName>, ApiError> {
     let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
-    let wanted = groups.iter().filter(|group| is_wanted(group));
-    let named = wanted.map(|group| MemberName::Group(GroupName::meant_by(&group.id)));
+    let matching = groups.iter().filter(|group| condition(group));
+    let named = matching.map(|group| MemberName::Group(GroupName::meant_by(&group.id)));
     Ok(named.collect())
 }
 

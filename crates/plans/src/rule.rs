@@ -16,7 +16,9 @@ use quorid_directory::{
 };
 use quorid_formats::SERVICE;
 
-use crate::{Error, Result, members::change_members, names::values, schema};
+use crate::{
+    Error, Result, members::change_members, names::values, requests::group_update, schema,
+};
 
 /// The effect of a rule on the current members of a group.
 #[derive(Debug)]
@@ -46,12 +48,7 @@ impl Plan {
             }
             None => AttributeEdit::clear(&attribute),
         };
-        let mut change = UpdateGroup {
-            group,
-            etag: None,
-            edits: vec![edit],
-            request_id: None,
-        };
+        let mut change = group_update(group, vec![edit]);
         let changed = client.dry_run().update_group(change.clone()).await?;
         change.group = GroupName::meant_by(&changed.id);
         let rule = stored(&schema, &changed.attributes)?;

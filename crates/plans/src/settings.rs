@@ -8,37 +8,30 @@ use quorid_directory::VisibleAttributes;
 use crate::{Error, Result};
 
 /// Parses the value of one setting.
-pub fn parse(name: &str, text: &str, known: &[Setting]) -> Result<u64> {
-    let found = known.iter().find(|setting| setting.name == name);
-    let setting = found.ok_or_else(|| unknown(name, known))?;
-    let (value, example) = match setting.unit.as_str() {
-        "ms" => (milliseconds(text), "a duration such as 30d, 12h or 0s"),
-        "bytes" => (text.parse().ok(), "a whole number of bytes"),
-        "categories" => {
-            let parsed = text.parse::<VisibleAttributes>();
-            (
-                Some(
-                    parsed
-                        .map_err(|why| Error::invalid(format!("{name}: {why}")))?
-                        .0,
-                ),
-                "",
-            )
-        }
-        _ => (text.parse().ok(), "a whole number"),
-    };
-    value.ok_or_else(|| {
+pub fn parse(name: &str, text: &str, settings: &[Setting]) -> Result<u64> {
+    let matching = settings.iter().find(|setting| setting.name == name);
+    let setting = matching.ok_or_else(|| unknown(name, settings))?;
+    let invalid = |example: &str| {
         Error::invalid(format!(
             "`{text}` is not a valid value for {name}: use {example}"
         ))
-    })
+    };
+    match setting.unit.as_str() {
+        "ms" => milliseconds(text).ok_or_else(|| invalid("a duration such as 30d, 12h or 0s")),
+        "bytes" => text.parse().map_err(|_| invalid("a whole number of bytes")),
+        "categories" => match text.parse::<VisibleAttributes>() {
+            Ok(VisibleAttributes(bits)) => Ok(bits),
+            Err(why) => Err(Error::invalid(format!("{name}: {why}"))),
+        },
+        _ => text.parse().map_err(|_| invalid("a whole number")),
+    }
 }
 
-fn unknown(name: &str, known: &[Setting]) -> Error {
-    let known: Vec<_> = known.iter().map(|setting| setting.name.as_str()).collect();
-    let known = known.join(", ");
+fn unknown(name: &str, settings: &[Setting]) -> Error {
+    let names = settings.iter().map(|setting| setting.name.as_str());
+    let names = names.collect::<Vec<_>>().join(", ");
     Error::invalid(format!(
-        "there is no setting `{name}`; valid settings: {known}"
+        "there is no setting `{name}`; valid settings: {names}"
     ))
 }
 

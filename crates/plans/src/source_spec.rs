@@ -9,7 +9,7 @@ use quorid_api::{
 use quorid_service::secret_fingerprint;
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Files, Result, source::filter};
+use crate::{Error, Files, Result, entry::non_default, source::filter};
 
 const DAY_MINUTES: u32 = 24 * 60;
 
@@ -74,7 +74,7 @@ impl SourceSpec {
         files: &dyn Files,
     ) -> Result<SetSourceRequest> {
         let before = stored.and_then(|source| source.settings.as_ref());
-        let kept = match before {
+        let old = match before {
             Some(settings) if self.keeps_omitted => settings.clone(),
             _ => SourceSettings::default(),
         };
@@ -82,9 +82,9 @@ impl SourceSpec {
         let settings = SourceSettings {
             name: quorid_directory::SourceSettings::check_name(&self.name)
                 .map_err(Error::invalid)?,
-            every_minutes: every.unwrap_or(kept.every_minutes),
-            paused: self.paused.unwrap_or(kept.paused),
-            ldap: self.ldap(kept.ldap.unwrap_or_default(), files)?,
+            every_minutes: every.unwrap_or(old.every_minutes),
+            paused: self.paused.unwrap_or(old.paused),
+            ldap: self.ldap(old.ldap.unwrap_or_default(), files)?,
         };
         let is_unchanged = before.is_some_and(|before| before.ldap == settings.ldap);
         Ok(SetSourceRequest {
@@ -105,20 +105,20 @@ impl SourceSpec {
     /// `None` for a file.
     fn ldap(
         &self,
-        kept: LdapSourceSettings,
+        old: LdapSourceSettings,
         files: &dyn Files,
     ) -> Result<Option<LdapSourceSettings>> {
         let ldap = LdapSourceSettings {
-            urls: non_default(self.urls.clone()).unwrap_or(kept.urls),
-            ca: self.read_ca(files)?.unwrap_or(kept.ca),
-            without_tls: self.without_tls.unwrap_or(kept.without_tls),
-            bind_dn: self.bind_dn.clone().unwrap_or(kept.bind_dn),
-            base: self.base.clone().unwrap_or(kept.base),
-            user_filter: self.user_filter.clone().unwrap_or(kept.user_filter),
-            group_filter: self.group_filter.clone().unwrap_or(kept.group_filter),
-            mappings: self.mappings.clone().unwrap_or(kept.mappings),
-            ignored: self.ignored.clone().unwrap_or(kept.ignored),
-            store_passwords: self.store_passwords.unwrap_or(kept.store_passwords),
+            urls: non_default(self.urls.clone()).unwrap_or(old.urls),
+            ca: self.read_ca(files)?.unwrap_or(old.ca),
+            without_tls: self.without_tls.unwrap_or(old.without_tls),
+            bind_dn: self.bind_dn.clone().unwrap_or(old.bind_dn),
+            base: self.base.clone().unwrap_or(old.base),
+            user_filter: self.user_filter.clone().unwrap_or(old.user_filter),
+            group_filter: self.group_filter.clone().unwrap_or(old.group_filter),
+            mappings: self.mappings.clone().unwrap_or(old.mappings),
+            ignored: self.ignored.clone().unwrap_or(old.ignored),
+            store_passwords: self.store_passwords.unwrap_or(old.store_passwords),
         };
         if self.secret.is_some() && ldap.bind_dn.is_empty() {
             return Err(Error::invalid("a bind password needs a bind DN"));
@@ -204,10 +204,6 @@ fn parse_interval(text: &str) -> Result<u32> {
                 "invalid interval `{text}`: use whole minutes up to a year, such as 15m, 6h or 7d"
             ))
         })
-}
-
-pub(crate) fn non_default<T: Default + PartialEq>(value: T) -> Option<T> {
-    (value != T::default()).then_some(value)
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Usual names of the attributes that make a service account an app. [`Names`](crate::names::Names)
-//! translates requests and responses.
+//! Default names of the attributes that make a service account an app.
+//! [`Names`](crate::names::Names) translates them in requests and responses.
 
 #![allow(missing_docs, reason = "docs/reference/attributes.md describes each")]
 

@@ -14,7 +14,7 @@ use crate::{Error, ErrorKind, Files, Result, entry::Entry};
 
 /// The planned changes of a file's apps. APIs come first.
 pub struct Batch {
-    /// Each with its place in the file.
+    /// Each plan with the location of its entry, for error messages.
     plans: Vec<(String, Plan)>,
     /// Names of the apps that the servers cannot validate before they are restored.
     restored: BTreeSet<String>,
@@ -35,10 +35,8 @@ impl Batch {
             if mode == Mode::Whole {
                 spec.groups = spec.groups.or(spec.everybody.map(|_| Vec::new()));
             }
-            specs.push((
-                place,
-                spec.check(files).map_err(|error| error.after(place))?,
-            ));
+            let spec = spec.check(files).map_err(|error| error.after(place))?;
+            specs.push((place, spec));
         }
         check_unique(&specs)?;
         specs.sort_by_key(|(_, spec)| spec.api_name().is_none());
@@ -64,27 +62,24 @@ impl Batch {
 
     /// Lets the servers validate every app.
     pub async fn validate(&self, client: &Client) -> Result {
-        for (place, plan) in self
-            .plans
-            .iter()
-            .filter(|(_, plan)| !self.restored.contains(&plan.spec.name))
-        {
-            plan.validate(client)
-                .await
-                .map_err(|error| error.after(place))?;
+        for (place, plan) in &self.plans {
+            if !self.restored.contains(&plan.spec.name) {
+                let result = plan.validate(client).await;
+                result.map_err(|error| error.after(place))?;
+            }
         }
         Ok(())
     }
 
-    /// Makes the changes, and calls `done` with the result of each app. An app that fails does not
-    /// stop the others.
+    /// Makes the changes, and calls `on_result` with the result of each app. An app that fails does
+    /// not stop the others.
     ///
     /// All apps are prepared before any is finished, so apps may call each other in any order, even
     /// in a cycle, and none can call an API whose groups are not set yet.
     pub async fn execute<E: From<Error>>(
         &self,
         client: &Client,
-        mut done: impl FnMut(&Plan, Result<(Registered, &AppGroups)>) -> Result<(), E>,
+        mut on_result: impl FnMut(&Plan, Result<(Registered, &AppGroups)>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut failed = BTreeSet::new();
         let mut prepared = Vec::new();
@@ -93,7 +88,7 @@ impl Batch {
                 Ok(account) => prepared.push((plan, account)),
                 Err(error) => {
                     failed.insert(&plan.spec.name);
-                    done(plan, Err(error))?;
+                    on_result(plan, Err(error))?;
                 }
             }
         }
@@ -109,7 +104,7 @@ impl Batch {
             if finished.is_err() {
                 failed.insert(&plan.spec.name);
             }
-            done(plan, finished.map(|app| (app, &access)))?;
+            on_result(plan, finished.map(|app| (app, &access)))?;
         }
         Ok(self.conclude(failed.len())?)
     }

@@ -20,14 +20,17 @@ use super::{
     spec::{AppSpec, Flags, address},
     stored::{is_client, to_service, values},
 };
-use crate::{Result, files::NoFiles, names::Names};
+use crate::{Result, entry::non_default, files::NoFiles, names::Names};
 
 /// Makes the entries of stored apps.
-pub(crate) struct Exporter(AppGroups);
+pub(crate) struct Exporter {
+    access: AppGroups,
+}
 
 impl Exporter {
     pub(crate) async fn new(client: &Client) -> Result<Self> {
-        AppGroups::read(client, Read::Linearizable).await.map(Self)
+        let access = AppGroups::read(client, Read::Linearizable).await?;
+        Ok(Self { access })
     }
 
     /// The entry for a service, and whether the entry includes its URL. `None` unless `quorid app`
@@ -40,11 +43,10 @@ impl Exporter {
     ) -> Option<(AppSpec, bool)> {
         let mut app = service.clone();
         names.normalize(&mut app.attributes);
-        let list =
-            |attribute| Some(values(&app, attribute).to_vec()).filter(|list| !list.is_empty());
+        let list = |attribute| non_default(values(&app, attribute).to_vec());
         let one = |attribute| values(&app, attribute).first().cloned();
         let stored = to_service(&app);
-        let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
+        let Grants { api_scopes, roles } = Grants::read(&app, &self.access);
         let is_audience = App::parse(&stored).is_audience();
         // A deleted API has only its id, which no file can name.
         let called_name = |id: &String| {
@@ -56,11 +58,6 @@ impl Exporter {
         let calls: Vec<_> = values(&app, CALLS_API)
             .iter()
             .filter_map(called_name)
-            .collect();
-        let groups: Vec<_> = self
-            .0
-            .groups_of(&app.id)
-            .map(|group| group.group_name.clone())
             .collect();
         let mut flags = Flags::read(&stored);
         flags.retain_set();
@@ -78,7 +75,7 @@ impl Exporter {
                 .ok()
                 .filter(|plain| format!("{plain}/") == stored)
         });
-        let open_to = self.0.open_to(&app);
+        let open_to = self.access.open_to(&app);
         let spec = AppSpec {
             name: app.login_name.clone(),
             // Otherwise the preset with the app's name would add its URLs.
@@ -87,7 +84,7 @@ impl Exporter {
             redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
             logout_uris: list(LOGOUT_URI).unwrap_or_default(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
-            groups: is_audience.then_some(groups),
+            groups: is_audience.then(|| self.access.group_names(&app)),
             everybody: (is_audience && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
             flows: list(CLIENT_FLOW),
@@ -99,11 +96,11 @@ impl Exporter {
             mapped_claims: list(MAPPED_CLAIM),
             signing_algorithm: one(SIGNING_ALGORITHM),
             api: one(API_ADDRESS),
-            scopes: Some(api_scopes).filter(|scopes| !scopes.is_empty()),
-            calls: Some(calls).filter(|all| !all.is_empty()),
+            scopes: non_default(api_scopes),
+            calls: non_default(calls),
             keys_url: one(CLIENT_KEYS_ADDRESS),
             workloads: list(WORKLOAD),
-            roles: Some(roles).filter(|roles| !roles.is_empty()),
+            roles: non_default(roles),
             claims: list(CLAIM),
             staff_claims: list(STAFF_CLAIM),
             group_filter: list(GROUP_FILTER),

@@ -12,7 +12,7 @@ use std::{
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, Client, Group, Read};
 use quorid_directory::{access::OpenTo, app::App, grant_value};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize as _, Deserializer, Serialize, Serializer};
 
 use super::{
     attribute::{API_SCOPE, GRANTS, OPEN_TO, OPENS_APP},
@@ -66,12 +66,8 @@ impl Grant {
         grants: &Option<Vec<Self>>,
         file: S,
     ) -> Result<S::Ok, S::Error> {
-        file.collect_map(
-            grants
-                .iter()
-                .flatten()
-                .map(|grant| (&grant.name, &grant.groups)),
-        )
+        let grants = grants.iter().flatten();
+        file.collect_map(grants.map(|grant| (&grant.name, &grant.groups)))
     }
 }
 
@@ -140,10 +136,13 @@ impl AppGroups {
 
     /// The audience of an app, with the names of its groups.
     pub fn open_to(&self, app: &Account) -> OpenTo<String> {
-        let names = self
-            .groups_of(&app.id)
-            .map(|group| group.group_name.clone());
-        OpenTo::new(&values(app, OPEN_TO).concat(), names.collect())
+        OpenTo::new(&values(app, OPEN_TO).concat(), self.group_names(app))
+    }
+
+    /// Names of the groups that have access to an app.
+    pub(super) fn group_names(&self, app: &Account) -> Vec<String> {
+        let groups = self.groups_of(&app.id);
+        groups.map(|group| group.group_name.clone()).collect()
     }
 
     /// The groups that have access to the app with this id.

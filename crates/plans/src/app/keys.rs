@@ -23,12 +23,8 @@ pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
         .read(path)
         .map_err(|why| Error::input(why.to_string()));
     let key = text.and_then(|text| parse(&text));
-    key.map_err(|error| {
-        error.after(&format!(
-            "cannot use {}",
-            files.describe("the client key", path)
-        ))
-    })
+    let name = files.describe("the client key", path);
+    key.map_err(|error| error.after(&format!("cannot use {name}")))
 }
 
 fn parse(text: &str) -> Result<Vec<String>> {
@@ -39,9 +35,15 @@ fn parse(text: &str) -> Result<Vec<String>> {
         let why = "the file contains a private key, which must stay with the client; provide its public key";
         return Err(Error::input(why).hint(EXTRACT_HINT));
     }
+    let key = normalize(text).map_err(|error| error.hint(EXTRACT_HINT))?;
+    Ok(vec![key])
+}
+
+/// The form in which a public key is stored.
+fn normalize(text: &str) -> Result<String> {
     let key = AttributeSyntax::Oauth(OauthSyntax::PublicKey).parse(text);
-    key.map(|key| vec![key.to_string()])
-        .map_err(|why| Error::input(why.to_string()).hint(EXTRACT_HINT))
+    let key = key.map_err(|why| Error::input(why.to_string()))?;
+    Ok(key.to_string())
 }
 
 /// Converts a JSON Web Key Set to values of the attribute.
@@ -52,13 +54,7 @@ pub(super) fn parse_key_set(json: &str) -> Result<Vec<String>> {
     if keys.is_empty() {
         return Err(Error::input("the key set has no key for RS256 or ES256"));
     }
-    let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
-    let checked = keys
-        .iter()
-        .map(|key| syntax.parse(key).map(|key| key.to_string()));
-    checked
-        .collect::<Result<_, _>>()
-        .map_err(|why| Error::input(why.to_string()))
+    keys.iter().map(|key| normalize(key)).collect()
 }
 
 /// SHA-256 of a stored key, as `openssl pkey -pubin -in public.pem -outform der | sha256sum` prints

@@ -95,11 +95,8 @@ impl Source {
                 .is_ok_and(|parsed| parsed.to_string() == url)
         };
         let has_plain_path = url.parse::<Uri>().is_ok_and(|uri| {
-            uri.path() != "/"
-                && !uri
-                    .path()
-                    .split('/')
-                    .any(|step| [".", ".."].contains(&step))
+            let is_dots = |segment: &str| segment == "." || segment == "..";
+            uri.path() != "/" && !uri.path().split('/').any(is_dots)
         });
         if url.starts_with("https://")
             && is_valid(AttributeSyntax::WebAddress)
@@ -154,6 +151,8 @@ impl Document {
         let keys = match field("token_endpoint_auth_method").map(Value::as_str) {
             None | Some(Some("none")) => None,
             Some(Some("private_key_jwt")) => {
+                // An app that has a key keeps it, so unusable keys in the document are no error. An
+                // empty list lets the plan warn that they differ.
                 match Keys::parse(url, field("jwks"), field("jwks_uri")) {
                     Err(DocumentError::Keys(_)) if has_key => Some(Keys::Listed(Vec::new())),
                     Err(_) if has_key => None,
@@ -162,11 +161,11 @@ impl Document {
             }
             Some(_) => return Err(DocumentError::Method),
         };
-        let listed = field("redirect_uris").and_then(Value::as_array);
-        let listed = listed.filter(|uris| !uris.is_empty());
+        let uri_list = field("redirect_uris").and_then(Value::as_array);
+        let uri_list = uri_list.filter(|uris| !uris.is_empty());
         let mut redirect_uris = Vec::new();
         let mut seen = HashSet::new();
-        for (position, uri) in (1..).zip(listed.ok_or(DocumentError::NoRedirectUris)?) {
+        for (position, uri) in (1..).zip(uri_list.ok_or(DocumentError::NoRedirectUris)?) {
             let uri = uri.as_str().ok_or(DocumentError::NoRedirectUris)?;
             let uri = AttributeSyntax::RedirectUri.parse(uri).map_err(|why| {
                 let why = why.to_string();
@@ -192,18 +191,18 @@ impl Document {
 impl Keys {
     fn parse(
         url: &str,
-        listed: Option<&Value>,
-        published: Option<&Value>,
+        jwks: Option<&Value>,
+        jwks_uri: Option<&Value>,
     ) -> Result<Self, DocumentError> {
-        let Some(published) = published else {
-            let keys = keys::parse_key_set(&listed.ok_or(DocumentError::NeedsKey)?.to_string());
+        let Some(jwks_uri) = jwks_uri else {
+            let keys = keys::parse_key_set(&jwks.ok_or(DocumentError::NeedsKey)?.to_string());
             return keys
                 .map(Self::Listed)
                 .map_err(|error| DocumentError::Keys(error.message));
         };
         let authority = |url: &str| url.parse::<Uri>().ok()?.authority().cloned();
         let syntax = AttributeSyntax::Oauth(OauthSyntax::SecureAddress);
-        let address = published.as_str().and_then(|text| syntax.parse(text).ok());
+        let address = jwks_uri.as_str().and_then(|text| syntax.parse(text).ok());
         let address = address
             .map(|address| address.to_string())
             .filter(|address| authority(address) == authority(url));
@@ -225,11 +224,8 @@ pub fn redirect_hosts(uris: &[String]) -> Vec<String> {
         let authority = rest.trim_start_matches('/').split(['/', '?']).next();
         authority.unwrap_or_default().to_owned()
     };
-    uris.iter()
-        .map(host)
-        .collect::<BTreeSet<_>>()
-        .into_iter()
-        .collect()
+    let hosts: BTreeSet<_> = uris.iter().map(host).collect();
+    hosts.into_iter().collect()
 }
 
 #[cfg(test)]

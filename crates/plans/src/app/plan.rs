@@ -19,8 +19,8 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{
-    Account, AccountName, Attribute, AttributeEdit, ChangeSsoRequest, Client, NewAccount, NewToken,
-    Read, Reason, SsoConfiguration, UpdateAccount, UpdateGroup,
+    Account, AccountName, Attribute, AttributeEdit, Client, NewToken, Read, Reason,
+    SsoConfiguration, UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{
     access::EVERYBODY,
@@ -29,7 +29,7 @@ use quorid_directory::{
 };
 use quorid_formats::SERVICE;
 
-use self::{attributes::Stored, groups::GroupChanges};
+use self::{attributes::StoredApp, groups::GroupChanges};
 use super::{
     attribute::{
         API_SCOPE, CALLS_API, CLAIM, CLIENT_KEY, ENABLING, OPEN_TO, REDIRECT_URI, SAML_KEY,
@@ -42,7 +42,12 @@ use super::{
     stored::{self, account_name, is_client, to_service, values},
     warnings,
 };
-use crate::{Change, Error, ErrorKind, Files, Result, names::Names, provider};
+use crate::{
+    Change, Error, ErrorKind, Files, Result,
+    names::Names,
+    provider,
+    requests::{account_update, ensure_saml_key, new_service},
+};
 
 /// Whether a command adds to the lists of an existing app, such as addresses and groups, or
 /// replaces them.
@@ -166,20 +171,17 @@ impl Plan {
             return Err(Error::invalid(why).hint("another name for the app"));
         }
         let account = &existing.clone().unwrap_or_default();
-        let stored = Stored { account, mode };
+        let stored = StoredApp { account, mode };
         let mut planned_values =
             resolve_calls(&mut spec, account, &planned.apis, &names, client).await?;
-        let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
-        planned_values.extend(
-            claims
-                .filter(|claim| {
-                    claim
-                        .split_once('=')
-                        .is_some_and(|(_, name)| planned.attributes.contains(name))
-                })
-                .cloned(),
-        );
-        let omitted = stored.settle_omitted(&mut spec, access);
+        for claim in spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM)) {
+            if let Some((_, attribute)) = claim.split_once('=')
+                && planned.attributes.contains(attribute)
+            {
+                planned_values.push(claim.clone());
+            }
+        }
+        let omitted = stored.handle_omitted(&mut spec, access);
         stored.load(&mut spec, files).await?;
         stored.add_defaults(&mut spec);
         let after = stored.service_after(&spec, &names);
@@ -191,14 +193,13 @@ impl Plan {
         {
             check_saml_key(key, client).await?;
         }
-        for (name, _) in spec
-            .values(WORKLOAD)
-            .iter()
-            .filter(|workload| !values(account, WORKLOAD).contains(workload))
-            .filter_map(|workload| workload.split_once(':'))
-            .filter(|(name, _)| !planned.providers.contains(*name))
-        {
-            provider::find(name, client).await?;
+        for workload in spec.values(WORKLOAD) {
+            if !values(account, WORKLOAD).contains(workload)
+                && let Some((name, _)) = workload.split_once(':')
+                && !planned.providers.contains(name)
+            {
+                provider::find(name, client).await?;
+            }
         }
         client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
@@ -208,14 +209,14 @@ impl Plan {
             // Validate access against the deleted app, so that it is not restored with its former
             // access only to have its entry rejected afterwards.
             names.normalize(&mut account.attributes);
-            let restored = Stored {
+            let restored = StoredApp {
                 account: &account,
                 mode,
             };
             let after = restored.service_after(&spec, &names);
-            access::settle(&mut spec, restored, &after, access)?;
+            access::resolve(&mut spec, restored, &after, access)?;
         } else {
-            access::settle(&mut spec, stored, &after, access)?;
+            access::resolve(&mut spec, stored, &after, access)?;
         }
         let document = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
@@ -265,15 +266,12 @@ impl Plan {
         };
         if let Some(account) = &self.existing {
             let mut edits = self.edits.clone();
-            edits.retain_mut(
-                |AttributeEdit {
-                     attribute, values, ..
-                 }| {
-                    let clears = values.is_empty();
-                    values.retain(|value| !is_planned(attribute, value));
-                    clears || !values.is_empty()
-                },
-            );
+            edits.retain_mut(|edit| {
+                let clears = edit.values.is_empty();
+                edit.values
+                    .retain(|value| !is_planned(&edit.attribute, value));
+                clears || !edit.values.is_empty()
+            });
             self.update(&client, account.clone(), edits).await?;
         } else {
             self.create(&client, is_planned).await?;
@@ -295,8 +293,8 @@ impl Plan {
         };
         let prepared = async {
             let changes = &self.group_changes;
-            send(client, changes.moved_grants(&self.names)).await?;
-            send(client, changes.revocations(&self.names)).await?;
+            update_groups(client, changes.moved_grants(&self.names)).await?;
+            update_groups(client, changes.revocations(&self.names)).await?;
             // An API without scopes needs no grant, so it gets its scopes before more groups get
             // access to it.
             let mut scopes = self.edits_for(&account);
@@ -305,11 +303,13 @@ impl Plan {
                 has_audience && edit.attribute == API_SCOPE && !edit.values.is_empty()
             });
             let account = self.update(client, account, scopes).await?;
+            // This precedes the removal of the groups, so that their members keep their sessions.
             if changes.opens_to_all {
-                self.open_to_everybody(client, &account).await?;
+                let change = self.update_request(&account.id, vec![open_to_everybody()]);
+                client.update_account(change).await?;
             }
-            send(client, changes.access(&account.id, &self.names)).await?;
-            send(client, changes.grants(&self.names)).await?;
+            update_groups(client, changes.access(&account.id, &self.names)).await?;
+            update_groups(client, changes.grants(&self.names)).await?;
             Ok(Prepared(account))
         };
         prepared.await.map_err(|failure| self.interrupted(failure))
@@ -330,11 +330,7 @@ impl Plan {
             let saml = if app.protocol == Protocol::Oauth {
                 None
             } else {
-                let first_key = ChangeSsoRequest {
-                    saml_keys_min: 1,
-                    ..ChangeSsoRequest::default()
-                };
-                Some(client.change_sso(first_key).await?)
+                Some(ensure_saml_key(client).await?)
             };
             let secret = if has_secret || !app.needs_secret() {
                 None
@@ -353,32 +349,27 @@ impl Plan {
         finished.await.map_err(|failure| self.interrupted(failure))
     }
 
-    /// Call this before removing the groups, so that their members keep their sessions.
-    async fn open_to_everybody(&self, client: &Client, account: &Account) -> Result {
-        let change = UpdateAccount {
-            edits: vec![AttributeEdit::replace(
-                self.names.actual(OPEN_TO),
-                [EVERYBODY.to_owned()],
-            )],
-            ..UpdateAccount::of(account_name(account))
-        };
-        client.update_account(change).await?;
-        Ok(())
+    /// The request for edits whose attributes have their default names. `app` is an id or a name.
+    fn update_request(&self, app: &str, mut edits: Vec<AttributeEdit>) -> UpdateAccount {
+        for edit in &mut edits {
+            edit.attribute = self.names.actual(&edit.attribute).to_owned();
+        }
+        account_update(AccountName::meant_by(app), edits)
     }
 
     fn interrupted(&self, failure: Error) -> Error {
         if self.existing.is_some() {
             return failure;
         }
-        let done = format!("the service account `{}` was created, but", self.spec.name);
+        let context = format!("the service account `{}` was created, but", self.spec.name);
         failure
-            .after(&done)
+            .after(&context)
             .hint("the same command again; it resumes where it stopped")
     }
 
     fn edits_for(&self, account: &Account) -> Vec<AttributeEdit> {
         let mode = self.mode;
-        Stored { account, mode }.edits(&self.spec)
+        StoredApp { account, mode }.edits(&self.spec)
     }
 
     /// Creates the app's service account, without the values for which `omits` is true.
@@ -395,14 +386,8 @@ impl Plan {
                 .cloned()
                 .collect(),
         });
-        let new = NewAccount {
-            login_name: self.spec.name.clone(),
-            service: true,
-            attributes: attributes
-                .filter(|attribute| !attribute.values.is_empty())
-                .collect(),
-            ..NewAccount::default()
-        };
+        let attributes = attributes.filter(|attribute| !attribute.values.is_empty());
+        let new = new_service(&self.spec.name, attributes.collect());
         let mut account = client.create_account(new).await?;
         self.names.normalize(&mut account.attributes);
         Ok(account)
@@ -412,18 +397,12 @@ impl Plan {
         &self,
         client: &Client,
         account: Account,
-        mut edits: Vec<AttributeEdit>,
+        edits: Vec<AttributeEdit>,
     ) -> Result<Account> {
         if edits.is_empty() {
             return Ok(account);
         }
-        for edit in &mut edits {
-            edit.attribute = self.names.actual(&edit.attribute).to_owned();
-        }
-        let change = UpdateAccount {
-            edits,
-            ..UpdateAccount::of(account_name(&account))
-        };
+        let change = self.update_request(&account.id, edits);
         let mut account = client.update_account(change).await?;
         self.names.normalize(&mut account.attributes);
         Ok(account)
@@ -478,6 +457,10 @@ impl Plan {
     }
 }
 
+fn open_to_everybody() -> AttributeEdit {
+    AttributeEdit::replace(OPEN_TO, [EVERYBODY.to_owned()])
+}
+
 /// Replaces the ids of APIs by their names, and keys by their fingerprints.
 async fn make_readable(change: &mut Change, names: &Names, client: &Client) -> Result {
     for value in change.old.iter_mut().chain(&mut change.new) {
@@ -517,8 +500,8 @@ async fn resolve_calls(
     let mut planned = Vec::new();
     for name in calls {
         let selector = AccountName::meant_by(name);
-        let found = stored::get(&selector, Read::Linearizable, names, client).await?;
-        let reference = match found {
+        let existing = stored::get(&selector, Read::Linearizable, names, client).await?;
+        let reference = match existing {
             Some(api) if is_api(&to_service(&api)) => api.id,
             Some(other) if values(account, CALLS_API).contains(&other.id) => other.id,
             _ if planned_apis.contains(name) => {
@@ -539,7 +522,7 @@ async fn resolve_calls(
     Ok(planned)
 }
 
-async fn send(client: &Client, changes: Vec<UpdateGroup>) -> Result {
+async fn update_groups(client: &Client, changes: Vec<UpdateGroup>) -> Result {
     for change in changes {
         client.update_group(change).await?;
     }

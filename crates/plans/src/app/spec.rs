@@ -327,25 +327,15 @@ impl AppSpec {
         }
         let url = url.unwrap_or_default();
         let url = preset.map(|preset| preset.spell(&url)).unwrap_or(url);
-        let expanded = |uris: fn(&SsoAppPreset) -> &'static [&'static str]| {
-            let uris = preset.map_or(&[][..], uris).iter();
-            uris.map(|uri| uri.replace("{url}", &url))
-                .collect::<Vec<_>>()
-        };
         let mut attributes = Vec::new();
-        for (attribute, preset_uris, uris) in [
-            (
-                REDIRECT_URI,
-                expanded(|preset| preset.redirect_uris),
-                self.redirect_uris,
-            ),
-            (
-                LOGOUT_URI,
-                expanded(|preset| preset.logout_uris),
-                self.logout_uris,
-            ),
+        let redirect_templates = preset.map(|preset| preset.redirect_uris);
+        let logout_templates = preset.map(|preset| preset.logout_uris);
+        for (attribute, templates, uris) in [
+            (REDIRECT_URI, redirect_templates, self.redirect_uris),
+            (LOGOUT_URI, logout_templates, self.logout_uris),
         ] {
-            let mut all = preset_uris;
+            let templates = templates.unwrap_or_default().iter();
+            let mut all: Vec<_> = templates.map(|uri| uri.replace("{url}", &url)).collect();
             for uri in uris {
                 let uri = valid(AttributeSyntax::RedirectUri, &uri, attribute)?;
                 if !all.contains(&uri) {
@@ -379,11 +369,9 @@ impl AppSpec {
         }
         attributes.extend(token_attributes);
         // `token_format` makes a service a client, so the checks need it.
-        attributes.extend(
-            self.attributes
-                .get(TOKEN_FORMAT)
-                .map(|format| (TOKEN_FORMAT, format.texts())),
-        );
+        if let Some(format) = self.attributes.get(TOKEN_FORMAT) {
+            attributes.push((TOKEN_FORMAT, format.texts()));
+        }
         attributes.append(&mut saml.attributes);
         let disables_consent = self.flags.get(ASKS_CONSENT) == Some(false);
         let registers = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
@@ -482,10 +470,7 @@ impl CheckedSpec {
     /// Sets or clears an attribute, unless it is requested already.
     pub(crate) fn set_default(&mut self, attribute: &'static str, value: Option<&str>) {
         if self.requested(attribute).is_none() {
-            self.set(
-                attribute,
-                value.map(str::to_owned).into_iter().collect::<Vec<_>>(),
-            );
+            self.set(attribute, value.map(str::to_owned).into_iter().collect());
         }
     }
 
@@ -552,6 +537,25 @@ pub fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> Result<String> 
         Error::invalid(format!("{what} `{text}`: {why}"))
     })?;
     Ok(value.to_string())
+}
+
+/// Checks the requested values of an attribute by its syntax, and adds them to `attributes`. `None`
+/// adds nothing, so that the stored values stay.
+fn push_checked(
+    attributes: &mut Vec<(&'static str, Vec<String>)>,
+    attribute: &'static str,
+    texts: Option<Vec<String>>,
+) -> Result {
+    let Some(texts) = texts else { return Ok(()) };
+    let syntax = syntax_of(attribute);
+    let values = texts.iter().map(|text| valid(syntax, text, attribute));
+    attributes.push((attribute, distinct(values.collect::<Result<_>>()?)));
+    Ok(())
+}
+
+/// The list of values for an option that takes one.
+fn as_list(value: Option<String>) -> Option<Vec<String>> {
+    value.map(|value| vec![value])
 }
 
 fn unknown_preset(name: &str) -> Error {

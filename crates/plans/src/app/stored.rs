@@ -1,15 +1,14 @@
 //! Reads the service account of an app, an API or an M2M app.
 
-use quorid_api::{
-    Account, AccountName, Attribute, Client, Code, Error as ApiError, NewAccount, Read, Reason,
-};
+use quorid_api::{Account, AccountName, Client, Code, Error as ApiError, Read};
 use quorid_directory::{AttributeValue, DirectoryObject, Schema, is_oauth_client};
 use quorid_formats::SERVICE;
 
 use super::attribute::{CALLS_API, CLIENT_ALIAS};
 use crate::{
-    Error, Result,
-    names::{self, Names},
+    Error, Result, level,
+    names::{self, Names, single_value},
+    requests::new_service,
 };
 
 /// Finds an app, an API or an M2M app by its name. Fails for other accounts.
@@ -31,7 +30,7 @@ pub async fn find(name: &str, read: Read, client: &Client) -> Result<Account> {
     }
 }
 
-/// Reads an account, with the usual names of attributes. `None` if it does not exist.
+/// Reads an account, with the default names of attributes. `None` if it does not exist.
 pub async fn get(
     name: &AccountName,
     read: Read,
@@ -56,22 +55,8 @@ pub(crate) async fn supports(
     names: &Names,
     client: &Client,
 ) -> Result<bool> {
-    let sample = NewAccount {
-        login_name: name.to_owned(),
-        service: true,
-        attributes: vec![Attribute {
-            name: names.actual(flag).to_owned(),
-            values: vec!["true".to_owned()],
-        }],
-        ..NewAccount::default()
-    };
-    match client.dry_run().create_account(sample).await {
-        // Ignore other rejections: the plan will hit them again and explain them.
-        Err(ApiError::Rejected(why)) => {
-            Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))
-        }
-        created => Ok(created.map(|_| true)?),
-    }
+    let sample = new_service(name, vec![single_value(names.actual(flag), "true")]);
+    level::accepts(&client.dry_run(), sample).await
 }
 
 /// Reads the APIs that an app calls, without deleted ones.
@@ -112,15 +97,8 @@ pub fn is_client(account: &Account) -> bool {
 pub fn to_service(account: &Account) -> DirectoryObject {
     let attributes = account.attributes.iter().filter_map(|attribute| {
         let row = Schema::builtin().by_usual_name(&attribute.name)?;
-        Some((
-            row.number,
-            attribute
-                .values
-                .iter()
-                .cloned()
-                .map(AttributeValue::Text)
-                .collect(),
-        ))
+        let values = attribute.values.iter().cloned().map(AttributeValue::Text);
+        Some((row.number, values.collect()))
     });
     DirectoryObject::draft_service(attributes.collect())
 }

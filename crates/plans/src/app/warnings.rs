@@ -51,9 +51,8 @@ pub(crate) async fn of_request(
 ) -> Result<Vec<String>> {
     let name = &spec.name;
     let mut warnings = Vec::new();
-    if !spec.values(ALLOWS_ENDPOINT_AUDIENCE).is_empty()
-        && values(stored, ALLOWS_ENDPOINT_AUDIENCE).is_empty()
-    {
+    let enables = |flag| !spec.values(flag).is_empty() && values(stored, flag).is_empty();
+    if enables(ALLOWS_ENDPOINT_AUDIENCE) {
         warnings.push(format!(
             "another server that `{name}` logs in to with the same key can now impersonate `{name}` here, by \
              advertising this token endpoint as its own"
@@ -92,9 +91,7 @@ pub(crate) async fn of_request(
              prompt=none fails"
         ));
     }
-    if !spec.values(ALLOWS_REGISTRATION).is_empty()
-        && values(stored, ALLOWS_REGISTRATION).is_empty()
-    {
+    if enables(ALLOWS_REGISTRATION) {
         let filter = format!("{}=true", names.actual(ALLOWS_REGISTRATION));
         let others = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
         for mut other in others.try_collect::<Vec<_>>().await? {

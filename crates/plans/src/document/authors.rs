@@ -24,9 +24,9 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
                 .any(|field| touches(change, field))
     };
     let mut candidates = Vec::new();
-    for source in &difference.sources {
+    for object in &difference.histories {
         match client
-            .list_history(source, CHANGES_MAX, "", Read::Linearizable)
+            .list_history(object, CHANGES_MAX, "", Read::Linearizable)
             .await
         {
             Ok(page) => candidates.extend(page.changes.into_iter().find(is_cause)),
@@ -34,23 +34,22 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
             Err(error) => return Err(error.into()),
         }
     }
-    let mut since = client.last_revision().saturating_sub(REVISIONS_MAX);
-    let mut has_more = difference.sources.is_empty()
+    let mut revision = client.last_revision().saturating_sub(REVISIONS_MAX);
+    let mut has_more = difference.histories.is_empty()
         && (difference.action == Action::Change || difference.kind == "source");
     while has_more {
-        let page = match client.list_changes(since, 0, Read::Linearizable).await {
+        let page = match client.list_changes(revision, 0, Read::Linearizable).await {
             // The history does not go back that far. Revision 0 means its oldest entry.
-            Err(ApiError::Rejected(_)) if since > 0 => {
+            Err(ApiError::Rejected(_)) if revision > 0 => {
                 client.list_changes(0, 0, Read::Linearizable).await?
             }
             page => page?,
         };
-        (since, has_more) = (page.revision, page.more);
-        candidates.extend(
-            page.changes
-                .into_iter()
-                .rfind(|change| change.id.is_empty() && is_cause(change)),
-        );
+        revision = page.revision;
+        has_more = page.more;
+        // A change of the settings belongs to no object, so it has no id.
+        let mut changes = page.changes.into_iter();
+        candidates.extend(changes.rfind(|change| change.id.is_empty() && is_cause(change)));
     }
     Ok(candidates.into_iter().max_by_key(|change| change.revision))
 }

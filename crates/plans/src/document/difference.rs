@@ -44,32 +44,38 @@ pub struct Difference {
     /// Number of members of a group that is deleted.
     pub members: usize,
     /// The objects whose histories are searched for the cause. Empty for settings.
-    pub(super) sources: Vec<HistoryOf>,
+    pub(super) histories: Vec<HistoryOf>,
 }
 
 impl Difference {
-    /// Creates a difference without sources. `None` if the object exists and nothing changes.
+    /// The creation or the change of an object. `None` if the object exists and nothing changes.
     pub(super) fn new(
         kind: &'static str,
         name: &str,
         is_new: bool,
         changes: Vec<Change>,
     ) -> Option<Self> {
-        (is_new || !changes.is_empty()).then(|| Self {
-            kind,
-            name: name.to_owned(),
-            action: if is_new {
-                Action::Create
-            } else {
-                Action::Change
-            },
-            changes: if is_new { Vec::new() } else { changes },
-            members: 0,
-            sources: Vec::new(),
+        if is_new {
+            return Some(Self::one_sided(Action::Create, kind, name));
+        }
+        Self::changed(kind, name, changes)
+    }
+
+    /// The change of an existing object. `None` if nothing changes.
+    pub(super) fn changed(kind: &'static str, name: &str, changes: Vec<Change>) -> Option<Self> {
+        (!changes.is_empty()).then(|| Self {
+            changes,
+            ..Self::one_sided(Action::Change, kind, name)
         })
     }
 
-    /// Creates the difference for something that exists only on one side.
+    /// Adds an object whose history may show the cause.
+    pub(super) fn with_history(mut self, object: HistoryOf) -> Self {
+        self.histories.push(object);
+        self
+    }
+
+    /// Creates the difference for something that only the file or only the directory has.
     pub(super) fn one_sided(action: Action, kind: &'static str, name: &str) -> Self {
         Self {
             kind,
@@ -77,7 +83,7 @@ impl Difference {
             action,
             changes: Vec::new(),
             members: 0,
-            sources: Vec::new(),
+            histories: Vec::new(),
         }
     }
 

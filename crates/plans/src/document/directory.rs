@@ -16,7 +16,7 @@ use quorid_formats::SERVICE;
 use crate::{
     Error, Result,
     app::stored::to_service,
-    names::{Names, is_set},
+    names::{Names, is_set, name_key},
     schema,
 };
 
@@ -71,6 +71,7 @@ impl Kind {
     }
 }
 
+/// A group or a service as the directory has it.
 #[derive(Debug, Default)]
 pub(super) struct Stored {
     pub(super) id: String,
@@ -159,62 +160,46 @@ impl Directory {
             .accounts_of(AccountKinds::Services, "", read)
             .try_collect()
             .await?;
-        let group_entries = groups.iter().map(|group| (&group.id, &group.group_name));
-        let names: HashMap<_, _> = group_entries
-            .chain(
-                services
-                    .iter()
-                    .map(|service| (&service.id, &service.login_name)),
-            )
-            .collect();
-        let stored = |kind,
-                      [id, etag, name]: [&String; 3],
-                      attributes: &[Attribute],
-                      referenced: &[ReferencedAccount]| {
+        let mut names: HashMap<&String, &String> = HashMap::new();
+        names.extend(groups.iter().map(|group| (&group.id, &group.group_name)));
+        names.extend(services.iter().map(|app| (&app.id, &app.login_name)));
+        // Replaces ids by names. A reference to something deleted has no name, and no effect.
+        let resolve = |attributes: &[Attribute], referenced: &[ReferencedAccount]| {
             let name_of = |id: &String| {
-                names
-                    .get(id)
-                    .copied()
-                    .or(referenced
-                        .iter()
-                        .find(|service| service.id == *id)
-                        .map(|service| &service.login_name))
-                    .cloned()
+                let account = referenced.iter().find(|account| account.id == *id);
+                let username = account.map(|account| &account.login_name);
+                names.get(id).copied().or(username).cloned()
             };
-            let attributes = attributes.iter().map(|attribute| {
-                // A reference to something deleted has no name, and no effect.
-                let values = if schema.by_name(&attribute.name).is_ok_and(is_reference) {
-                    attribute.values.iter().filter_map(name_of).collect()
+            let mut resolved = BTreeMap::new();
+            for Attribute { name, values } in attributes {
+                let values: Vec<String> = if schema.by_name(name).is_ok_and(is_reference) {
+                    values.iter().filter_map(name_of).collect()
                 } else {
-                    attribute.values.clone()
+                    values.clone()
                 };
-                (attribute.name.clone(), values)
-            });
-            let stored = Stored {
-                id: id.clone(),
-                etag: etag.clone(),
-                name: name.clone(),
-                attributes: attributes.collect(),
-            };
-            ((kind, key(name)), stored)
+                resolved.insert(name.clone(), values);
+            }
+            resolved
         };
-        let group_entries = groups.iter().map(|group| {
-            stored(
-                Kind::Group,
-                [&group.id, &group.etag, &group.group_name],
-                &group.attributes,
-                &group.referenced,
-            )
-        });
-        let service_entries = services.iter().map(|service| {
-            stored(
-                Kind::Service,
-                [&service.id, &service.etag, &service.login_name],
-                &service.attributes,
-                &service.referenced,
-            )
-        });
-        let objects: BTreeMap<_, Stored> = group_entries.chain(service_entries).collect();
+        let mut objects = BTreeMap::new();
+        for group in &groups {
+            let stored = Stored {
+                id: group.id.clone(),
+                etag: group.etag.clone(),
+                name: group.group_name.clone(),
+                attributes: resolve(&group.attributes, &group.referenced),
+            };
+            objects.insert((Kind::Group, name_key(&stored.name)), stored);
+        }
+        for service in &services {
+            let stored = Stored {
+                id: service.id.clone(),
+                etag: service.etag.clone(),
+                name: service.login_name.clone(),
+                attributes: resolve(&service.attributes, &service.referenced),
+            };
+            objects.insert((Kind::Service, name_key(&stored.name)), stored);
+        }
         Ok(Self {
             keys: objects
                 .iter()
@@ -230,45 +215,41 @@ impl Directory {
 
     /// Treats a group as if it had been renamed.
     pub(super) fn rename_group(&mut self, old: &str, new: &str) {
-        if let Some(mut group) = self.objects.remove(&(Kind::Group, key(old))) {
+        if let Some(mut group) = self.objects.remove(&(Kind::Group, name_key(old))) {
             new.clone_into(&mut group.name);
-            self.objects.insert((Kind::Group, key(new)), group);
+            self.objects.insert((Kind::Group, name_key(new)), group);
         }
-        let attributes = self
-            .objects
-            .values_mut()
-            .flat_map(|stored| &mut stored.attributes);
-        for (name, values) in attributes {
-            if self
-                .schema
-                .by_name(name)
-                .is_ok_and(|row| row.syntax == AttributeSyntax::GroupReference)
-            {
-                values
+        let is_group = |row: &SchemaAttribute| row.syntax == AttributeSyntax::GroupReference;
+        let objects = self.objects.values_mut();
+        for (name, values) in objects.flat_map(|stored| &mut stored.attributes) {
+            if self.schema.by_name(name).is_ok_and(is_group) {
+                for value in values
                     .iter_mut()
-                    .filter(|value| key(value) == key(old))
-                    .for_each(|value| new.clone_into(value));
+                    .filter(|value| name_key(value) == name_key(old))
+                {
+                    new.clone_into(value);
+                }
             }
         }
-        self.renamed.insert(key(old), key(new));
+        self.renamed.insert(name_key(old), name_key(new));
     }
 
     /// The key for a group name from the server, with planned renames applied.
     pub(super) fn group_key(&self, name: &str) -> String {
-        let stored = key(name);
+        let stored = name_key(name);
         self.renamed.get(&stored).cloned().unwrap_or(stored)
     }
 
     /// Whether an app authenticates with a client secret.
     pub(super) fn needs_secret(&self, app: &Stored) -> bool {
-        let account = self
-            .services
-            .iter()
-            .find(|service| service.id == app.id)
-            .cloned();
-        let mut account = account.unwrap_or_default();
+        let mut account = self.service(&app.id).cloned().unwrap_or_default();
         self.names.normalize(&mut account.attributes);
         App::parse(&to_service(&account)).needs_secret()
+    }
+
+    /// The service account with this id, as the server has returned it.
+    pub(super) fn service(&self, id: &str) -> Option<&Account> {
+        self.services.iter().find(|service| service.id == id)
     }
 
     /// All values of a built-in attribute.
@@ -284,7 +265,7 @@ impl Directory {
     }
 
     pub(super) fn get(&self, kind: Kind, name: &str) -> Option<&Stored> {
-        self.objects.get(&(kind, key(name)))
+        self.objects.get(&(kind, name_key(name)))
     }
 
     pub(super) fn by_id(&self, id: &str) -> Option<&Stored> {
@@ -303,17 +284,10 @@ impl Directory {
         is_set(self.values(object, attribute))
     }
 
+    /// The object's `managed_by`; empty if it has none.
     pub(super) fn owner<'a>(&self, object: &'a Stored) -> &'a str {
         self.text(object, MANAGED_BY)
     }
-}
-
-/// Normalizes a name for comparison.
-pub(super) fn key(name: &str) -> String {
-    let normal = AttributeSyntax::GroupName.parse(name);
-    normal
-        .map_or_else(|_| name.to_owned(), |parsed| parsed.to_string())
-        .to_ascii_lowercase()
 }
 
 pub(super) fn is_reference(row: &SchemaAttribute) -> bool {
@@ -321,7 +295,7 @@ pub(super) fn is_reference(row: &SchemaAttribute) -> bool {
 }
 
 /// The built-in name of an attribute; empty for a custom attribute.
-pub(super) fn usual_name(row: &SchemaAttribute) -> &'static str {
+pub(super) fn builtin_name(row: &SchemaAttribute) -> &'static str {
     Schema::builtin()
         .by_number(row.number)
         .map_or("", |stored| &stored.name)
@@ -329,5 +303,5 @@ pub(super) fn usual_name(row: &SchemaAttribute) -> &'static str {
 
 /// Whether the table `attributes` of an entry may have this attribute.
 pub(super) fn is_listed(row: &SchemaAttribute) -> bool {
-    !row.is_read_only() && !SET_ELSEWHERE.contains(&usual_name(row))
+    !row.is_read_only() && !SET_ELSEWHERE.contains(&builtin_name(row))
 }

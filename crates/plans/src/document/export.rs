@@ -11,15 +11,16 @@ use quorid_directory::{
 };
 
 use super::{
-    directory::{Directory, Kind, Stored, is_listed, usual_name},
+    directory::{Directory, Kind, Stored, builtin_name, is_listed},
     file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
     members::{CurrentMembers, Expiries, permanent_members},
+    providers::has_provider_key,
     secrets::Secrets,
 };
 use crate::{
     Error, ErrorKind, Result,
     app::{attribute::KEYED_ATTRIBUTES, export::Exporter},
-    entry::{Attributes, Values},
+    entry::{Attributes, Values, non_default},
     schema::AttributeSpec,
     settings,
 };
@@ -40,21 +41,18 @@ pub async fn export(client: &Client) -> Result<String> {
         exported_from: Some(client.cluster().await?.cluster_id),
         ..Document::default()
     };
-    let changed = client
-        .settings()
-        .await?
-        .into_iter()
-        .filter(|stored_setting| stored_setting.value != stored_setting.default_value);
-    document.settings = changed
-        .map(|stored_setting| (stored_setting.name.clone(), setting(&stored_setting).into()))
-        .collect();
+    for stored in client.settings().await? {
+        if stored.value != stored.default_value {
+            let entry = setting_value(&stored).into();
+            document.settings.insert(stored.name, entry);
+        }
+    }
     let sso = client.sso().await?;
-    let text = |text: String| Some(text).filter(|text| !text.is_empty());
-    document.sso = text(sso.issuer).map(|issuer| {
+    document.sso = non_default(sso.issuer).map(|issuer| {
         let mut entry = SsoEntry {
             issuer: Some(issuer),
-            name: text(sso.name),
-            accent: text(sso.color),
+            name: non_default(sso.name),
+            accent: non_default(sso.color),
             ..SsoEntry::default()
         };
         for stored in sso.texts {
@@ -82,10 +80,7 @@ pub async fn export(client: &Client) -> Result<String> {
             .iter()
             .find(|provider| provider.id == stored.id)
             .and_then(|provider| provider.settings.clone());
-        let account = directory
-            .services
-            .iter()
-            .find(|service| service.id == stored.id);
+        let account = directory.service(&stored.id);
         if *kind == Kind::Group {
             let mut current = CurrentMembers::read(client, &directory, &stored.id).await?;
             let lists_users =
@@ -94,45 +89,34 @@ pub async fn export(client: &Client) -> Result<String> {
             let groups = permanent_members(&current.groups)
                 .filter_map(|name| directory.get(Kind::Group, name))
                 .map(|group| group.name.clone());
-            document.group.push(
-                GroupEntry {
-                    name,
-                    former_names: Vec::new(),
-                    members: lists_users
-                        .then(|| permanent_members(&current.users).cloned().collect()),
-                    member_services: Some(permanent_members(&current.services).cloned().collect()),
-                    member_groups: Some(groups.collect()),
-                    temporary_members: [&current.users, &current.services, &current.groups]
-                        .into_iter()
-                        .flat_map(temporary)
-                        .collect(),
-                    attributes: attributes(&|_| false),
-                }
-                .into(),
-            );
+            let entry = GroupEntry {
+                name,
+                former_names: Vec::new(),
+                members: lists_users.then(|| permanent_members(&current.users).cloned().collect()),
+                member_services: Some(permanent_members(&current.services).cloned().collect()),
+                member_groups: Some(groups.collect()),
+                temporary_members: [&current.users, &current.services, &current.groups]
+                    .into_iter()
+                    .flat_map(temporary)
+                    .collect(),
+                attributes: attributes(&|_| false),
+            };
+            document.group.push(entry.into());
         } else if let Some(settings) = provider {
-            let attributes =
-                attributes(&|name| name.starts_with("provider_") || name == "app_name");
             let flag = |permission: Permission| {
                 directory
                     .is_set(stored, permission.attribute())
                     .then_some(true)
             };
-            document.provider.push(
-                ProviderEntry {
-                    allow_local_logins: flag(Permission::LocalLogins),
-                    allow_guests: flag(Permission::Guests),
-                    confirm_names: flag(Permission::Names),
-                    quirks: directory
-                        .schema
-                        .by_number(PROVIDER_QUIRK)
-                        .and_then(|row| stored.attributes.get(&*row.name))
-                        .cloned(),
-                    attributes,
-                    ..settings.into()
-                }
-                .into(),
-            );
+            let entry = ProviderEntry {
+                allow_local_logins: flag(Permission::LocalLogins),
+                allow_guests: flag(Permission::Guests),
+                confirm_names: flag(Permission::Names),
+                quirks: non_default(directory.values(stored, PROVIDER_QUIRK).to_vec()),
+                attributes: attributes(&has_provider_key),
+                ..settings.into()
+            };
+            document.provider.push(entry.into());
         } else if let Some((mut app, has_address)) =
             account.and_then(|account| apps.entry(account, &directory.services, &directory.names))
         {
@@ -144,13 +128,9 @@ pub async fn export(client: &Client) -> Result<String> {
             app.secret_count = (count > directory.needs_secret(stored).into()).then_some(count);
             document.app.push(app.into());
         } else {
-            document.service.push(
-                ServiceEntry {
-                    name,
-                    attributes: attributes(&|_| false),
-                }
-                .into(),
-            );
+            let attributes = attributes(&|_| false);
+            let entry = ServiceEntry { name, attributes };
+            document.service.push(entry.into());
         }
         document
             .receiver
@@ -185,19 +165,12 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
         if let Some(group) = directory.get(Kind::Group, &key)
             && privileged.insert(key.clone())
         {
-            pending.extend(
-                CurrentMembers::read(client, directory, &group.id)
-                    .await?
-                    .groups
-                    .into_keys(),
-            );
-            pending.extend(
-                directory
-                    .values(group, MAY_JOIN)
-                    .iter()
-                    .chain(directory.values(group, OWNED_BY_GROUP))
-                    .map(|name| directory.group_key(name)),
-            );
+            let members = CurrentMembers::read(client, directory, &group.id).await?;
+            pending.extend(members.groups.into_keys());
+            for attribute in [MAY_JOIN, OWNED_BY_GROUP] {
+                let names = directory.values(group, attribute).iter();
+                pending.extend(names.map(|name| directory.group_key(name)));
+            }
         }
     }
     Ok(privileged)
@@ -206,14 +179,12 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
 /// The temporary members, each with its expiry in RFC 3339 format.
 fn temporary(members: &Expiries) -> impl Iterator<Item = (String, String)> {
     members.iter().filter_map(|(name, expiry)| {
-        Some((
-            name.clone(),
-            humantime::format_rfc3339((*expiry)?).to_string(),
-        ))
+        let expiry = humantime::format_rfc3339((*expiry)?);
+        Some((name.clone(), expiry.to_string()))
     })
 }
 
-fn setting(setting: &Setting) -> Values {
+fn setting_value(setting: &Setting) -> Values {
     let text = settings::shown(setting, setting.value);
     text.parse().map_or(Values::Text(text), Values::Number)
 }
@@ -230,7 +201,7 @@ fn attributes(
             .schema
             .by_name(name)
             .ok()
-            .filter(|row| is_listed(row) && !has_key(usual_name(row)))?;
+            .filter(|row| is_listed(row) && !has_key(builtin_name(row)))?;
         let values = match texts.as_slice() {
             [text] if row.syntax == AttributeSyntax::Flag => Values::Flag(is_true(text)),
             [text] if row.values_max == 1 => Values::Text(text.clone()),
@@ -242,17 +213,10 @@ fn attributes(
 }
 
 fn targets(directory: &Directory, app: &Stored) -> impl Iterator<Item = ReceiverEntry> {
-    let address = |protocol: Protocol| {
-        Some(directory.text(app, protocol.address()).to_owned())
-            .filter(|address| !address.is_empty())
-    };
+    let address =
+        |protocol: Protocol| non_default(directory.text(app, protocol.address()).to_owned());
     let flag = |number| directory.is_set(app, number).then_some(true);
-    let values = |number| {
-        let row = directory.schema.by_number(number);
-        row.and_then(|row| app.attributes.get(&*row.name))
-            .cloned()
-            .unwrap_or_default()
-    };
+    let values = |number| directory.values(app, number).to_vec();
     let entry = || ReceiverEntry {
         app: app.name.clone(),
         ..ReceiverEntry::default()

@@ -11,6 +11,7 @@ mod site;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    iter::{once, zip},
     path::PathBuf,
 };
 
@@ -193,28 +194,22 @@ pub struct ReceiverEntry {
     /// Whether what is purged here is deleted there.
     pub delete: Option<bool>,
     /// A known app, such as sentry. It chooses the user name and the requests, and holds mass creation.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub preset: Option<String>,
     /// Source of the userName at the app: login_name or mail.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub user_name: Option<String>,
     /// Parts of SCIM that are never tried, such as groups or patch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lacks: Vec<String>,
     /// Whether the brake holds mass creation too.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub brake_creation: Option<bool>,
     /// OAuth endpoint for access tokens. The secret is then the client secret.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub token_address: Option<String>,
     /// Client ID at the OAuth endpoint.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub client_id: Option<String>,
     /// Scopes of the access tokens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
     /// File with a header for the webhook's login, as `Name: value`. Without one, the stored header stays.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub header_file: Option<PathBuf>,
     /// The content of `secret_file`.
     #[serde(skip)]
@@ -226,38 +221,27 @@ pub struct ReceiverEntry {
 
 /// The file's structure with each entry parsed as `T`, which carries its source position.
 #[derive(Deserialize)]
-#[serde(default, bound = "T: Deserialize<'de>")]
+#[serde(bound = "T: Deserialize<'de>")]
 struct Positions<T> {
+    #[serde(default)]
     settings: BTreeMap<String, T>,
     sso: Option<T>,
     mail: Option<T>,
     backups: Option<T>,
+    #[serde(default)]
     attribute: Vec<T>,
+    #[serde(default)]
     group: Vec<T>,
+    #[serde(default)]
     service: Vec<T>,
+    #[serde(default)]
     provider: Vec<T>,
+    #[serde(default)]
     app: Vec<T>,
+    #[serde(default)]
     receiver: Vec<T>,
+    #[serde(default)]
     source: Vec<T>,
-}
-
-impl<T> Default for Positions<T> {
-    fn default() -> Self {
-        let [attribute, group, service, provider, app, target, source] = Default::default();
-        Self {
-            settings: BTreeMap::new(),
-            sso: None,
-            mail: None,
-            backups: None,
-            attribute,
-            group,
-            service,
-            provider,
-            app,
-            receiver: target,
-            source,
-        }
-    }
 }
 
 impl Document {
@@ -300,43 +284,27 @@ impl Document {
 
     /// The paths that the entries refer to.
     pub fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        let app_files = self.app.iter_mut().flat_map(|app| app.value.files());
-        let providers = self.provider.iter_mut();
-        let provider_files = providers.flat_map(|provider| &mut provider.value.secret_file);
-        let targets = self.receiver.iter_mut();
-        let target_files = targets.flat_map(|target| {
-            let ReceiverEntry {
-                secret_file,
-                header_file,
-                ..
-            } = &mut target.value;
-            secret_file.iter_mut().chain(header_file)
-        });
-        let logos = self.sso.iter_mut().flat_map(|sso| {
-            let SsoEntry {
-                logo, dark_logo, ..
-            } = &mut sso.value;
-            logo.iter_mut().chain(dark_logo)
-        });
-        let email_files = self
-            .mail
-            .iter_mut()
-            .flat_map(|email| &mut email.value.secret_file);
-        let backup_files = self
-            .backups
-            .iter_mut()
-            .flat_map(|backups| &mut backups.value.secret_file);
-        let source_files = self.source.iter_mut().flat_map(|source| {
-            let spec = &mut source.value;
-            spec.secret_file.iter_mut().chain(&mut spec.ca_file)
-        });
-        app_files
-            .chain(provider_files)
-            .chain(target_files)
-            .chain(logos)
-            .chain(email_files)
-            .chain(backup_files)
-            .chain(source_files)
+        let mut paths: Vec<&mut PathBuf> = Vec::new();
+        paths.extend(self.app.iter_mut().flat_map(|app| app.value.files()));
+        for Entry { value, .. } in &mut self.provider {
+            paths.extend(&mut value.secret_file);
+        }
+        for Entry { value, .. } in &mut self.receiver {
+            paths.extend(value.secret_file.iter_mut().chain(&mut value.header_file));
+        }
+        if let Some(Entry { value, .. }) = &mut self.sso {
+            paths.extend(value.logo.iter_mut().chain(&mut value.dark_logo));
+        }
+        if let Some(Entry { value, .. }) = &mut self.mail {
+            paths.extend(&mut value.secret_file);
+        }
+        if let Some(Entry { value, .. }) = &mut self.backups {
+            paths.extend(&mut value.secret_file);
+        }
+        for Entry { value, .. } in &mut self.source {
+            paths.extend(value.secret_file.iter_mut().chain(&mut value.ca_file));
+        }
+        paths.into_iter()
     }
 
     /// Parses TOML or JSON. Error messages are prefixed with `name`.
@@ -345,10 +313,8 @@ impl Document {
     pub fn parse(text: &str, name: &str) -> Result<Self> {
         let newlines: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
         let line = |offset: usize| {
-            format!(
-                "{name}, line {}",
-                newlines.partition_point(|at| *at < offset) + 1
-            )
+            let number = newlines.partition_point(|at| *at < offset) + 1;
+            format!("{name}, line {number}")
         };
         let mut document: Self;
         if ["{", "//", "/*"]
@@ -371,11 +337,8 @@ impl Document {
         } else {
             // The error's own text would quote the line, which may have a pasted secret.
             let invalid = |error: toml::de::Error| {
-                Error::input(format!(
-                    "{}: invalid TOML: {}",
-                    line(error.span().map_or(0, |span| span.start)),
-                    error.message()
-                ))
+                let place = line(error.span().map_or(0, |span| span.start));
+                Error::input(format!("{place}: invalid TOML: {}", error.message()))
             };
             document = toml::from_str(text).map_err(invalid)?;
             document.locate(
@@ -401,10 +364,8 @@ impl Document {
             )));
         }
         // An empty owner would match every manually created object.
-        if document
-            .managed_by
-            .as_ref()
-            .is_some_and(|line| line.trim().is_empty() || line.contains(':'))
+        if let Some(owner) = &document.managed_by
+            && (owner.trim().is_empty() || owner.contains(':'))
         {
             return Err(Error::input(format!(
                 "{name}: managed_by needs a name without a colon, such as \"git\""
@@ -462,103 +423,74 @@ impl Document {
         Ok(self)
     }
 
+    /// Sets the `place` of each entry. `line` formats the file name and the line of a position.
     fn locate<T>(&mut self, positions: Positions<T>, line: impl Fn(T) -> String) {
-        fn set<'a, V: 'a>(
-            entries: impl IntoIterator<Item = &'a mut Entry<V>>,
-            lines: impl Iterator<Item = String>,
-            name: impl Fn(&V) -> String,
-        ) {
-            for (entry, line) in entries.into_iter().zip(lines) {
-                entry.place = format!("{line}{}", name(&entry.value));
-            }
+        for (entry, position) in zip(self.settings.values_mut(), positions.settings.into_values()) {
+            entry.place = line(position);
         }
-        let lines = |all: Vec<T>| all.into_iter().map(&line);
-        set(
-            self.settings.values_mut(),
-            positions.settings.into_values().map(&line),
-            |_| String::new(),
-        );
-        set(&mut self.sso, positions.sso.into_iter().map(&line), |_| {
-            ": sso".to_owned()
-        });
-        set(
-            &mut self.mail,
-            positions.mail.into_iter().map(&line),
-            |_| ": mail".to_owned(),
-        );
-        set(
-            &mut self.backups,
-            positions.backups.into_iter().map(&line),
-            |_| ": backups".to_owned(),
-        );
-        set(&mut self.attribute, lines(positions.attribute), |_| {
-            String::new()
-        });
-        set(&mut self.group, lines(positions.group), |entry| {
-            format!(": group `{}`", entry.name)
-        });
-        set(&mut self.service, lines(positions.service), |entry| {
-            format!(": service `{}`", entry.name)
-        });
-        set(&mut self.provider, lines(positions.provider), |entry| {
-            format!(": provider `{}`", entry.name)
-        });
-        set(&mut self.app, lines(positions.app), |entry| {
-            format!(": app `{}`", entry.name)
-        });
-        set(&mut self.receiver, lines(positions.receiver), |entry| {
-            format!(": receiver of `{}`", entry.app)
-        });
-        set(&mut self.source, lines(positions.source), |entry| {
-            format!(": source `{}`", entry.name)
-        });
+        if let (Some(entry), Some(position)) = (&mut self.sso, positions.sso) {
+            entry.place = format!("{}: sso", line(position));
+        }
+        if let (Some(entry), Some(position)) = (&mut self.mail, positions.mail) {
+            entry.place = format!("{}: mail", line(position));
+        }
+        if let (Some(entry), Some(position)) = (&mut self.backups, positions.backups) {
+            entry.place = format!("{}: backups", line(position));
+        }
+        for (entry, position) in zip(&mut self.attribute, positions.attribute) {
+            entry.place = line(position);
+        }
+        for (entry, position) in zip(&mut self.group, positions.group) {
+            entry.place = format!("{}: group `{}`", line(position), entry.value.name);
+        }
+        for (entry, position) in zip(&mut self.service, positions.service) {
+            entry.place = format!("{}: service `{}`", line(position), entry.value.name);
+        }
+        for (entry, position) in zip(&mut self.provider, positions.provider) {
+            entry.place = format!("{}: provider `{}`", line(position), entry.value.name);
+        }
+        for (entry, position) in zip(&mut self.app, positions.app) {
+            entry.place = format!("{}: app `{}`", line(position), entry.value.name);
+        }
+        for (entry, position) in zip(&mut self.receiver, positions.receiver) {
+            entry.place = format!("{}: receiver of `{}`", line(position), entry.value.app);
+        }
+        for (entry, position) in zip(&mut self.source, positions.source) {
+            entry.place = format!("{}: source `{}`", line(position), entry.value.name);
+        }
     }
 
+    /// Rejects duplicate names. Services, providers and apps share the namespace of accounts.
     fn check_names(&self) -> Result {
-        let groups = self.group.iter().flat_map(|Entry { place, value }| {
-            let names = [&value.name].into_iter().chain(&value.former_names);
-            names.map(move |name| (place, "group", name))
-        });
-        let services = self
-            .service
-            .iter()
-            .map(|entry| (&entry.place, "account", &entry.value.name));
-        let providers = self
-            .provider
-            .iter()
-            .map(|entry| (&entry.place, "account", &entry.value.name));
-        let apps = self
-            .app
-            .iter()
-            .map(|entry| (&entry.place, "account", &entry.value.name));
-        let targets = self.receiver.iter().map(|entry| {
-            (
-                &entry.place,
-                if entry.value.scim.is_some() {
-                    "scim"
-                } else {
-                    "webhook"
-                },
-                &entry.value.app,
-            )
-        });
-        let sources = self
-            .source
-            .iter()
-            .map(|entry| (&entry.place, "source", &entry.value.name));
         let mut seen = BTreeSet::new();
-        let mut all = groups
-            .chain(services)
-            .chain(providers)
-            .chain(apps)
-            .chain(targets)
-            .chain(sources);
-        match all.find(|(_, kind, name)| !seen.insert((*kind, name.trim().to_ascii_lowercase()))) {
-            Some((place, ..)) => {
-                Err(Error::input("this name appears twice in the file").after(place))
+        let mut check = |namespace: &'static str, name: &str, place: &str| -> Result {
+            if seen.insert((namespace, name.trim().to_ascii_lowercase())) {
+                return Ok(());
             }
-            None => Ok(()),
+            Err(Error::input("this name appears twice in the file").after(place))
+        };
+        for Entry { place, value } in &self.group {
+            for name in once(&value.name).chain(&value.former_names) {
+                check("group", name, place)?;
+            }
         }
+        for Entry { place, value } in &self.service {
+            check("account", &value.name, place)?;
+        }
+        for Entry { place, value } in &self.provider {
+            check("account", &value.name, place)?;
+        }
+        for Entry { place, value } in &self.app {
+            check("account", &value.name, place)?;
+        }
+        for Entry { place, value } in &self.receiver {
+            let is_scim = value.scim.is_some();
+            check(if is_scim { "scim" } else { "webhook" }, &value.app, place)?;
+        }
+        for Entry { place, value } in &self.source {
+            check("source", &value.name, place)?;
+        }
+        Ok(())
     }
 
     /// Returns the apps. Fails if the file has anything that only `quorid apply` supports.

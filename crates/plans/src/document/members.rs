@@ -6,17 +6,15 @@ use std::{
 };
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{
-    AccountName, Client, Error as ApiError, GroupName, MemberChanges, MemberName, Read, Reason,
-};
+use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
 use quorid_directory::MAY_JOIN;
 use quorid_formats::entries::normal_name;
 
 use super::{
-    directory::{Directory, Kind, key},
+    directory::{Directory, Kind},
     file::GroupEntry,
 };
-use crate::{Change, Error, Result, confirmation};
+use crate::{Change, Error, Result, confirmation, names::name_key, requests::find_account};
 
 /// Maximum duration of a membership that users give themselves.
 const SELF_JOIN_MAX: Duration = Duration::from_hours(24);
@@ -30,12 +28,12 @@ pub(super) struct Members {
     pub(super) services: Option<BTreeSet<String>>,
     pub(super) groups: Option<BTreeSet<String>>,
     /// `None` allows any temporary member.
-    temporary: Option<Temporary>,
+    temporary: Option<TemporaryLimits>,
 }
 
 /// The temporary members that a `whole` file allows.
 #[derive(Debug)]
-struct Temporary {
+struct TemporaryLimits {
     /// Latest allowed expiry, by member name.
     listed: BTreeMap<String, SystemTime>,
     /// Latest allowed expiry for users who joined the group themselves.
@@ -68,14 +66,15 @@ impl Members {
                     "the expiry of `{name}` must look like 2027-01-31T12:00:00Z"
                 ))
             })?;
-            listed.insert(key(name), expiry);
+            listed.insert(name_key(name), expiry);
         }
-        let none = || whole_at.map(|_| BTreeSet::new());
+        // In a whole file, an omitted list of services or groups is an empty one.
+        let empty_if_whole = || whole_at.map(|_| BTreeSet::new());
         Ok(Self {
             users: set(&entry.members, normal_name),
-            services: set(&entry.member_services, normal_name).or_else(none),
-            groups: set(&entry.member_groups, key).or_else(none),
-            temporary: whole_at.map(|now| Temporary {
+            services: set(&entry.member_services, normal_name).or_else(empty_if_whole),
+            groups: set(&entry.member_groups, name_key).or_else(empty_if_whole),
+            temporary: whole_at.map(|now| TemporaryLimits {
                 listed,
                 self_join_until: now + SELF_JOIN_MAX,
             }),
@@ -91,15 +90,11 @@ impl Members {
         group: &str,
     ) -> Result<(MemberChanges, usize)> {
         let is_compared = self.users.is_some() || self.services.is_some() || self.groups.is_some();
-        let stored = if is_compared {
-            directory.get(Kind::Group, group)
-        } else {
-            None
-        };
-        let current = match stored {
-            Some(stored) => CurrentMembers::read(client, directory, &stored.id).await?,
-            None => CurrentMembers::default(),
-        };
+        if !is_compared {
+            return Ok((MemberChanges::default(), 0));
+        }
+        let stored = directory.get(Kind::Group, group);
+        let current = CurrentMembers::by_name(client, directory, group).await?;
         let to_add = self.users.iter().flatten();
         let to_add = to_add.filter(|name| !is_permanent(&current.users, name));
         check_confirmed(client, directory, to_add.cloned().collect())
@@ -112,22 +107,20 @@ impl Members {
         let group = |name: &String| MemberName::Group(GroupName::Name(name.clone()));
         let mut changes = MemberChanges::default();
         let mut compared = 0;
-        for (wanted, current, member, may_join) in [
+        for (listed, current, member, may_join) in [
             (&self.users, current.users, account, is_joinable),
             (&self.services, current.services, account, false),
             (&self.groups, current.groups, group, false),
         ] {
-            let Some(wanted) = wanted else { continue };
+            let Some(listed) = listed else { continue };
             compared += current.len();
-            let missing = wanted.iter().filter(|name| !is_permanent(&current, name));
+            let missing = listed.iter().filter(|name| !is_permanent(&current, name));
             changes.add.extend(missing.map(member));
-            let unwanted = current.iter().filter(|(name, expiry)| {
+            let surplus = current.iter().filter(|(name, expiry)| {
                 let is_allowed = |expiry| self.accepts(name, expiry, may_join);
-                !wanted.contains(*name) && !expiry.is_some_and(is_allowed)
+                !listed.contains(*name) && !expiry.is_some_and(is_allowed)
             });
-            changes
-                .remove
-                .extend(unwanted.map(|(name, _)| member(name)));
+            changes.remove.extend(surplus.map(|(name, _)| member(name)));
         }
         Ok((changes, compared))
     }
@@ -135,7 +128,7 @@ impl Members {
     /// Whether a temporary member may stay although the member list omits it.
     fn accepts(&self, name: &str, expiry: SystemTime, may_join: bool) -> bool {
         self.temporary.as_ref().is_none_or(|temporary| {
-            let latest = temporary.listed.get(&key(name));
+            let latest = temporary.listed.get(&name_key(name));
             let is_listed = latest.is_some_and(|latest| expiry <= *latest);
             is_listed || (may_join && expiry <= temporary.self_join_until)
         })
@@ -154,19 +147,15 @@ async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<Stri
     let providers: Vec<_> = providers.map(|provider| provider.id.clone()).collect();
     let lookups = stream::iter(names).map(async |name| {
         let name = AccountName::Login(name);
-        client.get_account(&name, Read::Linearizable).await
+        find_account(client, &name).await
     });
     let mut accounts = std::pin::pin!(lookups.buffered(IN_FLIGHT));
-    while let Some(found) = accounts.next().await {
-        let account = match found {
-            Err(ApiError::Rejected(why)) if why.reason == Reason::AccountNotFound => continue,
-            found => found?,
-        };
-        if confirmation::is_missing(schema, &account, &providers) {
-            return Err(Error::input(confirmation::explain(
-                schema,
-                &account.login_name,
-            )));
+    while let Some(result) = accounts.next().await {
+        if let Some(account) = result?
+            && confirmation::is_missing(schema, &account, &providers)
+        {
+            let why = confirmation::explain(schema, &account.login_name);
+            return Err(Error::input(why));
         }
     }
     Ok(())
@@ -192,6 +181,18 @@ impl CurrentMembers {
             }
         }
         Ok(current)
+    }
+
+    /// Like [`read`](Self::read), but by name. A group that does not exist yet has no members.
+    pub(super) async fn by_name(
+        client: &Client,
+        directory: &Directory,
+        name: &str,
+    ) -> Result<Self> {
+        match directory.get(Kind::Group, name) {
+            Some(group) => Self::read(client, directory, &group.id).await,
+            None => Ok(Self::default()),
+        }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -223,21 +224,15 @@ pub(super) async fn find_cycle(
     let mut seen = BTreeSet::new();
     while let Some(path) = paths.pop() {
         let last = &path[path.len() - 1];
-        if let Some(stored) = directory.get(Kind::Group, last)
-            && !member_groups.contains_key(last)
-        {
-            let current = CurrentMembers::read(client, directory, &stored.id).await?;
-            member_groups.insert(
-                last.clone(),
-                permanent_members(&current.groups).cloned().collect(),
-            );
+        if !member_groups.contains_key(last) {
+            let current = CurrentMembers::by_name(client, directory, last).await?;
+            let nested = permanent_members(&current.groups).cloned().collect();
+            member_groups.insert(last.clone(), nested);
         }
-        for next in member_groups
-            .get(last)
-            .into_iter()
-            .flatten()
-            .filter(|name| seen.insert((*name).clone()))
-        {
+        for next in &member_groups[last] {
+            if !seen.insert(next.clone()) {
+                continue;
+            }
             let extended = [&path[..], std::slice::from_ref(next)].concat();
             if next == start {
                 return Ok(Some(extended));

@@ -18,12 +18,12 @@ mod values;
 
 use std::{collections::BTreeSet, time::SystemTime};
 
-use quorid_api::{ChangeSsoRequest, Client, MemberChanges};
+use quorid_api::{Client, MemberChanges};
 use quorid_directory::{
     AttributeNumber, CLIENT_ALIAS, FeatureLevel, MACHINE_SUBJECT, MAIL, MIGRATED_VALUES,
     SAML_ENTITY, SOURCE_ID,
 };
-use quorid_formats::keycloak::{self, Record, Site};
+use quorid_formats::keycloak::{self, Site};
 
 use self::{
     matching::{Match, Matcher, State},
@@ -36,12 +36,12 @@ use super::{
     object::Object,
     plan::Progress,
 };
-use crate::{Change, Error, ErrorKind, Result, members::change_members};
+use crate::{Change, Error, ErrorKind, Result, members::add_members, requests::ensure_saml_key};
 
 /// Baseline key for the object's name at the source.
 const NAME: &str = "name";
 /// Baseline key that marks an object as removed from the source.
-const GONE: &str = "gone";
+const ORPHANED: &str = "gone";
 /// Attributes whose values must be unique among services.
 const UNIQUE: [AttributeNumber; 4] = [CLIENT_ALIAS, SAML_ENTITY, MACHINE_SUBJECT, MAIL];
 
@@ -58,6 +58,23 @@ pub struct Options {
     pub now: SystemTime,
 }
 
+/// The list of a realm to which a record belongs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Section {
+    Providers,
+    Clients,
+    Groups,
+}
+
+impl Section {
+    fn kind(self) -> Kind {
+        match self {
+            Self::Providers | Self::Clients => Kind::Service,
+            Self::Groups => Kind::Group,
+        }
+    }
+}
+
 /// The records of a realm, each with its object in the directory.
 pub struct Migration<'a> {
     site: &'a Site,
@@ -68,8 +85,8 @@ pub struct Migration<'a> {
     providers: Vec<Match>,
     clients: Vec<Match>,
     groups: Vec<Match>,
-    /// Ids of the objects of earlier runs that have no record.
-    gone: Vec<(Kind, String)>,
+    /// Ids of the objects that earlier runs have created, and that the source no longer has.
+    orphans: Vec<(Kind, String)>,
 }
 
 /// The objects that the users of a realm refer to.
@@ -95,17 +112,17 @@ impl<'a> Migration<'a> {
         let providers: Vec<_> = site
             .providers
             .iter()
-            .map(|provider| matcher.find(Kind::Service, &provider.record, true))
+            .map(|provider| matcher.find(Section::Providers, &provider.record))
             .collect();
         let clients: Vec<_> = site
             .clients
             .iter()
-            .map(|client| matcher.find(Kind::Service, &client.record, false))
+            .map(|client| matcher.find(Section::Clients, &client.record))
             .collect();
         let groups: Vec<_> = site
             .groups()
             .iter()
-            .map(|group| matcher.find(Kind::Group, &group.record, false))
+            .map(|group| matcher.find(Section::Groups, &group.record))
             .collect();
         let matched_ids: BTreeSet<_> = providers
             .iter()
@@ -119,9 +136,9 @@ impl<'a> Migration<'a> {
             .iter()
             .rev()
             .filter(|(_, stored)| directory.owner(stored) == owner);
-        let gone = owned.filter(|(_, stored)| !matched_ids.contains(stored.id.as_str()));
+        let orphans = owned.filter(|(_, stored)| !matched_ids.contains(stored.id.as_str()));
         Ok(Self {
-            gone: gone
+            orphans: orphans
                 .map(|((kind, _), stored)| (*kind, stored.id.clone()))
                 .collect(),
             site,
@@ -136,23 +153,11 @@ impl<'a> Migration<'a> {
 
     /// The groups and providers as they are now, or after [`execute`](Self::execute).
     pub fn targets(&self) -> Targets {
-        let is_included = |matched: &&Match| !matches!(matched.state, State::Skipped(_));
-        let group = |matched: &Match| matched.id().unwrap_or(&matched.name).to_owned();
+        let group = |matched: &Match| (!matched.is_skipped()).then(|| matched.id_or_name().into());
+        let provider = |matched: &Match| (!matched.is_skipped()).then(|| matched.name.clone());
         Targets {
-            groups: self
-                .groups
-                .iter()
-                .map(|matched| Some(matched).filter(is_included).map(group))
-                .collect(),
-            providers: self
-                .providers
-                .iter()
-                .map(|matched| {
-                    Some(matched)
-                        .filter(is_included)
-                        .map(|matched| matched.name.clone())
-                })
-                .collect(),
+            groups: self.groups.iter().map(group).collect(),
+            providers: self.providers.iter().map(provider).collect(),
         }
     }
 
@@ -164,8 +169,8 @@ impl<'a> Migration<'a> {
             .iter()
             .enumerate()
             .filter_map(|(index, matched)| Some((matched.id()?, Some(index))));
-        let gone = self.gone.iter().filter(|(kind, _)| *kind == Kind::Group);
-        existing.chain(gone.map(|(_, id)| (id.as_str(), None)))
+        let orphans = self.orphans.iter().filter(|(kind, _)| *kind == Kind::Group);
+        existing.chain(orphans.map(|(_, id)| (id.as_str(), None)))
     }
 
     /// The name of a group of the site.
@@ -191,21 +196,16 @@ impl<'a> Migration<'a> {
             let State::Deleted(id) = &matched.state else {
                 continue;
             };
-            match client
-                .restore(&kind.history(id), None)
-                .await
-                .map_err(Error::from)
-            {
+            match client.restore(&kind.history(id), None).await {
                 Ok(_) => {
-                    progress.done(
-                        &Difference::one_sided(Action::Restore, kind.label(), &matched.name),
-                        None,
-                    )?;
+                    let restore =
+                        Difference::one_sided(Action::Restore, kind.label(), &matched.name);
+                    progress.done(&restore, None)?;
                     if !client.is_dry_run() {
                         matched.state = State::Stored(id.clone());
                     }
                 }
-                Err(error) => matched.state = State::Skipped(record_error(error)?),
+                Err(error) => matched.state = State::Skipped(record_error(error.into())?),
             }
         }
         self.refresh(client).await.map_err(Into::into)
@@ -223,30 +223,18 @@ impl<'a> Migration<'a> {
         let site = self.site;
         let mut members = Vec::new();
         for (group, matched) in site.groups().iter().zip(&self.groups) {
-            members.push(
-                self.remove_members(Some(group), self.stored(matched), client)
-                    .await?,
-            );
+            let stored = self.stored(matched);
+            members.push(self.remove_members(Some(group), stored, client).await?);
         }
-        self.remove_gone(client, progress).await?;
+        self.remove_orphans(client, progress).await?;
         self.refresh(client).await?;
         for index in 0..self.clients.len() {
             match self.rename(index, client).await {
                 Ok(Some(difference)) => progress.done(&difference, None)?,
                 Ok(None) => {}
                 Err(error) => {
-                    let record = &site.clients[index].record;
-                    let state = self
-                        .report(
-                            ("client", Kind::Service),
-                            record,
-                            &self.clients[index],
-                            Err(error),
-                            client,
-                            progress,
-                        )
+                    self.report(Section::Clients, index, Err(error), client, progress)
                         .await?;
-                    self.clients[index].skip_on_error(state);
                 }
             }
         }
@@ -255,17 +243,8 @@ impl<'a> Migration<'a> {
             let matched = &self.providers[index];
             let result =
                 send_unless_skipped(matched, self.send_provider(provider, matched, client)).await;
-            let state = self
-                .report(
-                    ("provider", Kind::Service),
-                    &provider.record,
-                    matched,
-                    result,
-                    client,
-                    progress,
-                )
+            self.report(Section::Providers, index, result, client, progress)
                 .await?;
-            self.providers[index].skip_on_error(state);
         }
         // Send existing clients first: one may release the client id that a new one needs.
         let mut order: Vec<_> = site.clients.iter().enumerate().collect();
@@ -273,40 +252,18 @@ impl<'a> Migration<'a> {
         for (index, source) in order {
             let matched = &self.clients[index];
             let mut warnings = Vec::new();
-            let result = send_unless_skipped(
-                matched,
-                self.send_client(source, matched, client, &mut warnings),
-            )
-            .await;
-            warnings.iter().for_each(|warning| {
-                progress.warn(&format!(
-                    "the client `{}` {warning}",
-                    source.record.source_name
-                ))
-            });
-            let state = self
-                .report(
-                    ("client", Kind::Service),
-                    &source.record,
-                    matched,
-                    result,
-                    client,
-                    progress,
-                )
+            let requests = self.send_client(source, matched, client, &mut warnings);
+            let result = send_unless_skipped(matched, requests).await;
+            let name = &source.record.source_name;
+            for warning in warnings {
+                progress.warn(&format!("the client `{name}` {warning}"));
+            }
+            self.report(Section::Clients, index, result, client, progress)
                 .await?;
-            self.clients[index].skip_on_error(state);
         }
-        if !client.is_dry_run()
-            && site
-                .clients
-                .iter()
-                .any(|source| !source.record.values(SAML_ENTITY).is_empty())
-        {
-            let first_key = ChangeSsoRequest {
-                saml_keys_min: 1,
-                ..ChangeSsoRequest::default()
-            };
-            client.change_sso(first_key).await.map_err(Error::from)?;
+        let uses_saml = |source: &keycloak::Client| !source.record.values(SAML_ENTITY).is_empty();
+        if !client.is_dry_run() && site.clients.iter().any(uses_saml) {
+            ensure_saml_key(client).await.map_err(Error::from)?;
         }
         for (index, group) in site.groups().iter().enumerate() {
             let matched = &self.groups[index];
@@ -318,17 +275,8 @@ impl<'a> Migration<'a> {
             let result =
                 send_unless_skipped(matched, self.send_group(group, matched, client)).await;
             let result = result.map(|changes| changes.into_iter().chain(changed).collect());
-            let state = self
-                .report(
-                    ("group", Kind::Group),
-                    &group.record,
-                    matched,
-                    result,
-                    client,
-                    progress,
-                )
+            self.report(Section::Groups, index, result, client, progress)
                 .await?;
-            self.groups[index].skip_on_error(state);
         }
         if !client.is_dry_run() {
             self.add_members(&members, client, progress).await?;
@@ -343,19 +291,14 @@ impl<'a> Migration<'a> {
         client: &Client,
         progress: &mut P,
     ) -> Result<(), P::Error> {
-        let groups = self.site.groups().iter().zip(&self.groups).zip(members);
-        for ((group, matched), changes) in
-            groups.filter(|((_, matched), _)| !matches!(matched.state, State::Skipped(_)))
-        {
-            for member in self.members_to_add(group, &changes.add) {
+        for (index, group) in self.site.groups().iter().enumerate() {
+            let matched = &self.groups[index];
+            if matched.is_skipped() {
+                continue;
+            }
+            for member in self.members_to_add(group, &members[index].add) {
                 let place = format!("its member `{}` is missing", members::name(&member));
-                let addition = MemberChanges {
-                    add: vec![member],
-                    remove: Vec::new(),
-                };
-                if let Err(error) =
-                    change_members(client, matched.id().unwrap_or(&matched.name), addition).await
-                {
+                if let Err(error) = add_members(client, matched.id_or_name(), vec![member]).await {
                     progress.failed(&matched.name, record_error(error.into())?.after(&place))?;
                 }
             }
@@ -364,32 +307,29 @@ impl<'a> Migration<'a> {
     }
 
     /// Deactivates the objects that the source no longer has, and deletes or reports them.
-    async fn remove_gone<P: Progress>(
+    async fn remove_orphans<P: Progress>(
         &mut self,
         client: &Client,
         progress: &mut P,
     ) -> Result<(), P::Error> {
-        for (kind, id) in &self.gone {
-            let group = if *kind == Kind::Group {
-                self.directory.by_id(id)
-            } else {
-                None
-            };
-            self.remove_members(None, group, client).await?;
+        for (kind, id) in &self.orphans {
+            if *kind == Kind::Group {
+                let stored = self.directory.by_id(id);
+                self.remove_members(None, stored, client).await?;
+            }
         }
         self.refresh(client).await?;
-        for (kind, id) in &self.gone {
+        for (kind, id) in &self.orphans {
             let Some(stored) = self.directory.by_id(id) else {
                 continue;
             };
-            let removed = async {
-                let object = self.deactivated(*kind, stored, self.released_values(stored), true)?;
-                self.send(&object, Some(stored), client, false).await?;
-                if self.options.deletes
-                    || self
-                        .site
-                        .has_spare_role(self.directory.text(stored, SOURCE_ID))
-                {
+            let removal = async {
+                let object = self.deactivated(*kind, stored)?;
+                object
+                    .apply(client, &self.directory.schema, Some(stored))
+                    .await?;
+                let source_id = self.directory.text(stored, SOURCE_ID);
+                if self.options.deletes || self.site.has_spare_role(source_id) {
                     return stored.delete(*kind, client).await;
                 }
                 let state = if *kind == Kind::Group {
@@ -403,11 +343,9 @@ impl<'a> Migration<'a> {
                 );
                 Err(Error::new(ErrorKind::InvalidLine, why))
             };
-            match removed.await {
-                Ok(()) => progress.done(
-                    &Difference::one_sided(Action::Delete, kind.label(), &stored.name),
-                    None,
-                )?,
+            let deletion = Difference::one_sided(Action::Delete, kind.label(), &stored.name);
+            match removal.await {
+                Ok(()) => progress.done(&deletion, None)?,
                 Err(error) => progress.failed(&stored.name, record_error(error)?)?,
             }
         }
@@ -417,95 +355,97 @@ impl<'a> Migration<'a> {
     /// The unique attributes to clear before a service is deleted, so that another client can use
     /// their values.
     fn released_values(&self, stored: &Stored) -> Values {
-        let held = UNIQUE.into_iter().filter(|attribute| {
+        let attributes = UNIQUE.into_iter().filter(|attribute| {
             self.options.deletes && !self.directory.values(stored, *attribute).is_empty()
         });
-        held.map(|attribute| (attribute, Vec::new())).collect()
+        attributes
+            .map(|attribute| (attribute, Vec::new()))
+            .collect()
     }
 
     /// Whether a client needs an id of a service that this run deletes, so that no dry run can
     /// validate it.
     fn waits_for_deletion(&self, source: &keycloak::Client) -> bool {
-        let gone = self
-            .gone
+        let orphans = self
+            .orphans
             .iter()
             .filter_map(|(_, id)| self.directory.by_id(id));
-        let mut held = gone.flat_map(|stored| {
+        let mut identifiers = orphans.flat_map(|stored| {
             UNIQUE
                 .iter()
                 .flat_map(|attribute| self.directory.values(stored, *attribute))
                 .chain([&stored.name])
         });
-        self.options.deletes && held.any(|value| uses_identifier(source, value))
+        self.options.deletes && identifiers.any(|value| uses_identifier(source, value))
     }
 
-    /// Sends an object, and returns the changes to display, without the migration's bookkeeping
-    /// attributes.
+    /// Sends an object, and returns the changes to display.
     async fn send(
         &self,
         object: &Object,
         stored: Option<&Stored>,
         client: &Client,
-        skip_in_dry_run: bool,
     ) -> Result<Vec<Change>> {
-        let changes = object.changes(&self.directory.schema, stored);
-        let mut visible = Object::describe(&changes, stored);
-        visible.retain(|change| {
-            [SOURCE_ID, MIGRATED_VALUES]
-                .iter()
-                .all(|state| change.name != self.directory.names.by_number(*state))
-        });
-        if !(skip_in_dry_run && client.is_dry_run()) {
-            object.send(client, stored, changes).await?;
-        }
-        Ok(visible)
+        object.apply(client, &self.directory.schema, stored).await?;
+        Ok(self.describe(object, stored))
     }
 
-    /// Reports the result of a record. If it failed, deactivates its object and returns the error.
+    /// The changes of an object, without the migration's bookkeeping attributes.
+    fn describe(&self, object: &Object, stored: Option<&Stored>) -> Vec<Change> {
+        let names = &self.directory.names;
+        let hidden = [names.by_number(SOURCE_ID), names.by_number(MIGRATED_VALUES)];
+        let mut changes = object.describe(&self.directory.schema, stored);
+        changes.retain(|change| !hidden.contains(&change.name.as_str()));
+        changes
+    }
+
+    /// Reports the result of the record with this index. If it failed, deactivates its object, and
+    /// skips the record for the rest of the run.
     async fn report<P: Progress>(
-        &self,
-        (label, kind): (&str, Kind),
-        record: &Record,
-        matched: &Match,
+        &mut self,
+        section: Section,
+        index: usize,
         result: Result<Vec<Change>>,
         client: &Client,
         progress: &mut P,
-    ) -> Result<Option<Error>, P::Error> {
+    ) -> Result<(), P::Error> {
+        let site = self.site;
+        let kind = section.kind();
+        let (label, record) = match section {
+            Section::Providers => ("provider", &site.providers[index].record),
+            Section::Clients => ("client", &site.clients[index].record),
+            Section::Groups => ("group", &site.groups()[index].record),
+        };
+        let matched = self.match_mut(section, index);
+        let name = matched.name.clone();
         let title = if kind == Kind::Group {
-            &matched.name
+            &name
         } else {
             &record.source_name
         };
         for note in &record.notes {
-            progress.warn(&format!(
-                "the {label} `{title}` {}",
-                note.to_text(&matched.name)
-            ));
+            progress.warn(&format!("the {label} `{title}` {}", note.to_text(&name)));
         }
         let error = match result {
             Ok(changes) => {
-                let label = if label == "provider" {
-                    "provider"
-                } else {
+                // In the directory, a client is a service.
+                let label = if section == Section::Clients {
                     kind.label()
+                } else {
+                    label
                 };
-                let difference = Difference::new(
-                    label,
-                    &matched.name,
-                    matches!(matched.state, State::New),
-                    changes,
-                );
-                difference.map_or(Ok(()), |difference| progress.done(&difference, None))?;
-                return Ok(None);
+                let is_new = matches!(matched.state, State::New);
+                let difference = Difference::new(label, &name, is_new, changes);
+                return difference.map_or(Ok(()), |difference| progress.done(&difference, None));
             }
             Err(error) => record_error(error)?,
         };
         let mut outcome = "is left out";
-        if let Some(id) = matched.id() {
+        if let Some(id) = matched.id().map(str::to_owned) {
             let directory = Directory::read(client).await?;
-            if let Some(stored) = directory.by_id(id) {
-                let object = self.deactivated(kind, stored, Values::new(), false)?;
-                self.send(&object, Some(stored), client, false).await?;
+            if let Some(stored) = directory.by_id(&id) {
+                let object = self.deactivated(kind, stored)?;
+                self.send(&object, Some(stored), client).await?;
             }
             outcome = if kind == Kind::Group {
                 "grants nothing until a later run can update it"
@@ -513,13 +453,18 @@ impl<'a> Migration<'a> {
                 "is disabled until a later run can update it"
             };
         }
-        progress.failed(
-            &matched.name,
-            error
-                .clone()
-                .after(&format!("the {label} `{title}` {outcome}")),
-        )?;
-        Ok(Some(error))
+        let context = format!("the {label} `{title}` {outcome}");
+        progress.failed(&name, error.clone().after(&context))?;
+        self.match_mut(section, index).state = State::Skipped(error);
+        Ok(())
+    }
+
+    fn match_mut(&mut self, section: Section, index: usize) -> &mut Match {
+        match section {
+            Section::Providers => &mut self.providers[index],
+            Section::Clients => &mut self.clients[index],
+            Section::Groups => &mut self.groups[index],
+        }
     }
 
     async fn refresh(&mut self, client: &Client) -> Result {
@@ -533,14 +478,6 @@ impl<'a> Migration<'a> {
 
     fn owns(&self, stored: &Stored) -> bool {
         self.directory.owner(stored) == self.owner
-    }
-}
-
-impl Match {
-    fn skip_on_error(&mut self, error: Option<Error>) {
-        if let Some(error) = error {
-            self.state = State::Skipped(error);
-        }
     }
 }
 

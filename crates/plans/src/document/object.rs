@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorid_api::{
-    AccountName, Attribute, AttributeEdit, Client, GroupName, NewAccount, NewGroup, Password,
-    UpdateAccount, UpdateGroup,
-};
+use quorid_api::{AccountName, Attribute, Client, GroupName, Password};
 use quorid_directory::{AttributeSyntax, ObjectKind, Schema, SchemaAttribute};
 
 use super::{
-    directory::{Directory, Kind, Stored, is_listed, is_reference, key, usual_name},
+    directory::{Directory, Kind, Stored, builtin_name, is_listed, is_reference},
     members::Members,
 };
-use crate::{Change, Error, Result, entry::Attributes};
+use crate::{
+    Change, Error, Result,
+    entry::Attributes,
+    names::name_key,
+    requests::{account_update, group_update, new_group, new_service, replace_or_clear},
+};
 
 /// Attributes that are kept unless the file sets them: an account may have been disabled in an
 /// emergency, POSIX numbers own files, and `open_to` keeps a service restricted after its last
@@ -23,6 +25,7 @@ const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
 pub(super) struct Object {
     pub(super) kind: Kind,
     pub(super) name: String,
+    /// File and line of its entry, for error messages.
     pub(super) place: String,
     /// Checked values. An empty list removes the attribute.
     pub(super) attributes: BTreeMap<String, Vec<String>>,
@@ -36,12 +39,10 @@ pub(super) struct Object {
 
 impl Object {
     pub(super) fn new(kind: Kind, name: &str, place: &str) -> Self {
-        let name = name.trim().to_owned();
-        let place = place.to_owned();
         Self {
             kind,
-            name,
-            place,
+            name: name.trim().to_owned(),
+            place: place.to_owned(),
             attributes: BTreeMap::new(),
             is_whole: false,
             keyed: BTreeSet::new(),
@@ -133,9 +134,9 @@ impl Object {
             let row = schema.by_name(name).ok()?;
             let is_omitted = is_listed(row)
                 && !self.attributes.contains_key(name)
-                && !self.keyed.contains(usual_name(row))
+                && !self.keyed.contains(builtin_name(row))
                 && !comparable(row, Some(values)).is_empty();
-            is_omitted.then(|| (name, !self.is_whole || KEPT.contains(&usual_name(row))))
+            is_omitted.then(|| (name, !self.is_whole || KEPT.contains(&builtin_name(row))))
         })
     }
 
@@ -160,17 +161,24 @@ impl Object {
         differing.collect()
     }
 
-    /// The old and new values of these attributes.
-    pub(super) fn describe(changes: &[Attribute], stored: Option<&Stored>) -> Vec<Change> {
-        let change = |attribute: &Attribute| {
-            let before = stored.and_then(|stored| stored.attributes.get(&attribute.name));
-            Change::between(
-                &attribute.name,
-                before.map_or(&[], Vec::as_slice),
-                &attribute.values,
-            )
+    /// The old and new values of the attributes that differ.
+    pub(super) fn describe(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Change> {
+        let change = |Attribute { name, values }: &Attribute| {
+            let before = stored.and_then(|stored| stored.attributes.get(name));
+            Change::between(name, before.map_or(&[], Vec::as_slice), values)
         };
-        changes.iter().map(change).collect()
+        self.changes(schema, stored).iter().map(change).collect()
+    }
+
+    /// [Sends](Self::send) all attributes that differ.
+    pub(super) async fn apply(
+        &self,
+        client: &Client,
+        schema: &Schema,
+        stored: Option<&Stored>,
+    ) -> Result {
+        self.send(client, stored, self.changes(schema, stored))
+            .await
     }
 
     /// Creates or changes the object in one request, which fails if somebody has changed it since
@@ -183,60 +191,28 @@ impl Object {
     ) -> Result {
         let Some(stored) = stored else {
             attributes.retain(|attribute| !attribute.values.is_empty());
-            let name = self.name.clone();
-            match self.kind {
-                Kind::Group => drop(
-                    client
-                        .create_group(NewGroup {
-                            group_name: name,
-                            attributes,
-                            ..NewGroup::default()
-                        })
-                        .await?,
-                ),
-                Kind::Service => drop(
-                    client
-                        .create_account(NewAccount {
-                            login_name: name,
-                            service: true,
-                            attributes,
-                            ..NewAccount::default()
-                        })
-                        .await?,
-                ),
+            if self.kind == Kind::Group {
+                let group = new_group(&self.name, attributes);
+                client.create_group(group).await?;
+            } else {
+                let service = new_service(&self.name, attributes);
+                client.create_account(service).await?;
             }
             return Ok(());
         };
-        let edit = |attribute: Attribute| {
-            if attribute.values.is_empty() {
-                AttributeEdit::clear(&attribute.name)
-            } else {
-                AttributeEdit::replace(&attribute.name, attribute.values)
-            }
-        };
-        let edits: Vec<_> = attributes.into_iter().map(edit).collect();
-        let etag = Some(stored.etag.clone());
-        match self.kind {
-            _ if edits.is_empty() => {}
-            Kind::Group => drop(
-                client
-                    .update_group(UpdateGroup {
-                        group: GroupName::meant_by(&stored.id),
-                        etag,
-                        edits,
-                        request_id: None,
-                    })
-                    .await?,
-            ),
-            Kind::Service => drop(
-                client
-                    .update_account(UpdateAccount {
-                        etag,
-                        edits,
-                        ..UpdateAccount::of(AccountName::meant_by(&stored.id))
-                    })
-                    .await?,
-            ),
+        if attributes.is_empty() {
+            return Ok(());
+        }
+        let edit = |attribute: Attribute| replace_or_clear(&attribute.name, attribute.values);
+        let edits = attributes.into_iter().map(edit).collect();
+        if self.kind == Kind::Group {
+            let mut change = group_update(GroupName::meant_by(&stored.id), edits);
+            change.etag = Some(stored.etag.clone());
+            client.update_group(change).await?;
+        } else {
+            let mut change = account_update(AccountName::meant_by(&stored.id), edits);
+            change.etag = Some(stored.etag.clone());
+            client.update_account(change).await?;
         }
         Ok(())
     }
@@ -250,7 +226,7 @@ fn comparable(row: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<St
         .filter(|text| row.syntax != AttributeSyntax::Flag || *text != "false");
     let normal = |text: &String| {
         if is_reference(row) {
-            key(text)
+            name_key(text)
         } else {
             row.syntax
                 .parse(text)

@@ -16,10 +16,10 @@ use quorid_api::{
 };
 use quorid_directory::{Schema, provisioning::Protocol};
 
-use self::{entries::Wanted, identities::Identity, leftovers::Leftovers};
+use self::{entries::Spec, identities::IdentityChange, leftovers::Leftovers};
 use super::{
     difference::{Action, Difference},
-    directory::{Directory, Kind, is_reference, key},
+    directory::{Directory, Kind, is_reference},
     file::Document,
     members,
     object::Object,
@@ -32,7 +32,8 @@ use crate::{
         batch::Batch,
         plan::{Mode, Outcome, Planned},
     },
-    members::change_members,
+    members::{add_members, change_members},
+    names::name_key,
 };
 
 /// Receives the results of a plan. An error stops it.
@@ -69,9 +70,9 @@ pub struct Plan<'a> {
     /// The schema with the attributes of the document.
     schema: Schema,
     /// Renamed and restored objects. The other steps are planned again after these.
-    identities: Vec<Identity>,
+    identities: Vec<IdentityChange>,
     /// Steps that objects depend on, such as single sign-on and attributes.
-    first: Vec<site::Step>,
+    prerequisites: Vec<site::Step>,
     objects: Vec<Step>,
     apps: Batch,
     targets: Vec<targets::Step>,
@@ -92,7 +93,7 @@ pub struct Plan<'a> {
 
 /// A group, a service, an app or a provider that differs.
 struct Step {
-    wanted: Wanted,
+    spec: Spec,
     difference: Difference,
     members: MemberChanges,
     secrets: Secrets,
@@ -107,34 +108,31 @@ impl<'a> Plan<'a> {
         files: &'a dyn Files,
     ) -> Result<Self> {
         let mut directory = Directory::read(client).await?;
-        let mut identities = identities::renamed(document, &mut directory, client).await?;
+        let mut identities = identities::find_renames(document, &mut directory, client).await?;
         let (attributes, schema) = site::attributes(document, &directory.schema)?;
-        let first: Vec<_> = site::sso(document, client)
+        let prerequisites: Vec<_> = site::sso(document, client)
             .await?
             .into_iter()
             .chain(site::email_and_backups(document, client).await?)
             .chain(attributes)
             .collect();
-        let mut wanted = entries::read(document, &options, &schema, &directory, client).await?;
-        identities.extend(identities::restored(&wanted, document, &directory, client).await?);
-
-        let mut unlisted = leftovers::unlisted(&wanted, &directory);
+        let mut specs = entries::read(document, &options, &schema, &directory, client).await?;
+        identities.extend(identities::find_restores(&specs, document, &directory, client).await?);
+        let mut unlisted = leftovers::unlisted(&specs, &directory);
         let owned = unlisted.extract_if(.., |(_, stored)| {
             options.prunes && Some(directory.owner(stored)) == document.managed_by.as_deref()
         });
         let mut pruned = Vec::new();
         for (kind, stored) in owned.collect::<Vec<_>>() {
-            pruned.push((
-                kind,
-                leftovers::deletion(kind, stored, &directory, client).await?,
-            ));
+            let deletion = leftovers::deletion(kind, stored, &directory, client).await?;
+            pruned.push((kind, deletion));
         }
         let absent =
-            checks::references(document, &wanted, &pruned, &directory, &schema, client).await?;
-        let planned = planned(&wanted, &identities, &first, &directory);
+            checks::references(document, &specs, &pruned, &directory, &schema, client).await?;
+        let planned = planned(&specs, &identities, &prerequisites, &directory);
         let apps = Batch::new(&document.app, mode(document), planned, client, files).await?;
-        for wanted in &mut wanted {
-            wanted.complete(&apps, &absent);
+        for spec in &mut specs {
+            spec.complete(&apps, &absent);
         }
 
         let mut leftovers = Leftovers::default();
@@ -153,7 +151,7 @@ impl<'a> Plan<'a> {
             directory,
             schema,
             identities,
-            first,
+            prerequisites,
             objects: Vec::new(),
             apps,
             pruned,
@@ -163,15 +161,15 @@ impl<'a> Plan<'a> {
             warnings: Vec::new(),
         };
         plan.compare_targets(client).await?;
-        for wanted in wanted {
-            plan.compare(wanted, client).await?;
+        for spec in specs {
+            plan.compare(spec, client).await?;
         }
         Ok(plan)
     }
 
     /// Adds the step for an entry, if it differs.
-    async fn compare(&mut self, wanted: Wanted, client: &Client) -> Result {
-        let object = &wanted.object;
+    async fn compare(&mut self, spec: Spec, client: &Client) -> Result {
+        let object = &spec.object;
         let (mut members, compared) = object
             .members
             .changes(client, &self.directory, &object.name)
@@ -180,7 +178,7 @@ impl<'a> Plan<'a> {
         self.follow_rule(client, object, &mut members).await?;
         let directory = &self.directory;
         let stored = object.stored(directory);
-        let stored_app = if wanted.label == "app" { stored } else { None };
+        let stored_app = if spec.label == "app" { stored } else { None };
         let mut secrets = Secrets::read(client, stored_app, object.secret.as_ref()).await?;
         if object.secret.is_none() {
             secrets.generated.append(&mut secrets.outdated);
@@ -189,54 +187,50 @@ impl<'a> Plan<'a> {
         }
         self.leftovers.add_object(
             self.document,
-            &wanted,
+            &spec,
             &secrets,
             &self.apps,
-            (directory, &self.schema),
+            directory,
+            &self.schema,
         );
 
-        let app = wanted
+        let app = spec
             .app(&self.apps)
             .filter(|app| app.outcome() == Outcome::Changed);
-        let mut fields = Object::describe(&object.changes(&self.schema, stored), stored);
-        fields.extend(
-            wanted
-                .provider
-                .iter()
-                .flat_map(|provider| provider.changes.clone()),
-        );
-        fields.extend(app.iter().flat_map(|app| app.changes.clone()));
-        fields.extend((members != MemberChanges::default()).then(|| members::to_change(&members)));
-        fields.extend((!secrets.are_equal()).then(|| Change::without_values("secret")));
-        let groups = app
-            .iter()
-            .flat_map(|app| app.changed_groups())
-            .map(|group| Kind::Group.history(&group));
-        let sources = groups.chain([object.kind.history(&object.name)]).collect();
-        let difference = Difference::new(wanted.label, &object.name, stored.is_none(), fields);
-        self.objects.extend(difference.map(|difference| Step {
-            difference: Difference {
-                sources,
-                ..difference
-            },
-            wanted,
-            members,
-            secrets,
-        }));
+        let mut changes = object.describe(&self.schema, stored);
+        if let Some(provider) = &spec.provider {
+            changes.extend_from_slice(&provider.changes);
+        }
+        changes.extend(app.iter().flat_map(|app| app.changes.clone()));
+        changes.extend((members != MemberChanges::default()).then(|| members::to_change(&members)));
+        changes.extend((!secrets.is_up_to_date()).then(|| Change::without_values("secret")));
+        let is_new = stored.is_none();
+        if let Some(mut difference) = Difference::new(spec.label, &object.name, is_new, changes) {
+            for group in app.iter().flat_map(|app| app.changed_groups()) {
+                difference.histories.push(Kind::Group.history(&group));
+            }
+            difference.histories.push(object.kind.history(&object.name));
+            self.objects.push(Step {
+                spec,
+                difference,
+                members,
+                secrets,
+            });
+        }
         Ok(())
     }
 
     async fn compare_targets(&mut self, client: &Client) -> Result {
-        let (document, directory) = (self.document, &self.directory);
+        let document = self.document;
+        let directory = &self.directory;
         if document.receiver.is_empty() && !self.options.prunes && document.whole.is_none() {
             return Ok(());
         }
         let stored = client.receivers(None).await?;
         for entry in &document.receiver {
-            self.targets.extend(
-                targets::Step::new(&entry.value, &entry.place, directory, &stored)
-                    .map_err(|error| error.after(&entry.place))?,
-            );
+            let step = targets::Step::new(&entry.value, &entry.place, directory, &stored);
+            self.targets
+                .extend(step.map_err(|error| error.after(&entry.place))?);
         }
         let services = document.service.iter().map(|entry| &entry.value.name);
         let apps = document.app.iter().map(|entry| &entry.value.name);
@@ -244,10 +238,10 @@ impl<'a> Plan<'a> {
         let listed: BTreeSet<_> = services
             .chain(apps)
             .chain(providers)
-            .map(|name| key(name))
+            .map(|name| name_key(name))
             .collect();
         let surplus = stored.iter().filter(|target| {
-            listed.contains(&key(&target.app)) && leftovers::is_unlisted(target, document)
+            listed.contains(&name_key(&target.app)) && leftovers::is_unlisted(target, document)
         });
         for target in surplus {
             let Some(protocol) = Protocol::parse(&target.protocol) else {
@@ -286,21 +280,17 @@ impl<'a> Plan<'a> {
     /// Whether an entry refers to a deleted object, which the server cannot validate until it is
     /// restored.
     fn is_restored(&self, object: &Object) -> bool {
-        self.identities.iter().any(
-            |Identity {
-                 difference, kind, ..
-             }| {
-                difference.action == Action::Restore
-                    && *kind == object.kind
-                    && difference.name == object.name
-            },
-        )
+        self.identities.iter().any(|identity| {
+            identity.difference.action == Action::Restore
+                && identity.kind == object.kind
+                && identity.difference.name == object.name
+        })
     }
 
     /// The warnings of the groups, the apps, single sign-on and the settings.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
         let site_warnings = self
-            .first
+            .prerequisites
             .iter()
             .chain(&self.settings)
             .flat_map(|step| &step.warnings);
@@ -311,21 +301,21 @@ impl<'a> Plan<'a> {
 
     /// Everything that differs, in the order in which it is changed.
     pub fn differences(&self) -> impl Iterator<Item = &Difference> {
-        let first = self.first.iter().map(|step| &step.difference);
+        let prerequisites = self.prerequisites.iter().map(|step| &step.difference);
         let objects = self
             .objects
             .iter()
-            .filter(|step| !self.is_restored(&step.wanted.object));
+            .filter(|step| !self.is_restored(&step.spec.object));
         let objects = objects.map(|step| &step.difference);
         let targets = self.targets.iter().map(|step| &step.difference);
         let identities = self.identities.iter().map(|identity| &identity.difference);
         identities
-            .chain(first)
+            .chain(prerequisites)
             .chain(objects)
             .chain(targets)
             .chain(self.sources.steps.iter().map(|step| &step.difference))
             .chain(self.settings.iter().map(|step| &step.difference))
-            .chain(self.pruned.iter().map(|pruned| &pruned.1))
+            .chain(self.pruned.iter().map(|(_, deletion)| deletion))
     }
 
     /// Has the server validate each object, omitting references to anything that does not exist
@@ -333,12 +323,9 @@ impl<'a> Plan<'a> {
     pub async fn validate(&self, client: &Client) -> Result {
         self.sources.validate(client).await?;
         let client = client.dry_run();
-        let added = site::added_attributes(&self.first);
-        for Step {
-            wanted: Wanted { object, .. },
-            ..
-        } in &self.objects
-        {
+        let added = site::added_attributes(&self.prerequisites);
+        for step in &self.objects {
+            let object = &step.spec.object;
             if self.is_restored(object) {
                 continue;
             }
@@ -375,16 +362,14 @@ impl<'a> Plan<'a> {
         client: &Client,
         progress: &mut P,
     ) -> Result<(), P::Error> {
-        for step in &self.first {
+        for step in &self.prerequisites {
             step.execute(client, progress).await?;
         }
         self.execute_objects(client).await?;
-        for step in self
-            .objects
-            .iter()
-            .filter(|step| step.wanted.label != "app")
-        {
-            progress.done(&step.difference, None)?;
+        for step in &self.objects {
+            if step.spec.label != "app" {
+                progress.done(&step.difference, None)?;
+            }
         }
         self.execute_apps(client, progress).await?;
         // Remove these members only now, so that users who move to an app's new group keep their
@@ -415,46 +400,32 @@ impl<'a> Plan<'a> {
         if self.objects.is_empty() {
             return Ok(());
         }
-        for Step {
-            wanted, secrets, ..
-        } in &self.objects
-        {
-            let object = &wanted.object;
-            let stored = wanted.object.stored(&self.directory);
-            let done = async {
-                if let Some(saving) = &wanted.provider {
-                    return saving.send(client).await;
+        for step in &self.objects {
+            let object = &step.spec.object;
+            let stored = object.stored(&self.directory);
+            let result = async {
+                if let Some(provider) = &step.spec.provider {
+                    return provider.send(client).await;
                 }
-                object
-                    .send(
-                        client,
-                        stored,
-                        self.without_references(object.changes(&self.schema, stored)),
-                    )
-                    .await?;
-                if let Some(request) = secrets.addition(&object.name, object.secret.as_ref()) {
+                let changes = self.without_references(object.changes(&self.schema, stored));
+                object.send(client, stored, changes).await?;
+                if let Some(request) = step.secrets.addition(&object.name, object.secret.as_ref()) {
                     client.import_client_secret_with(request).await?;
                 }
-                secrets.revoke_outdated(client).await
+                step.secrets.revoke_outdated(client).await
             };
-            done.await.map_err(|error| error.after(&object.place))?;
+            result.await.map_err(|error| error.after(&object.place))?;
         }
         let directory = Directory::read(client).await?;
-        for Step {
-            wanted: Wanted { object, .. },
-            members,
-            ..
-        } in &self.objects
-        {
-            let done = async {
+        for step in &self.objects {
+            let object = &step.spec.object;
+            let result = async {
                 let stored = object.stored(&directory);
-                object
-                    .send(client, stored, object.changes(&self.schema, stored))
-                    .await?;
-                self.add_members(client, &object.name, &members.add).await
+                object.apply(client, &self.schema, stored).await?;
+                self.add_members(client, &object.name, &step.members.add)
+                    .await
             };
-            done.await
-                .map_err(|error: Error| error.after(&object.place))?;
+            result.await.map_err(|error| error.after(&object.place))?;
         }
         let added_elsewhere = self.added_members();
         self.remove_members(client, |member| {
@@ -472,30 +443,26 @@ impl<'a> Plan<'a> {
     /// Adds members. If the old and new nesting together would form a cycle or be too deep, removes
     /// the old nesting first.
     async fn add_members(&self, client: &Client, group: &str, members: &[MemberName]) -> Result {
-        let additions = MemberChanges {
-            add: members.to_vec(),
-            ..MemberChanges::default()
-        };
-        match change_members(client, group, additions.clone()).await {
+        match add_members(client, group, members.to_vec()).await {
             Err(ApiError::Rejected(rejection))
                 if matches!(rejection.reason, Reason::GroupCycle | Reason::LimitExceeded) =>
             {
                 self.remove_members(client, |member| matches!(member, MemberName::Group(_)))
                     .await?;
-                Ok(change_members(client, group, additions).await?)
+                Ok(add_members(client, group, members.to_vec()).await?)
             }
             added => Ok(added?),
         }
     }
 
-    /// Makes the planned removals of the members that `is_due` selects.
+    /// Makes the planned removals of the members that `should_remove` selects.
     async fn remove_members(
         &self,
         client: &Client,
         should_remove: impl Fn(&MemberName) -> bool,
     ) -> Result {
         for step in &self.objects {
-            let object = &step.wanted.object;
+            let object = &step.spec.object;
             let mut removals = MemberChanges {
                 remove: step.members.remove.clone(),
                 ..MemberChanges::default()
@@ -518,14 +485,9 @@ impl<'a> Plan<'a> {
         if self.document.app.is_empty() {
             return Ok(());
         }
-        let apps = Batch::new(
-            &self.document.app,
-            mode(self.document),
-            Planned::default(),
-            client,
-            self.files,
-        )
-        .await?;
+        let mode = mode(self.document);
+        let entries = &self.document.app;
+        let apps = Batch::new(entries, mode, Planned::default(), client, self.files).await?;
         let executed = apps.execute(client, |plan, result| {
             let name = &plan.spec.name;
             let secret = match result {
@@ -534,9 +496,9 @@ impl<'a> Plan<'a> {
             };
             let mut steps = self.objects.iter();
             let step = steps
-                .find(|step| step.wanted.label == "app" && key(&step.difference.name) == *name);
+                .find(|step| step.spec.label == "app" && name_key(&step.difference.name) == *name);
             let changes = secret.iter().map(|_| Change::without_values("secret"));
-            let only_secret = Difference::new("app", name, false, changes.collect());
+            let only_secret = Difference::changed("app", name, changes.collect());
             match step.map(|step| &step.difference).or(only_secret.as_ref()) {
                 Some(difference) => progress.done(difference, secret.as_deref()),
                 None => Ok(()),
@@ -573,23 +535,23 @@ fn mode(document: &Document) -> Mode {
 
 /// The names that the apps may use although the directory does not have them yet.
 fn planned(
-    wanted: &[Wanted],
-    identities: &[Identity],
-    first: &[site::Step],
+    specs: &[Spec],
+    identities: &[IdentityChange],
+    prerequisites: &[site::Step],
     directory: &Directory,
 ) -> Planned {
     let new = |label| {
-        let objects = wanted.iter().filter(move |wanted| wanted.label == label);
-        let new = objects.filter(|wanted| wanted.object.stored(directory).is_none());
-        new.map(|wanted| key(&wanted.object.name)).collect()
+        let objects = specs.iter().filter(move |spec| spec.label == label);
+        let new = objects.filter(|spec| spec.object.stored(directory).is_none());
+        new.map(|spec| name_key(&spec.object.name)).collect()
     };
     let identities_with = |kind, action| {
         let all = identities
             .iter()
             .filter(move |identity| identity.kind == kind && identity.difference.action == action);
-        all.map(|identity| (key(&identity.difference.name), identity))
+        all.map(|identity| (name_key(&identity.difference.name), identity))
     };
-    let service = |identity: &Identity| Account {
+    let service = |identity: &IdentityChange| Account {
         id: identity.id.clone(),
         attributes: identity.attributes.clone(),
         ..Account::default()
@@ -598,7 +560,7 @@ fn planned(
         apis: BTreeSet::new(),
         groups: new("group"),
         providers: new("provider"),
-        attributes: site::added_attributes(first),
+        attributes: site::added_attributes(prerequisites),
         renamed: identities_with(Kind::Group, Action::Change)
             .map(|(name, group)| (name, group.id.clone()))
             .collect(),

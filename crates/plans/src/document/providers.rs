@@ -8,7 +8,7 @@ use quorid_service::{
 };
 
 use super::{file::ProviderEntry, object::Object};
-use crate::{Change, Error, Result};
+use crate::{Change, Error, Result, entry::non_default, names::builtin_row};
 
 /// The settings to store for a provider.
 pub(super) struct ProviderUpdate {
@@ -68,14 +68,14 @@ impl ProviderUpdate {
     }
 }
 
+/// Whether a provider's entry has a dedicated key for the attribute with this built-in name.
+pub(super) fn has_provider_key(attribute: &str) -> bool {
+    attribute.starts_with("provider_") || attribute == "app_name"
+}
+
 /// The settings as the values of their attributes, without the keys.
 fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
-    let one = |text: &str| {
-        (!text.is_empty())
-            .then(|| text.to_owned())
-            .into_iter()
-            .collect::<Vec<_>>()
-    };
+    let one = |text: &str| -> Vec<_> { non_default(text.to_owned()).into_iter().collect() };
     [
         ("app_name", one(&settings.label)),
         ("provider_preset", one(&settings.preset)),
@@ -101,9 +101,7 @@ pub(super) fn set_permissions(
         (Permission::Guests, entry.allow_guests),
         (Permission::Names, entry.confirm_names),
     ] {
-        let row = schema
-            .by_number(permission.attribute())
-            .expect("the attribute is built in");
+        let row = builtin_row(schema, permission.attribute());
         let value = (flag == Some(true)).then(|| "true".to_owned());
         object.set(row, value.as_slice())?;
     }
@@ -114,12 +112,7 @@ pub(super) fn set_permissions(
         .and_then(Preset::quirk);
     let mut quirks = entry.quirks.clone().unwrap_or_default();
     quirks.extend(implied.map(|quirk| quirk.as_str().to_owned()));
-    object.set(
-        schema
-            .by_number(PROVIDER_QUIRK)
-            .expect("the attribute is built in"),
-        &quirks,
-    )
+    object.set(builtin_row(schema, PROVIDER_QUIRK), &quirks)
 }
 
 /// An entry's settings, with the defaults that the server would fill in.
@@ -181,20 +174,18 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
 
 impl From<ProviderSettings> for ProviderEntry {
     fn from(settings: ProviderSettings) -> Self {
-        let text = |value: String| Some(value).filter(|text| !text.is_empty());
-        let list = |values: Vec<String>| Some(values).filter(|list| !list.is_empty());
         Self {
             name: settings.name,
-            preset: text(settings.preset),
-            issuer: text(settings.issuer),
-            client_id: text(settings.client_id),
-            display_name: text(settings.label),
-            scopes: list(settings.scopes),
-            admits: list(settings.admits),
-            create_accounts: settings.creates.then_some(true),
-            link_by: text(settings.links_by),
-            trusted_amr: list(settings.trusted_amr),
-            keys: text(settings.keys),
+            preset: non_default(settings.preset),
+            issuer: non_default(settings.issuer),
+            client_id: non_default(settings.client_id),
+            display_name: non_default(settings.label),
+            scopes: non_default(settings.scopes),
+            admits: non_default(settings.admits),
+            create_accounts: non_default(settings.creates),
+            link_by: non_default(settings.links_by),
+            trusted_amr: non_default(settings.trusted_amr),
+            keys: non_default(settings.keys),
             ..Self::default()
         }
     }

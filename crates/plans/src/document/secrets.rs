@@ -19,7 +19,7 @@ pub(super) struct Secrets {
     /// Whether the supplied secret is not stored.
     pub(super) is_missing: bool,
     /// The currently supplied secret, if it is stored.
-    pub(super) present: Option<String>,
+    pub(super) current: Option<String>,
     /// Those that were supplied earlier.
     pub(super) outdated: Vec<String>,
     /// Those that the servers have generated.
@@ -47,7 +47,7 @@ impl Secrets {
                 client.client_secrets(Some(&AccountName::meant_by(&app.id)), Read::Linearizable);
             for Token { id, label, .. } in stored.try_collect::<Vec<_>>().await? {
                 if ids.contains(&id) {
-                    secrets.present = Some(id);
+                    secrets.current = Some(id);
                 } else if label == SUPPLIED {
                     secrets.outdated.push(id);
                 } else {
@@ -55,12 +55,12 @@ impl Secrets {
                 }
             }
         }
-        secrets.is_missing = supplied.is_some() && secrets.present.is_none();
+        secrets.is_missing = supplied.is_some() && secrets.current.is_none();
         Ok(secrets)
     }
 
     /// Whether nothing is to be added or revoked.
-    pub(super) fn are_equal(&self) -> bool {
+    pub(super) fn is_up_to_date(&self) -> bool {
         !self.is_missing && self.outdated.is_empty()
     }
 

@@ -16,12 +16,16 @@ pub(super) use self::{
     sources::Sources,
 };
 use super::{
-    difference::Difference,
+    difference::{Action, Difference},
     file::{Document, SsoEntry, Whole},
     plan::Progress,
 };
 use crate::{
-    Change, Error, Result, domain::Stranded, entry::Values, requirement::Warnings, schema, settings,
+    Change, Error, Result,
+    domain::Stranded,
+    entry::{Values, non_default},
+    requirement::Warnings,
+    schema, settings,
 };
 
 /// A change of the whole directory.
@@ -46,7 +50,7 @@ impl Step {
         client: &Client,
         progress: &mut P,
     ) -> Result<(), P::Error> {
-        let done = match &self.request {
+        let result = match &self.request {
             Request::Sso(change) => client.change_sso(change.clone()).await.map(drop),
             Request::Site(change) => client.change_site((**change).clone()).await.map(drop),
             Request::Source(source) => client.set_source((**source).clone()).await.map(drop),
@@ -65,7 +69,7 @@ impl Step {
                     .map(|_| warnings.0.iter().for_each(|warning| progress.warn(warning)))
             }
         };
-        done.map_err(|error| Error::from(error).after(&self.place))?;
+        result.map_err(|error| Error::from(error).after(&self.place))?;
         progress.done(&self.difference, None)
     }
 }
@@ -83,10 +87,10 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         return Ok(None);
     }
     let stored = client.sso().await?;
-    let missing = SsoEntry::default();
+    let empty_entry = SsoEntry::default();
     let (place, entry) = match &document.sso {
         Some(sso) => (sso.place.as_str(), &sso.value),
-        None => ("the file", &missing),
+        None => ("the file", &empty_entry),
     };
     let issuer = entry
         .issuer
@@ -101,13 +105,8 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         );
     }
     let replaces_issuer = !["", issuer].contains(&stored.issuer.as_str());
-    if replaces_issuer
-        && entry
-            .former_issuer
-            .as_deref()
-            .map(|former| former.trim_end_matches('/'))
-            != Some(&stored.issuer)
-    {
+    let former_issuer = entry.former_issuer.as_deref().unwrap_or_default();
+    if replaces_issuer && former_issuer.trim_end_matches('/') != stored.issuer {
         let failure = Error::input(format!(
             "this cluster has the issuer {}; is the file for a different cluster?",
             stored.issuer
@@ -143,19 +142,13 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         ..ChangeSsoRequest::default()
     };
     let changed = |name, old: &String, new: &Option<String>| {
-        let old: Vec<_> = Some(old.clone())
-            .filter(|old| !old.is_empty())
-            .into_iter()
-            .collect();
-        new.as_ref()
-            .map(|new| Change::between(name, &old, slice::from_ref(new)))
+        let new = new.as_ref()?;
+        let old = non_default(old.clone());
+        Some(Change::between(name, old.as_slice(), slice::from_ref(new)))
     };
+    let new_issuer = replaces_issuer.then(|| issuer.to_owned());
     let mut changes = vec![
-        changed(
-            "issuer",
-            &stored.issuer,
-            &replaces_issuer.then(|| issuer.to_owned()),
-        ),
+        changed("issuer", &stored.issuer, &new_issuer),
         changed("name", &stored.name, &change.name),
         changed("accent", &stored.color, &change.color),
         change.logo.as_ref().map(|_| Change::without_values("logo")),
@@ -213,15 +206,11 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
                 ));
             }
             None => {
-                let last = schema
-                    .rows()
-                    .iter()
-                    .map(|row| row.number.0)
-                    .max()
-                    .unwrap_or_default();
-                schema = schema.with(definition.numbered(AttributeNumber(last.max(999) + 1)));
-                let difference =
-                    Difference::new("attribute", &row.name, true, Vec::new()).expect("it is new");
+                // The number is provisional. Those of custom attributes start at 1000.
+                let numbers = schema.rows().iter().map(|row| row.number.0);
+                let last = numbers.fold(999, Ord::max);
+                schema = schema.with(definition.numbered(AttributeNumber(last + 1)));
+                let difference = Difference::one_sided(Action::Create, "attribute", &row.name);
                 steps.push(Step {
                     difference,
                     warnings: Vec::new(),
@@ -248,10 +237,19 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     if document.settings.is_empty() && !is_whole {
         return Ok(None);
     }
-    let known = client.settings().await?;
+    let stored = client.settings().await?;
     let mut changes = Vec::new();
-    let mut place = "the settings".to_owned();
     let mut displayed = Vec::new();
+    let mut set = |setting: &Setting, value: u64| {
+        let old = [settings::shown(setting, setting.value)];
+        let new = [settings::shown(setting, value)];
+        displayed.push(Change::between(&setting.name, &old, &new));
+        changes.push(SettingChange {
+            name: setting.name.clone(),
+            value: Some(value),
+        });
+    };
+    let mut place = "the settings".to_owned();
     for (name, entry) in &document.settings {
         // Exports of earlier versions contain this setting, which no longer has an effect.
         if name == quorid_directory::DirectorySetting::Confirmations.as_str() {
@@ -263,38 +261,27 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             entry.value.texts().join(",")
         };
         let value =
-            settings::parse(name, &text, &known).map_err(|error| error.after(&entry.place))?;
+            settings::parse(name, &text, &stored).map_err(|error| error.after(&entry.place))?;
         if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
             quorid_directory::SettingChange::new(setting, Some(value))
                 .map_err(|why| Error::input(why.to_string()).after(&entry.place))?;
         }
-        if let Some(setting) = known
+        if let Some(setting) = stored
             .iter()
             .find(|setting| setting.name == *name && setting.value != value)
         {
-            let [old, new] = [setting.value, value].map(|value| [settings::shown(setting, value)]);
-            displayed.push(Change::between(name, &old, &new));
-            changes.push(SettingChange {
-                name: name.clone(),
-                value: Some(value),
-            });
+            set(setting, value);
             place.clone_from(&entry.place);
         }
     }
     let mut warnings = Vec::new();
     if is_whole {
-        for setting in omitted_settings(document, &known) {
+        for setting in omitted_settings(document, &stored) {
             warnings.push(omission_warning(&setting.name));
-            let [old, new] = [setting.value, setting.default_value]
-                .map(|value| [settings::shown(setting, value)]);
-            displayed.push(Change::between(&setting.name, &old, &new));
-            changes.push(SettingChange {
-                name: setting.name.clone(),
-                value: Some(setting.default_value),
-            });
+            set(setting, setting.default_value);
         }
     }
-    let difference = Difference::new("settings", "", false, displayed);
+    let difference = Difference::changed("settings", "", displayed);
     Ok(difference.map(|difference| Step {
         difference,
         warnings,
@@ -310,9 +297,9 @@ fn omission_warning(name: &str) -> String {
 /// The settings that a document leaves out, and that do not have their defaults.
 pub(super) fn omitted_settings<'a>(
     document: &Document,
-    known: &'a [Setting],
+    stored: &'a [Setting],
 ) -> impl Iterator<Item = &'a Setting> {
-    known.iter().filter(move |setting| {
+    stored.iter().filter(move |setting| {
         setting.value != setting.default_value && !document.settings.contains_key(&setting.name)
     })
 }

@@ -15,7 +15,7 @@ use super::{
     file::ReceiverEntry,
     object::Object,
 };
-use crate::{Change, Error, Result, provisioning::ScimOptions};
+use crate::{Change, Error, Result, names::builtin_row, provisioning::ScimOptions};
 
 /// A target that is added, changed or removed.
 pub(super) struct Step {
@@ -67,14 +67,8 @@ impl Step {
                 ));
             }
         };
-        let app = object(
-            &directory.schema,
-            &entry.app,
-            place,
-            protocol,
-            Some(address),
-            &options,
-        )?;
+        let schema = &directory.schema;
+        let app = object(schema, &entry.app, place, protocol, Some(address), &options)?;
         let stored = targets.iter().find(|target| {
             target.app.eq_ignore_ascii_case(&entry.app) && target.protocol == protocol.as_str()
         });
@@ -100,27 +94,17 @@ impl Step {
             }
         }
         // A webhook URL often contains a secret, so hide its value.
-        let changes = app.changes(&directory.schema, app.stored(directory));
-        let fields = Object::describe(&changes, app.stored(directory))
-            .into_iter()
-            .map(|change| {
-                if change.name == directory.names.by_number(WEBHOOK_ADDRESS) {
-                    Change::without_values(&change.name)
-                } else {
-                    change
-                }
-            });
-        let fields = fields
-            .chain(secret.as_ref().map(|_| Change::without_values("secret")))
-            .chain(header.as_ref().map(|_| Change::without_values("header")))
-            .collect();
-        let difference = Difference::new("receiver", &entry.app, stored.is_none(), fields);
-        let sources = vec![Kind::Service.history(&entry.app)];
+        let mut changes = app.describe(schema, app.stored(directory));
+        for change in &mut changes {
+            if change.name == directory.names.by_number(WEBHOOK_ADDRESS) {
+                *change = Change::without_values(&change.name);
+            }
+        }
+        changes.extend(secret.as_ref().map(|_| Change::without_values("secret")));
+        changes.extend(header.as_ref().map(|_| Change::without_values("header")));
+        let difference = Difference::new("receiver", &entry.app, stored.is_none(), changes);
         Ok(difference.map(|difference| Self {
-            difference: Difference {
-                sources,
-                ..difference
-            },
+            difference: difference.with_history(Kind::Service.history(&entry.app)),
             app,
             protocol,
             secret,
@@ -129,21 +113,12 @@ impl Step {
     }
 
     pub(super) fn removal(target: &Receiver, protocol: Protocol, schema: &Schema) -> Result<Self> {
-        let name = target.app.clone();
-        let sources = vec![Kind::Service.history(&target.app)];
+        let name = &target.app;
+        let no_options = ScimOptions::default();
         Ok(Self {
-            app: object(
-                schema,
-                &name,
-                &name,
-                protocol,
-                None,
-                &ScimOptions::default(),
-            )?,
-            difference: Difference {
-                sources,
-                ..Difference::one_sided(Action::Delete, "receiver", &name)
-            },
+            app: object(schema, name, name, protocol, None, &no_options)?,
+            difference: Difference::one_sided(Action::Delete, "receiver", name)
+                .with_history(Kind::Service.history(name)),
             protocol,
             secret: None,
             header: None,
@@ -151,42 +126,27 @@ impl Step {
     }
 
     pub(super) async fn execute(&self, client: &Client) -> Result {
-        let done = async {
+        let result = async {
             // An app may have two targets, so each needs the newest etag.
             let directory = Directory::read(client).await?;
-            let stored = self
-                .app
-                .stored(&directory)
-                .ok_or_else(|| Error::input("its app no longer exists"))?;
-            self.app
-                .send(
-                    client,
-                    Some(stored),
-                    self.app.changes(&directory.schema, Some(stored)),
-                )
-                .await?;
+            let stored = self.app.stored(&directory);
+            let stored = stored.ok_or_else(|| Error::input("its app no longer exists"))?;
+            let schema = &directory.schema;
+            self.app.apply(client, schema, Some(stored)).await?;
             // Set the header first: a new target starts receiving requests as soon as it has its
             // secret.
-            let header = self
-                .header
-                .iter()
-                .map(|header| Control::Header(header.reveal().to_owned()));
-            let secret = self
-                .secret
-                .iter()
-                .map(|secret| Control::Secret(secret.reveal().to_owned()));
-            for control in header.chain(secret).collect::<Vec<_>>() {
-                client
-                    .control_receiver(
-                        &AccountName::meant_by(&stored.id),
-                        self.protocol.as_str(),
-                        control,
-                    )
-                    .await?;
+            let app = AccountName::meant_by(&stored.id);
+            let send = |control| client.control_receiver(&app, self.protocol.as_str(), control);
+            if let Some(header) = &self.header {
+                send(Control::Header(header.reveal().to_owned())).await?;
+            }
+            if let Some(secret) = &self.secret {
+                send(Control::Secret(secret.reveal().to_owned())).await?;
             }
             Ok(())
         };
-        done.await
+        result
+            .await
             .map_err(|error: Error| error.after(&self.app.place))
     }
 }
@@ -200,17 +160,12 @@ fn object(
     address: Option<&String>,
     options: &ScimOptions,
 ) -> Result<Object> {
-    let row = |number| schema.by_number(number).expect("the attribute is built in");
+    let row = |number| builtin_row(schema, number);
     let mut app = Object::new(Kind::Service, name, place);
-    app.set(
-        row(protocol.address()),
-        &address.cloned().into_iter().collect::<Vec<_>>(),
-    )?;
+    app.set(row(protocol.address()), address.cloned().as_slice())?;
     if protocol == Protocol::Scim {
-        for (number, values) in options
-            .attributes()
-            .map_err(|error| Error::input(error.message))?
-        {
+        let attributes = options.attributes();
+        for (number, values) in attributes.map_err(|error| Error::input(error.message))? {
             app.set(row(number), &values)?;
         }
     }

@@ -8,7 +8,7 @@ use quorid_directory::{
 };
 use quorid_presets::SCIM_PRESETS;
 
-use crate::{Error, Result};
+use crate::{Error, Result, names::builtin_row};
 
 /// Options of a SCIM receiver. Each is an attribute of its app.
 #[derive(Args, Debug, Default, PartialEq, Eq)]
@@ -75,44 +75,28 @@ impl ScimOptions {
             .into_iter()
             .flat_map(|preset| preset.lacks.iter().copied());
         let lacks = lacks.chain(self.no_groups.then(|| Feature::Groups.as_str()));
-        let flag = |is_set: bool| is_set.then_some("true").into_iter().collect::<Vec<_>>();
-        let attributes = [
-            (SCIM_ADOPTS, flag(self.adopt)),
-            (SCIM_DELETES, flag(self.delete)),
-            (SCIM_USER_NAME, user_name.into_iter().collect::<Vec<_>>()),
-            (
-                SCIM_LACKS,
-                lacks.chain(self.lacks.iter().map(String::as_str)).collect(),
-            ),
-            (
-                SCIM_BRAKES_CREATION,
-                flag(self.brake_creation || preset.is_some()),
-            ),
-            (
-                SCIM_TOKEN_ADDRESS,
-                self.token_address
-                    .as_deref()
-                    .into_iter()
-                    .collect::<Vec<_>>(),
-            ),
-            (
-                SCIM_CLIENT_ID,
-                self.client_id.as_deref().into_iter().collect::<Vec<_>>(),
-            ),
-            (SCIM_SCOPE, self.scope.iter().map(String::as_str).collect()),
-        ];
-        attributes
-            .into_iter()
-            .map(|(number, texts)| Ok((number, checked(number, &texts)?)))
-            .collect()
+        let lacks = lacks.chain(self.lacks.iter().map(String::as_str));
+        let flag = |is_set: bool| is_set.then_some("true");
+        let limits_creations = self.brake_creation || preset.is_some();
+        Ok(vec![
+            attribute(SCIM_ADOPTS, flag(self.adopt))?,
+            attribute(SCIM_DELETES, flag(self.delete))?,
+            attribute(SCIM_USER_NAME, user_name)?,
+            attribute(SCIM_LACKS, lacks)?,
+            attribute(SCIM_BRAKES_CREATION, flag(limits_creations))?,
+            attribute(SCIM_TOKEN_ADDRESS, self.token_address.as_deref())?,
+            attribute(SCIM_CLIENT_ID, self.client_id.as_deref())?,
+            attribute(SCIM_SCOPE, self.scope.iter().map(String::as_str))?,
+        ])
     }
 }
 
-/// The values of an attribute in their normal form, each once.
-fn checked(number: AttributeNumber, texts: &[&str]) -> Result<Vec<String>> {
-    let row = Schema::builtin()
-        .by_number(number)
-        .expect("the attribute is built in");
+/// Parses the values of an attribute. Returns it with their normal forms, sorted and distinct.
+fn attribute<'a>(
+    number: AttributeNumber,
+    texts: impl IntoIterator<Item = &'a str>,
+) -> Result<(AttributeNumber, Vec<String>)> {
+    let row = builtin_row(Schema::builtin(), number);
     let mut values = Vec::new();
     for text in texts {
         let value = row
@@ -123,5 +107,5 @@ fn checked(number: AttributeNumber, texts: &[&str]) -> Result<Vec<String>> {
     }
     values.sort();
     values.dedup();
-    Ok(values)
+    Ok((number, values))
 }

@@ -6,7 +6,7 @@ use quorid_directory::{
     app::{App, Kind},
 };
 
-use super::{Mode, attributes::Stored};
+use super::{Mode, attributes::StoredApp};
 use crate::{
     Error, Result,
     app::{attribute::OPEN_TO, groups::AppGroups, spec::CheckedSpec, stored::to_service},
@@ -16,9 +16,9 @@ const FILE_HINT: &str = "everybody = true, or groups = [\"NAME\"], or everybody 
 
 /// Sets `open_to` where the request implies it, and rejects a request that creates an app without
 /// specifying who has access.
-pub(super) fn settle(
+pub(super) fn resolve(
     spec: &mut CheckedSpec,
-    stored: Stored<'_>,
+    stored: StoredApp<'_>,
     after: &DirectoryObject,
     access: &AppGroups,
 ) -> Result {

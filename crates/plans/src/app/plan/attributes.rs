@@ -1,7 +1,7 @@
 //! Completes the requested attributes of an app from files, presets and the directory, and compares
 //! them with the stored ones.
 
-use quorid_api::{Account, Attribute, AttributeEdit, proto::attribute_edit::Action};
+use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
     AttributeSyntax, DirectoryObject,
     access::{EVERYBODY, GROUPS},
@@ -23,7 +23,8 @@ use crate::{
         spec::{CheckedSpec, claim_name, display_name, distinct, syntax_of},
         stored::{to_service, values},
     },
-    names::Names,
+    names::{Names, apply_edit},
+    requests::replace_or_clear,
 };
 
 /// Multi-valued attributes that `quorid app modify` appends to.
@@ -42,13 +43,13 @@ const LISTS: [&str; 10] = [
 
 /// An app's stored attributes, and how a command changes them.
 #[derive(Clone, Copy)]
-pub(super) struct Stored<'a> {
+pub(super) struct StoredApp<'a> {
     /// Has no attributes if the app is new.
     pub(super) account: &'a Account,
     pub(super) mode: Mode,
 }
 
-impl Stored<'_> {
+impl StoredApp<'_> {
     fn has(self, attribute: &str) -> bool {
         !values(self.account, attribute).is_empty()
     }
@@ -64,8 +65,10 @@ impl Stored<'_> {
     pub(super) fn after(self, spec: &CheckedSpec, attribute: &str) -> Vec<String> {
         let stored = values(self.account, attribute);
         match spec.requested(attribute) {
-            Some(wanted) if self.only_adds(spec, attribute) => distinct([stored, wanted].concat()),
-            Some(wanted) => wanted.to_vec(),
+            Some(requested) if self.only_adds(spec, attribute) => {
+                distinct([stored, requested].concat())
+            }
+            Some(requested) => requested.to_vec(),
             None => stored.to_vec(),
         }
     }
@@ -157,26 +160,23 @@ impl Stored<'_> {
         }
         for attribute in [SAML_ATTRIBUTE, MAPPED_CLAIM] {
             if self.mode == Mode::Add
-                && let Some(wanted) = spec.requested(attribute)
+                && let Some(requested) = spec.requested(attribute)
             {
                 let is_kept = |old: &&String| {
-                    wanted
+                    requested
                         .iter()
                         .all(|claim| claim_name(claim) != claim_name(old))
                 };
                 let kept = values(self.account, attribute).iter().filter(is_kept);
-                spec.set(attribute, kept.chain(wanted).cloned().collect());
+                spec.set(attribute, kept.chain(requested).cloned().collect());
             }
         }
         if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
             spec.set_default(OPEN_TO, Some(GROUPS));
         }
         // Only for a new app: one that is in use identifies its users by their current subjects.
-        if spec
-            .saml
-            .metadata
-            .as_ref()
-            .is_some_and(|app| app.needs_email)
+        if let Some(metadata) = &spec.saml.metadata
+            && metadata.needs_email
             && !self.has(REDIRECT_URI)
         {
             spec.set_default(SUBJECT, Some("mail"));
@@ -212,15 +212,15 @@ impl Stored<'_> {
     /// Edits that give the account the requested values.
     pub(super) fn edits(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
         let mut edits = self.replaced_claims(spec);
-        for (name, wanted) in &spec.attributes {
+        for (name, requested) in &spec.attributes {
             let current = values(self.account, name);
-            let missing = wanted.iter().filter(|value| !current.contains(value));
+            let missing = requested.iter().filter(|value| !current.contains(value));
             let missing: Vec<_> = missing.cloned().collect();
             // The first alias is the client id that is shown for the app's configuration.
             let is_same = missing.is_empty()
-                && wanted.len() == current.len()
-                && (*name != CLIENT_ALIAS || wanted.first() == current.first());
-            let stays_false = wanted.is_empty()
+                && requested.len() == current.len()
+                && (*name != CLIENT_ALIAS || requested.first() == current.first());
+            let stays_false = requested.is_empty()
                 && current == ["false"]
                 && syntax_of(name) == AttributeSyntax::Flag;
             if stays_false {
@@ -230,10 +230,8 @@ impl Stored<'_> {
                 if !missing.is_empty() {
                     edits.push(AttributeEdit::add(name, missing));
                 }
-            } else if !is_same && wanted.is_empty() {
-                edits.push(AttributeEdit::clear(name));
             } else if !is_same {
-                edits.push(AttributeEdit::replace(name, wanted.iter().cloned()));
+                edits.push(replace_or_clear(name, requested.clone()));
             }
         }
         edits
@@ -246,13 +244,7 @@ impl Stored<'_> {
             let before = values(self.account, name);
             let mut after = before.to_vec();
             for edit in edits.iter().filter(|edit| edit.attribute == *name) {
-                match edit.action() {
-                    Action::Add => after.extend_from_slice(&edit.values),
-                    Action::Remove => after.retain(|value| !edit.values.contains(value)),
-                    Action::Replace | Action::Clear | Action::Assign | Action::Unspecified => {
-                        after.clone_from(&edit.values);
-                    }
-                }
+                apply_edit(&mut after, edit);
             }
             Change::between(name, before, &after)
         };
@@ -262,23 +254,21 @@ impl Stored<'_> {
     /// Removes the stored claims whose names get another attribute, or move between `claim` and
     /// `staff_claim`.
     fn replaced_claims(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
-        let requested = [spec.values(CLAIM), spec.values(STAFF_CLAIM)].concat();
-        let is_requested = |old: &str| {
-            requested
-                .iter()
-                .any(|claim| claim_name(claim) == claim_name(old))
-        };
-        let kept = [CLAIM, STAFF_CLAIM].into_iter().filter(|attribute| {
-            self.only_adds(spec, attribute) || spec.requested(attribute).is_none()
-        });
-        kept.filter_map(|attribute| {
-            let old = values(self.account, attribute).iter();
-            let old =
-                old.filter(|value| is_requested(value) && !spec.values(attribute).contains(value));
-            let old: Vec<_> = old.cloned().collect();
-            (!old.is_empty()).then(|| AttributeEdit::remove(attribute, old))
-        })
-        .collect()
+        let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
+        let names: Vec<_> = claims.map(|claim| claim_name(claim)).collect();
+        let mut edits = Vec::new();
+        for attribute in [CLAIM, STAFF_CLAIM] {
+            let keeps_stored =
+                self.only_adds(spec, attribute) || spec.requested(attribute).is_none();
+            let mut outdated = values(self.account, attribute).to_vec();
+            outdated.retain(|claim| {
+                names.contains(&claim_name(claim)) && !spec.values(attribute).contains(claim)
+            });
+            if keeps_stored && !outdated.is_empty() {
+                edits.push(AttributeEdit::remove(attribute, outdated));
+            }
+        }
+        edits
     }
 }
 
@@ -302,7 +292,7 @@ mod tests {
     }
 
     fn edits(spec: &AppSpec, account: &Account, mode: Mode) -> Vec<AttributeEdit> {
-        Stored { account, mode }.edits(&spec.clone().check(&NoFiles).expect("valid"))
+        StoredApp { account, mode }.edits(&spec.clone().check(&NoFiles).expect("valid"))
     }
 
     #[test]

@@ -1,12 +1,11 @@
 //! The requests of plans that affect access, collected in a draft.
 
-use quorid_api::{AccountName, AttributeEdit, Client, Draft, UpdateAccount};
-use quorid_directory::access::EVERYBODY;
+use quorid_api::{Client, Draft};
 
-use super::{Plan, send};
+use super::{Plan, open_to_everybody, update_groups};
 use crate::{
     Result,
-    app::attribute::{CLAIM, OPEN_TO, STAFF_CLAIM, WORKLOAD},
+    app::attribute::{CLAIM, STAFF_CLAIM, WORKLOAD},
 };
 
 impl Plan {
@@ -31,27 +30,16 @@ impl Plan {
             .existing
             .as_ref()
             .map_or(&self.spec.name, |account| &account.id);
-        send(drafting, groups.revocations(&self.names)).await?;
-        send(drafting, groups.access(app, &self.names)).await?;
-        send(drafting, groups.grants(&self.names)).await?;
+        update_groups(drafting, groups.revocations(&self.names)).await?;
+        update_groups(drafting, groups.access(app, &self.names)).await?;
+        update_groups(drafting, groups.grants(&self.names)).await?;
         let mut edits = self.edits_for(&self.existing.clone().unwrap_or_default());
         // These may name attributes and providers that do not exist yet.
         edits.retain(|edit| ![CLAIM, STAFF_CLAIM, WORKLOAD].contains(&edit.attribute.as_str()));
-        edits.extend(
-            groups
-                .opens_to_all
-                .then(|| AttributeEdit::replace(OPEN_TO, [EVERYBODY.to_owned()])),
-        );
-        for edit in &mut edits {
-            edit.attribute = self.names.actual(&edit.attribute).to_owned();
-        }
+        edits.extend(groups.opens_to_all.then(open_to_everybody));
         if !edits.is_empty() {
-            drafting
-                .update_account(UpdateAccount {
-                    edits,
-                    ..UpdateAccount::of(AccountName::meant_by(app))
-                })
-                .await?;
+            let change = self.update_request(app, edits);
+            drafting.update_account(change).await?;
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use quorid_directory::{
     grant_value,
 };
 
-use super::{Mode, Planned, attributes::Stored};
+use super::{Mode, Planned, attributes::StoredApp};
 use crate::{
     Change, Error, Result,
     app::{
@@ -20,6 +20,7 @@ use crate::{
         stored::{is_client, to_service, values},
     },
     names::Names,
+    requests::group_update,
 };
 
 /// Values of `grants`, by the id of their group.
@@ -53,19 +54,17 @@ impl GroupChanges {
     /// Fails if a group does not exist.
     pub(super) async fn new(
         spec: &CheckedSpec,
-        stored: Stored<'_>,
+        stored: StoredApp<'_>,
         after: &App<'_>,
         access: &AppGroups,
         planned: &Planned,
         client: &Client,
     ) -> Result<Self> {
         let grants = spec.scopes.iter().chain(&spec.roles).flatten();
-        let names = spec.groups.iter().flatten();
-        let mut named = NamedGroups::new();
-        for name in names
-            .chain(grants.flat_map(|grant| &grant.groups))
-            .collect::<BTreeSet<_>>()
-        {
+        let mut names: BTreeSet<_> = spec.groups.iter().flatten().collect();
+        names.extend(grants.flat_map(|grant| &grant.groups));
+        let mut by_name = NamedGroups::new();
+        for name in names {
             let group = if planned.groups.contains(&name.to_ascii_lowercase()) {
                 // Requests take a name wherever they take an id.
                 Group {
@@ -74,18 +73,14 @@ impl GroupChanges {
                     ..Group::default()
                 }
             } else {
-                let known = planned
-                    .renamed
-                    .get(&name.to_ascii_lowercase())
-                    .unwrap_or(name);
-                client
-                    .get_group(&GroupName::meant_by(known), Read::Linearizable)
-                    .await?
+                let renamed_id = planned.renamed.get(&name.to_ascii_lowercase());
+                let selector = GroupName::meant_by(renamed_id.unwrap_or(name));
+                client.get_group(&selector, Read::Linearizable).await?
             };
-            named.insert(name, group);
+            by_name.insert(name, group);
         }
         let mut changes = Self::default();
-        changes.compare_access(spec, stored, access, &named);
+        changes.compare_access(spec, stored, access, &by_name);
         // An app that is open to everybody may keep the groups that it has.
         let changes_access = changes.opens_to_all || !changes.opened.is_empty();
         if spec.everybody && spec.has_groups() && changes_access {
@@ -96,40 +91,40 @@ impl GroupChanges {
         let is_new = after.is_audience()
             && !App::parse(&to_service(stored.account)).is_audience()
             && !planned.restored.contains_key(&spec.name);
-        changes.compare_grants(spec, stored, is_new, access, &named);
+        changes.compare_grants(spec, stored, is_new, access, &by_name);
         Ok(changes)
     }
 
     fn compare_access(
         &mut self,
         spec: &CheckedSpec,
-        stored: Stored<'_>,
+        stored: StoredApp<'_>,
         access: &AppGroups,
-        named: &NamedGroups<'_>,
+        by_name: &NamedGroups<'_>,
     ) {
-        let wanted = spec
+        let requested = spec
             .groups
             .iter()
             .flatten()
-            .map(|name| &named[name.as_str()]);
+            .map(|name| &by_name[name.as_str()]);
         let replaces = spec.everybody || (stored.mode != Mode::Add && spec.groups.is_some());
-        let mut known = BTreeSet::new();
+        let mut seen_ids = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
-            known.insert(&group.id);
-            if replaces && !wanted.clone().any(|other| other.id == group.id) {
+            seen_ids.insert(&group.id);
+            if replaces && !requested.clone().any(|other| other.id == group.id) {
                 self.closed.push(group.id.clone());
             } else {
                 self.open_to.push(group.group_name.clone());
             }
         }
-        for group in wanted.filter(|group| known.insert(&group.id)) {
+        for group in requested.filter(|group| seen_ids.insert(&group.id)) {
             self.opened.push(group.id.clone());
             self.open_to.push(group.group_name.clone());
         }
         self.opens_to_all = spec.everybody && access.open_to(stored.account) != OpenTo::Everybody;
-        let stated = stored.after(spec, OPEN_TO).concat();
+        let open_to = stored.after(spec, OPEN_TO).concat();
         self.everybody =
-            spec.everybody || OpenTo::new(&stated, self.open_to.clone()) == OpenTo::Everybody;
+            spec.everybody || OpenTo::new(&open_to, self.open_to.clone()) == OpenTo::Everybody;
         if self.everybody {
             self.open_to.clear();
         }
@@ -154,27 +149,28 @@ impl GroupChanges {
     fn compare_grants(
         &mut self,
         spec: &CheckedSpec,
-        stored: Stored<'_>,
+        stored: StoredApp<'_>,
         is_new: bool,
         access: &AppGroups,
-        named: &NamedGroups<'_>,
+        by_name: &NamedGroups<'_>,
     ) {
         let value_of = |name: &String| grant_value(&spec.name, name);
         let mut change = Change::without_values(GRANTS);
         let mut missing = BTreeMap::new();
         for grant in spec.scopes.iter().chain(&spec.roles).flatten() {
-            let groups = grant.groups.iter().map(|name| &named[name.as_str()]);
+            let groups = grant.groups.iter().map(|name| &by_name[name.as_str()]);
             missing.extend(
                 groups.map(|group| ((group.id.clone(), value_of(&grant.name)), &group.group_name)),
             );
         }
-        let [old_scopes, new_scopes] = [values(stored.account, API_SCOPE), spec.values(API_SCOPE)]
-            .map(|scopes| scopes.iter().map(value_of).collect::<BTreeSet<_>>());
+        let old_scopes: BTreeSet<_> = values(stored.account, API_SCOPE)
+            .iter()
+            .map(value_of)
+            .collect();
+        let new_scopes: BTreeSet<_> = spec.values(API_SCOPE).iter().map(value_of).collect();
         for (group, value) in access.granted(&spec.name) {
-            if missing
-                .remove(&(group.id.clone(), value.to_owned()))
-                .is_some()
-            {
+            let grant = (group.id.clone(), value.to_owned());
+            if missing.remove(&grant).is_some() {
                 continue;
             }
             let was_scope = old_scopes.contains(value);
@@ -222,18 +218,12 @@ impl GroupChanges {
             values.retain(|value| self.revoked.values().any(|revoked| revoked.contains(value)));
             !values.is_empty() && (self.closed.is_empty() || self.opened.contains(group))
         });
-        additions(&moved, names)
+        grant_updates(&moved, AttributeEdit::add, names)
     }
 
     /// Takes scopes and roles from groups.
     pub(super) fn revocations(&self, names: &Names) -> Vec<UpdateGroup> {
-        let revoke = |(group, values): (&String, &BTreeSet<_>)| {
-            update(
-                group,
-                AttributeEdit::remove(names.actual(GRANTS), values.clone()),
-            )
-        };
-        self.revoked.iter().map(revoke).collect()
+        grant_updates(&self.revoked, AttributeEdit::remove, names)
     }
 
     /// Changes who has access to the app. Additions come first, so that nobody is locked out in
@@ -249,25 +239,23 @@ impl GroupChanges {
 
     /// Gives scopes and roles to groups.
     pub(super) fn grants(&self, names: &Names) -> Vec<UpdateGroup> {
-        additions(&self.granted, names)
+        grant_updates(&self.granted, AttributeEdit::add, names)
     }
 }
 
-fn additions(granted: &GrantsByGroup, names: &Names) -> Vec<UpdateGroup> {
-    let grant = |(group, values): (&String, &BTreeSet<_>)| {
-        update(
-            group,
-            AttributeEdit::add(names.actual(GRANTS), values.clone()),
-        )
-    };
-    granted.iter().map(grant).collect()
+/// One request for each group. `edit` either adds or removes the group's values.
+fn grant_updates(
+    grants: &GrantsByGroup,
+    edit: impl Fn(&str, BTreeSet<String>) -> AttributeEdit,
+    names: &Names,
+) -> Vec<UpdateGroup> {
+    let attribute = names.actual(GRANTS);
+    grants
+        .iter()
+        .map(|(group, values)| update(group, edit(attribute, values.clone())))
+        .collect()
 }
 
 fn update(group: &str, edit: AttributeEdit) -> UpdateGroup {
-    UpdateGroup {
-        group: GroupName::meant_by(group),
-        etag: None,
-        edits: vec![edit],
-        request_id: None,
-    }
+    group_update(GroupName::meant_by(group), vec![edit])
 }

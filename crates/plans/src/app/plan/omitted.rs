@@ -2,7 +2,7 @@
 
 use quorid_api::Account;
 
-use super::{Mode, attributes::Stored};
+use super::{Mode, attributes::StoredApp};
 use crate::app::{
     attribute::{
         API_SCOPE, APP_NAME, CLIENT_KEYS_ADDRESS, KEYED_ATTRIBUTES, OPEN_TO, PUBLIC_CLIENT,
@@ -16,17 +16,17 @@ use crate::app::{
 /// Attributes that are copied from a metadata document once.
 const COPIED: [&str; 4] = [REDIRECT_URI, APP_NAME, CLIENT_KEYS_ADDRESS, PUBLIC_CLIENT];
 
-impl Stored<'_> {
+impl StoredApp<'_> {
     /// With `Mode::Whole`, resets every property that the spec omits to the default of a new app.
     /// Otherwise returns the names of the omitted properties.
-    pub(super) fn settle_omitted(
+    pub(super) fn handle_omitted(
         self,
         spec: &mut CheckedSpec,
         access: &AppGroups,
     ) -> Vec<&'static str> {
         let mut defaults = spec.clone();
         let account = &Account::default();
-        Stored { account, ..self }.add_defaults(&mut defaults);
+        StoredApp { account, ..self }.add_defaults(&mut defaults);
         if spec.requested(SAML_ENTITY).is_some() {
             defaults.set_default(SAML_STRICT, Some("true"));
         }

@@ -6,7 +6,7 @@ use quorid_saml::{
     Binding, LogoutEndpoint, RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value,
 };
 
-use super::attributes::Stored;
+use super::attributes::StoredApp;
 use crate::{
     Result,
     app::{
@@ -24,11 +24,11 @@ use crate::{
 const KEYS_MAX: usize = 4;
 
 /// Completes a spec. Returns warnings about what the app will not get.
-pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec<String>> {
+pub(super) fn complete(spec: &mut CheckedSpec, stored: StoredApp<'_>) -> Result<Vec<String>> {
     // Only new apps default to strict: one that is in use may rely on the current behavior.
     let is_new =
         spec.requested(SAML_ENTITY).is_some() && values(stored.account, SAML_ENTITY).is_empty();
-    if is_new && spec.requested(SAML_STRICT).is_none() {
+    if is_new {
         spec.set_default(SAML_STRICT, Some("true"));
     }
     let mut warnings: Vec<_> = replaced_by_preset(spec, stored).into_iter().collect();
@@ -54,16 +54,12 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec
             SAML_CONSUMER_INDEX,
             distinct(indexes.collect::<Result<_>>()?),
         );
-        let is_known = |attribute: &&RequestedAttribute| {
-            attribute.is_required && usual_value(&attribute.name, "any").is_some()
-        };
         let mut names = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
-        names.extend(
-            app.attributes
-                .iter()
-                .filter(is_known)
-                .map(|attribute| attribute.name.clone()),
-        );
+        for attribute in &app.attributes {
+            if attribute.is_required && is_well_known(&attribute.name) {
+                names.push(attribute.name.clone());
+            }
+        }
         spec.set(SAML_REQUESTED_ATTRIBUTE, distinct(names));
     }
     warnings.extend(missing_attributes(&app, spec, stored));
@@ -81,13 +77,8 @@ fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) 
     };
     spec.set(SAML_LOGOUT_URL, urls);
     let is_post = logout.binding == Binding::Post;
-    spec.set(
-        SAML_LOGOUT_POST,
-        is_post
-            .then(|| "true".to_owned())
-            .into_iter()
-            .collect::<Vec<_>>(),
-    );
+    let flag = is_post.then(|| "true".to_owned());
+    spec.set(SAML_LOGOUT_POST, flag.into_iter().collect());
     let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
     let keys = keys.iter().filter_map(|key| valid(syntax, key, "key").ok());
     let mut keys = distinct(keys.collect());
@@ -99,52 +90,56 @@ fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) 
 fn missing_attributes(
     app: &ServiceProvider,
     spec: &CheckedSpec,
-    stored: Stored<'_>,
+    stored: StoredApp<'_>,
 ) -> Vec<String> {
-    let written = stored.after(spec, SAML_ATTRIBUTE);
+    let mappings = stored.after(spec, SAML_ATTRIBUTE);
     let requested = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
     let scope = stored.after(spec, SAML_SCOPE).concat();
     let is_sent = |name: &str| {
         let is_chosen =
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
-        written.iter().any(|pair| claim_name(pair) == name)
-            || (written.is_empty() && STANDARD_CLAIMS.contains(&name))
+        mappings.iter().any(|pair| claim_name(pair) == name)
+            || (mappings.is_empty() && STANDARD_CLAIMS.contains(&name))
             || (is_chosen && usual_value(name, &scope).is_some())
     };
-    let missing = app
-        .attributes
-        .iter()
-        .filter(|attribute| !is_sent(&attribute.name));
-    let warnings = missing.map(
-        |RequestedAttribute {
-             name,
-             friendly_name,
-             is_required,
-         }| {
-            let verb = if *is_required { "requires" } else { "requests" };
-            let label = if friendly_name.is_empty() || friendly_name == name {
-                name.clone()
-            } else {
-                format!("{name} ({friendly_name})")
-            };
-            let advice = if usual_value(name, "any").is_none() {
-                "--saml-attribute".to_owned()
-            } else if usual_value(name, &scope).is_none() {
-                "--saml-scope DOMAIN".to_owned()
-            } else {
-                format!(
-                    "`quorid modify {} --add {SAML_REQUESTED_ATTRIBUTE}={name}`",
-                    spec.name
-                )
-            };
-            format!("the app {verb} the attribute {label}, but will not get it without {advice}")
-        },
-    );
-    distinct(warnings.collect())
+    let mut warnings = Vec::new();
+    for RequestedAttribute {
+        name,
+        friendly_name,
+        is_required,
+    } in &app.attributes
+    {
+        if is_sent(name) {
+            continue;
+        }
+        let verb = if *is_required { "requires" } else { "requests" };
+        let label = if friendly_name.is_empty() || friendly_name == name {
+            name.clone()
+        } else {
+            format!("{name} ({friendly_name})")
+        };
+        let advice = if !is_well_known(name) {
+            "--saml-attribute".to_owned()
+        } else if usual_value(name, &scope).is_none() {
+            "--saml-scope DOMAIN".to_owned()
+        } else {
+            let app = &spec.name;
+            format!("`quorid modify {app} --add {SAML_REQUESTED_ATTRIBUTE}={name}`")
+        };
+        warnings.push(format!(
+            "the app {verb} the attribute {label}, but will not get it without {advice}"
+        ));
+    }
+    distinct(warnings)
+}
+
+/// Whether an attribute has a default value, at least for an app with a scope.
+fn is_well_known(attribute: &str) -> bool {
+    usual_value(attribute, "any").is_some()
 }
 
 /// Warns if a preset with another tenant replaces the attributes of the previous tenant.
-fn replaced_by_preset(spec: &CheckedSpec, stored: Stored<'_>) -> Option<String> {
+fn replaced_by_preset(spec: &CheckedSpec, stored: StoredApp<'_>) -> Option<String> {
     spec.saml.preset?;
     let kept = stored.after(spec, SAML_ATTRIBUTE);
     let former = values(stored.account, SAML_ATTRIBUTE)

@@ -139,16 +139,13 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Fields<A> {
                 Some(Key::Flag {
                     attribute,
                     key,
-                    unused,
+                    unused_seed,
                 }) => {
-                    if self
-                        .flags
-                        .insert(attribute, self.map.next_value()?)
-                        .is_some()
-                    {
+                    let value = self.map.next_value()?;
+                    if self.flags.insert(attribute, value).is_some() {
                         return Err(A::Error::duplicate_field(key));
                     }
-                    seed = unused;
+                    seed = unused_seed;
                 }
             }
         }
@@ -166,7 +163,8 @@ enum Key<K, F> {
     Flag {
         attribute: AttributeNumber,
         key: &'static str,
-        unused: K,
+        /// The seed, which is needed again for the next key.
+        unused_seed: K,
     },
     Field(F),
 }
@@ -180,7 +178,7 @@ impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for KeySeed<K> {
             return Ok(Key::Flag {
                 attribute: option.attribute,
                 key: flag.key,
-                unused: self.0,
+                unused_seed: self.0,
             });
         }
         let field = self

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use quorid_directory::{AttributeSyntax, OauthSyntax, app_options::Protocols};
+use quorid_directory::app_options::Protocols;
 use quorid_presets::SamlPreset;
 use quorid_saml::ServiceProvider;
 
-use super::{AppSpec, distinct, valid};
+use super::{AppSpec, as_list, push_checked};
 use crate::{
     Error, Files, Result,
     app::attribute::{SAML_ATTRIBUTE, SAML_ENTITY, SAML_KEY, SAML_RELAY_STATE, SAML_SCOPE},
@@ -55,39 +55,14 @@ impl AppSpec {
             self.redirect_uris.extend_from_slice(&app.consumers);
             spec.metadata = Some(app);
         }
-        let wanted = [
-            (
-                SAML_ENTITY,
-                AttributeSyntax::Oauth(OauthSyntax::ClientId),
-                entity.map(|entity| vec![entity]),
-            ),
-            (
-                SAML_ATTRIBUTE,
-                AttributeSyntax::Oauth(OauthSyntax::SamlAttribute),
-                attributes,
-            ),
-            (
-                SAML_KEY,
-                AttributeSyntax::Line { bytes_max: 16 },
-                self.saml_key.take().map(|key| vec![key]),
-            ),
-            (
-                SAML_SCOPE,
-                AttributeSyntax::Oauth(OauthSyntax::SamlScope),
-                self.saml_scope.take().map(|scope| vec![scope]),
-            ),
-            (
-                SAML_RELAY_STATE,
-                AttributeSyntax::Line { bytes_max: 2048 },
-                self.saml_relay_state.take().map(|state| vec![state]),
-            ),
-        ];
-        for (attribute, syntax, texts) in wanted {
-            if let Some(texts) = texts {
-                let values = texts.iter().map(|text| valid(syntax, text, attribute));
-                spec.attributes
-                    .push((attribute, distinct(values.collect::<Result<_, _>>()?)));
-            }
+        for (attribute, texts) in [
+            (SAML_ENTITY, as_list(entity)),
+            (SAML_ATTRIBUTE, attributes),
+            (SAML_KEY, as_list(self.saml_key.take())),
+            (SAML_SCOPE, as_list(self.saml_scope.take())),
+            (SAML_RELAY_STATE, as_list(self.saml_relay_state.take())),
+        ] {
+            push_checked(&mut spec.attributes, attribute, texts)?;
         }
         spec.attributes.extend(
             self.flags

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorid_directory::{AttributeSyntax, OauthSyntax, Schema, grant_value};
 use serde::{Deserialize as _, Deserializer, Serializer};
 
-use super::{AppSpec, distinct, valid};
+use super::{AppSpec, as_list, push_checked, valid};
 use crate::{
     Error, Result,
     app::attribute::{
@@ -38,35 +38,24 @@ impl AppSpec {
         let scopes = self.scopes.as_ref();
         let scopes = scopes.map(|all| all.iter().map(|scope| scope.name.clone()).collect());
         let mut attributes = Vec::new();
-        for (attribute, values) in [
-            (API_ADDRESS, self.api.clone().map(|address| vec![address])),
+        let access_lifetime = self.access_token_lifetime.take();
+        let refresh_lifetime = self.refresh_token_lifetime.take();
+        for (attribute, texts) in [
+            (API_ADDRESS, as_list(self.api.clone())),
             (API_SCOPE, scopes),
             (CLAIM, self.claims.take()),
             (STAFF_CLAIM, self.staff_claims.take()),
             (MAPPED_CLAIM, self.mapped_claims.take()),
-            (
-                ACCESS_TOKEN_LIFETIME,
-                self.access_token_lifetime.take().map(|time| vec![time]),
-            ),
-            (
-                REFRESH_TOKEN_LIFETIME,
-                self.refresh_token_lifetime.take().map(|time| vec![time]),
-            ),
+            (ACCESS_TOKEN_LIFETIME, as_list(access_lifetime)),
+            (REFRESH_TOKEN_LIFETIME, as_list(refresh_lifetime)),
             (GROUP_FILTER, self.group_filter.take()),
-            (SUBJECT, self.subject.take().map(|subject| vec![subject])),
+            (SUBJECT, as_list(self.subject.take())),
             (CLIENT_ALIAS, self.aliases(name)),
             (CLIENT_FLOW, self.flows.take()),
-            (
-                CLIENT_KEYS_ADDRESS,
-                self.keys_url.take().map(|url| vec![url]),
-            ),
+            (CLIENT_KEYS_ADDRESS, as_list(self.keys_url.take())),
             (WORKLOAD, self.workloads.take()),
         ] {
-            let Some(values) = values else { continue };
-            let checked = values
-                .iter()
-                .map(|text| valid(syntax_of(attribute), text, attribute));
-            attributes.push((attribute, distinct(checked.collect::<Result<_, _>>()?)));
+            push_checked(&mut attributes, attribute, texts)?;
         }
         check_claim_names(&attributes)?;
         Ok(attributes)
@@ -87,10 +76,8 @@ fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
         .iter()
         .filter(|(name, _)| [CLAIM, STAFF_CLAIM].contains(name));
     let mut names = Vec::new();
-    for name in claims
-        .flat_map(|(_, all)| all)
-        .map(|claim| claim_name(claim))
-    {
+    for claim in claims.flat_map(|(_, values)| values) {
+        let name = claim_name(claim);
         if names.contains(&name) {
             let why = format!("the claim `{name}` is given twice");
             return Err(Error::invalid(why));
@@ -119,12 +106,8 @@ pub(super) fn write_claim_table<S: Serializer>(
     claims: &Option<Vec<String>>,
     file: S,
 ) -> Result<S::Ok, S::Error> {
-    file.collect_map(
-        claims
-            .iter()
-            .flatten()
-            .filter_map(|claim| claim.split_once('=')),
-    )
+    let claims = claims.iter().flatten();
+    file.collect_map(claims.filter_map(|claim| claim.split_once('=')))
 }
 
 /// The syntax of the built-in attribute with this name.

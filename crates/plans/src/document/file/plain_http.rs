@@ -23,21 +23,14 @@ impl Document {
             return Ok(());
         }
         let names = Names::read(client, Read::Linearizable).await?;
+        let targets = &self.receiver;
         for Entry { value: app, .. } in &mut self.app {
-            if needs_flag(
-                &app.name,
-                &app.redirect_uris,
-                &self.receiver,
-                &names,
-                client,
-            )
-            .await?
-            {
+            if needs_flag(&app.name, &app.redirect_uris, targets, &names, client).await? {
                 app.flags.set_default(ALLOWS_PLAIN_HTTP, true);
             }
         }
         for Entry { value: service, .. } in &mut self.service {
-            if needs_flag(&service.name, &[], &self.receiver, &names, client).await? {
+            if needs_flag(&service.name, &[], targets, &names, client).await? {
                 let name = names.by_number(ALLOWS_PLAIN_HTTP).to_owned();
                 service.attributes.entry(name).or_insert(Values::Flag(true));
             }
@@ -63,12 +56,8 @@ async fn needs_flag(
         if target.app == name {
             urls.extend(target.scim.iter().map(|url| (SCIM_ADDRESS, url)));
             urls.extend(target.webhook.iter().map(|url| (WEBHOOK_ADDRESS, url)));
-            urls.extend(
-                target
-                    .token_address
-                    .iter()
-                    .map(|url| (SCIM_TOKEN_ADDRESS, url)),
-            );
+            let token_url = target.token_address.as_ref();
+            urls.extend(token_url.map(|url| (SCIM_TOKEN_ADDRESS, url)));
         }
     }
     urls.retain(|(_, url)| is_plain_http(url));

@@ -14,7 +14,6 @@ pub struct SsoEntry {
     /// Address of the servers for browsers and apps. A file replaces only its former_issuer.
     pub issuer: Option<String>,
     /// The issuer that this one replaces. All apps must get the new one, and passkeys do not work at another host.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub former_issuer: Option<String>,
     /// Name of the organisation on the login page.
     pub name: Option<String>,
@@ -26,25 +25,19 @@ pub struct SsoEntry {
     #[serde(skip)]
     pub image: Option<Vec<u8>>,
     /// File with the logo for dark pages.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub dark_logo: Option<PathBuf>,
     /// The content of `dark_logo`.
     #[serde(skip)]
     pub dark_image: Option<Vec<u8>>,
     /// Where people get help: a mail address, a URL or a line of text.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub help_contact: Option<String>,
     /// URL of the privacy policy.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub privacy_url: Option<String>,
     /// URL of the terms of use.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub terms_url: Option<String>,
     /// URL of the legal notice.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub imprint_url: Option<String>,
     /// A paragraph in invitations.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub invitation_text: Option<String>,
 }
 
@@ -71,25 +64,18 @@ pub struct MailEntry {
     /// Sender of mails.
     pub from: String,
     /// starttls, implicit, or none for a relay on the same machine. The default is starttls.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<String>,
     /// User name for the login.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// File with the password or the client secret. Without one, the stored secret stays.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_file: Option<PathBuf>,
     /// Token endpoint for a login by XOAUTH2.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub token_address: Option<String>,
     /// Client id at that endpoint.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub client_id: Option<String>,
     /// Scopes to ask that endpoint for.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<String>,
     /// The default is 600.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub invitations_per_minute: Option<u32>,
     /// The content of `secret_file`.
     #[serde(skip)]
@@ -108,28 +94,20 @@ pub struct BackupsEntry {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<String>,
     /// The default is a day.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub every_minutes: Option<u32>,
     /// Number of backups that each place keeps. The default is 7.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub keep: Option<u32>,
     /// Endpoint, bucket and folder, such as `https://s3.example.org/backups/quorid`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket: Option<String>,
     /// The default is us-east-1.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
     /// Id of the access key.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub access_key: Option<String>,
     /// Use temporary credentials instead of an access key: instance or web-identity.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// Whether the host in the URL names the bucket. Amazon's hosts are recognized without this.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub virtual_hosted: Option<bool>,
     /// File with the secret of the access key. Without one, the stored secret stays.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_file: Option<PathBuf>,
     /// The content of `secret_file`.
     #[serde(skip)]

@@ -6,18 +6,15 @@ use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName};
 use quorid_directory::{GRANTS, SOURCE_ID, grant_value};
 use quorid_formats::keycloak::Group;
 
-use super::{
-    Migration,
-    matching::{Match, State},
-    values::Wanted,
-};
+use super::{Migration, matching::Match, values::Spec};
 use crate::{
     Change, Result,
     document::{
-        directory::{Kind, Stored, key},
+        directory::{Kind, Stored},
         members::CurrentMembers,
     },
     members::change_members,
+    names::name_key,
 };
 
 /// Baseline key for a member's id at the source.
@@ -48,7 +45,7 @@ impl Migration<'_> {
     /// The members whose records have not failed.
     fn valid_members<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = Member<'a>> {
         self.all_members(group)
-            .filter(|member| !matches!(member.matched.state, State::Skipped(_)))
+            .filter(|member| !member.matched.is_skipped())
     }
 
     /// Removes the members that an earlier run has added and the source no longer has. Returns
@@ -59,7 +56,7 @@ impl Migration<'_> {
         stored: Option<&Stored>,
         client: &Client,
     ) -> Result<MemberChanges> {
-        let wanted: Vec<_> = group
+        let source_members: Vec<_> = group
             .into_iter()
             .flat_map(|group| self.valid_members(group))
             .collect();
@@ -80,11 +77,8 @@ impl Migration<'_> {
                     Some(previous) => previous.has(MEMBER, self.directory.text(member, SOURCE_ID)),
                     None => kind == Kind::Group && self.owns(member),
                 };
-                if was_added
-                    && wanted
-                        .iter()
-                        .all(|wanted| wanted.matched.id() != Some(&member.id))
-                {
+                let is_member = |other: &Member<'_>| other.matched.id() == Some(&member.id);
+                if was_added && !source_members.iter().any(is_member) {
                     changes.remove.push(member_name(kind, &member.name));
                 }
             }
@@ -93,16 +87,12 @@ impl Migration<'_> {
             }
         }
         let mut seen = BTreeSet::new();
-        let missing = wanted.iter().filter(|member| {
-            member
-                .matched
-                .id()
-                .is_none_or(|id| !current_ids.contains(id))
-                && seen.insert((member.kind, key(&member.matched.name)))
-        });
-        changes
-            .add
-            .extend(missing.map(|member| member_name(member.kind, &member.matched.name)));
+        for Member { kind, matched, .. } in source_members {
+            let is_current = matched.id().is_some_and(|id| current_ids.contains(id));
+            if !is_current && seen.insert((kind, name_key(&matched.name))) {
+                changes.add.push(member_name(kind, &matched.name));
+            }
+        }
         Ok(changes)
     }
 
@@ -117,23 +107,21 @@ impl Migration<'_> {
             self.baseline(stored)
                 .unwrap_or_else(|| self.legacy_grants(stored))
         });
-        let mut wanted = Wanted::new(Kind::Group, &matched.name, &source.record);
-        let grants = source
-            .grants
-            .iter()
-            .map(|(index, role)| (&self.clients[*index], role));
-        let grants = grants.filter(|(app, _)| !matches!(app.state, State::Skipped(_)));
-        wanted.values.insert(
-            GRANTS,
-            grants
-                .map(|(app, role)| grant_value(&app.name, role))
-                .collect(),
-        );
+        let mut spec = Spec::new(Kind::Group, &matched.name, &source.record);
+        let mut grants = Vec::new();
+        for (index, role) in &source.grants {
+            let app = &self.clients[*index];
+            if !app.is_skipped() {
+                grants.push(grant_value(&app.name, role));
+            }
+        }
+        spec.values.insert(GRANTS, grants);
         // Record members whose import failed too, so that a later run can remove them.
-        self.all_members(source)
-            .for_each(|member| wanted.facts.add(MEMBER, member.source_id));
-        let object = self.merged(wanted, stored, &previous.unwrap_or_default())?;
-        self.send(&object, stored, client, false).await
+        for member in self.all_members(source) {
+            spec.facts.add(MEMBER, member.source_id);
+        }
+        let object = self.merged(spec, stored, &previous.unwrap_or_default())?;
+        self.send(&object, stored, client).await
     }
 
     /// Filters `missing` to the members whose records have not failed in the meantime.

@@ -5,13 +5,14 @@ use std::collections::{BTreeSet, HashMap};
 use quorid_directory::{GROUP_PATH, KEYCLOAK_SOURCE, MIGRATED_VALUES, PROVIDER_ISSUER, SOURCE_ID};
 use quorid_formats::keycloak::{Group, Record, numbered};
 
-use super::{GONE, NAME, baseline::Baseline};
+use super::{NAME, ORPHANED, Section, baseline::Baseline};
 use crate::{
     Error,
     document::{
-        directory::{Deleted, Directory, Kind, Stored, key},
+        directory::{Deleted, Directory, Kind, Stored},
         object::Object,
     },
+    names::name_key,
 };
 
 /// The directory object that a record maps to.
@@ -32,6 +33,14 @@ pub(super) enum State {
 }
 
 impl Match {
+    pub(super) fn is_skipped(&self) -> bool {
+        matches!(self.state, State::Skipped(_))
+    }
+
+    /// Refers to the object in requests, also if this run creates it.
+    pub(super) fn id_or_name(&self) -> &str {
+        self.id().unwrap_or(&self.name)
+    }
     pub(super) fn id(&self) -> Option<&str> {
         match &self.state {
             State::Stored(id) => Some(id),
@@ -43,8 +52,8 @@ impl Match {
 pub(super) struct Matcher<'a> {
     owner: &'a str,
     directory: &'a Directory,
-    /// The objects of this migration by their ids at the source, each with whether it is deleted.
-    by_source: HashMap<(Kind, &'a str), (&'a Stored, bool)>,
+    /// The objects of this migration by their ids at the source, including deleted ones.
+    by_source: HashMap<(Kind, &'a str), &'a Stored>,
     /// Normalized names that are already in use.
     taken: BTreeSet<(Kind, String)>,
     /// Source ids that were already matched.
@@ -55,34 +64,27 @@ pub(super) struct Matcher<'a> {
 
 impl<'a> Matcher<'a> {
     pub(super) fn new(owner: &'a str, directory: &'a Directory, deleted: &'a [Deleted]) -> Self {
-        let deleted = deleted
-            .iter()
-            .map(|deleted| (deleted.kind, &deleted.stored, true));
+        let deleted = deleted.iter().map(|object| (object.kind, &object.stored));
         let present = directory
             .objects
             .iter()
-            .map(|((kind, _), stored)| (*kind, stored, false));
-        let all = deleted.chain(present);
-        // Include objects that a file has taken over. Exclude those of other realms, whose ids may
-        // collide.
-        let own = all.clone().filter(|(_, stored, _)| {
+            .map(|((kind, _), stored)| (*kind, stored));
+        let mut by_source = HashMap::new();
+        let mut taken = BTreeSet::new();
+        for (kind, stored) in deleted.chain(present) {
+            taken.insert((kind, name_key(&stored.name)));
+            // Include objects that a file has taken over. Exclude those of other realms, whose ids
+            // may collide.
             let current_owner = directory.owner(stored);
-            current_owner == owner || !current_owner.starts_with(KEYCLOAK_SOURCE)
-        });
+            if current_owner == owner || !current_owner.starts_with(KEYCLOAK_SOURCE) {
+                by_source.insert((kind, directory.text(stored, SOURCE_ID)), stored);
+            }
+        }
         Self {
             owner,
             directory,
-            by_source: own
-                .map(|(kind, stored, is_deleted)| {
-                    (
-                        (kind, directory.text(stored, SOURCE_ID)),
-                        (stored, is_deleted),
-                    )
-                })
-                .collect(),
-            taken: all
-                .map(|(kind, stored, _)| (kind, key(&stored.name)))
-                .collect(),
+            by_source,
+            taken,
             seen: BTreeSet::new(),
             ambiguous: BTreeSet::new(),
         }
@@ -97,11 +99,13 @@ impl<'a> Matcher<'a> {
             .filter(|record| self.directory.get(Kind::Group, &record.name).is_none());
         self.ambiguous = new
             .filter(|record| !record.values(GROUP_PATH).is_empty())
-            .map(|record| key(&record.source_name))
+            .map(|record| name_key(&record.source_name))
             .collect();
     }
 
-    pub(super) fn find(&mut self, kind: Kind, record: &Record, is_provider: bool) -> Match {
+    pub(super) fn find(&mut self, section: Section, record: &Record) -> Match {
+        let kind = section.kind();
+        let is_provider = section == Section::Providers;
         let skipped = |error| Match {
             name: record.name.clone(),
             state: State::Skipped(error),
@@ -112,17 +116,12 @@ impl<'a> Matcher<'a> {
         let directory = self.directory;
         let same_name = directory.get(kind, &record.name);
         // Versions before 0.4 stored no ids, and an admin can hand an object to the migration.
-        let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&key(&record.name));
+        let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&name_key(&record.name));
         let without_source_id = same_name
             .filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
-        let matched = self
-            .by_source
-            .get(&(kind, record.source_id.as_str()))
-            .copied();
-        let matched = matched.or(without_source_id
-            .or(same_name.filter(|stored| directory.owner(stored) != self.owner))
-            .map(|stored| (stored, false)));
-        let Some((stored, is_deleted)) = matched else {
+        let of_other_owner = same_name.filter(|stored| directory.owner(stored) != self.owner);
+        let by_id = self.by_source.get(&(kind, record.source_id.as_str()));
+        let Some(stored) = by_id.copied().or(without_source_id).or(of_other_owner) else {
             return Match {
                 name: self.free_name(kind, record),
                 state: State::New,
@@ -140,17 +139,16 @@ impl<'a> Matcher<'a> {
         }
         let baseline_text = directory.text(stored, MIGRATED_VALUES);
         let baseline = Baseline::parse(baseline_text);
-        if is_deleted && !baseline.has(GONE, "") {
-            return skipped(Error::input("it was deleted in Quorid").hint(format!(
-                "quorid restore or quorid purge for `{}`",
-                stored.name
-            )));
+        let is_deleted = directory.by_id(&stored.id).is_none();
+        if is_deleted && !baseline.has(ORPHANED, "") {
+            let hint = format!("quorid restore or quorid purge for `{}`", stored.name);
+            return skipped(Error::input("it was deleted in Quorid").hint(hint));
         }
         // Never rename a provider: users' links refer to it by name.
         let is_renamed = !is_provider
             && !baseline_text.is_empty()
             && !baseline.has(NAME, &record.source_name)
-            && key(&stored.name) != key(&record.name);
+            && name_key(&stored.name) != name_key(&record.name);
         Match {
             name: if is_renamed {
                 self.free_name(kind, record)
@@ -166,7 +164,7 @@ impl<'a> Matcher<'a> {
     }
 
     fn free_name(&mut self, kind: Kind, record: &Record) -> String {
-        let is_free = |name: &String| self.taken.insert((kind, key(name)));
+        let is_free = |name: &String| self.taken.insert((kind, name_key(name)));
         let free = match kind {
             Kind::Group => numbered(&record.name).find(is_free),
             Kind::Service => {

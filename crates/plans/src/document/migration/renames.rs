@@ -1,6 +1,6 @@
 //! Removes the old client ids of renamed clients, so that the ids stop working and can be reused.
 
-use quorid_api::{AccountName, AttributeEdit, Client, UpdateAccount};
+use quorid_api::{AccountName, AttributeEdit, Client};
 use quorid_directory::{CLIENT_ALIAS, GRANTS, LOGIN_NAME, SAML_ENTITY};
 
 use super::{Migration, NAME, values::Values};
@@ -11,6 +11,7 @@ use crate::{
         directory::{Kind, Stored},
     },
     names::usual_name,
+    requests::account_update,
     reserved,
 };
 
@@ -42,13 +43,8 @@ impl Migration<'_> {
             self.release_client_ids(stored, client).await?;
             if old != new {
                 self.move_grants(&old, &new, client).await?;
-                let change = UpdateAccount {
-                    edits: vec![AttributeEdit::replace(
-                        usual_name(LOGIN_NAME),
-                        [new.clone()],
-                    )],
-                    ..UpdateAccount::of(AccountName::meant_by(&stored.id))
-                };
+                let edit = AttributeEdit::replace(usual_name(LOGIN_NAME), [new.clone()]);
+                let change = account_update(AccountName::meant_by(&stored.id), vec![edit]);
                 client.update_account(change).await?;
                 reserved::free(client, &old).await?;
             }
@@ -56,12 +52,8 @@ impl Migration<'_> {
         }
         let change = (old != new)
             .then(|| Change::between(usual_name(LOGIN_NAME), &[old], std::slice::from_ref(&new)));
-        Ok(Difference::new(
-            Kind::Service.label(),
-            &new,
-            false,
-            change.into_iter().collect::<Vec<_>>(),
-        ))
+        let changes = change.into_iter().collect();
+        Ok(Difference::changed(Kind::Service.label(), &new, changes))
     }
 
     /// Removes the additional client ids that a run has set.
@@ -74,9 +66,7 @@ impl Migration<'_> {
             values.insert(attribute, kept);
         }
         let object = self.object(Kind::Service, &stored.name, values, &next_baseline)?;
-        self.send(&object, Some(stored), client, false)
-            .await
-            .map(drop)
+        self.send(&object, Some(stored), client).await.map(drop)
     }
 
     /// Updates grants, which refer to a client by username. Grants added by an admin are renamed.
@@ -98,7 +88,7 @@ impl Migration<'_> {
                 });
             let values = Values::from([(GRANTS, moved.collect())]);
             let object = self.object(Kind::Group, &group.name, values, &next_baseline)?;
-            self.send(&object, Some(group), client, false).await?;
+            self.send(&object, Some(group), client).await?;
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use quorid_directory::{
 };
 use quorid_formats::keycloak::{self, Provider, Secret};
 
-use super::{Migration, NAME, baseline::Baseline, matching::Match, values::Wanted};
+use super::{Migration, NAME, baseline::Baseline, matching::Match, values::Spec};
 use crate::{
     Change, Result,
     document::{
@@ -17,7 +17,7 @@ use crate::{
         providers::ProviderUpdate,
         secrets::Secrets,
     },
-    names::usual_name,
+    names::{builtin_row, usual_name},
 };
 
 /// Baseline key for the expiry of the client secret.
@@ -41,15 +41,13 @@ impl Migration<'_> {
             self.baseline(stored)
                 .unwrap_or_else(|| self.legacy_baseline(source, stored))
         });
-        let mut wanted = Wanted::new(Kind::Service, name, &source.record);
-        wanted.values.extend(
-            source
-                .alias
-                .iter()
-                .filter(|alias| *alias != name)
-                .map(|alias| (CLIENT_ALIAS, vec![alias.clone()])),
-        );
-        wanted.close(source, &mut previous);
+        let mut spec = Spec::new(Kind::Service, name, &source.record);
+        if let Some(alias) = &source.alias
+            && alias != name
+        {
+            spec.values.insert(CLIENT_ALIAS, vec![alias.clone()]);
+        }
+        spec.apply_restrictions(source, &mut previous);
         let was_disabled = stored.is_some_and(|stored| self.directory.is_set(stored, DISABLED));
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
@@ -61,42 +59,34 @@ impl Migration<'_> {
             });
         }
         if let Some(stored) = stored.filter(|stored| self.baseline(stored).is_none()) {
-            let is_kept = |uri: &&String| {
-                !previous.has(usual_name(REDIRECT_URI), uri)
+            for uri in self.directory.values(stored, REDIRECT_URI) {
+                if !previous.has(usual_name(REDIRECT_URI), uri)
                     && !source.record.values(REDIRECT_URI).contains(uri)
-            };
-            let kept = self
-                .directory
-                .values(stored, REDIRECT_URI)
-                .iter()
-                .filter(is_kept);
-            warnings.extend(kept.map(|uri| {
-                format!("keeps the redirect URI `{uri}`, which Keycloak does not list")
-            }));
+                {
+                    warnings.push(format!(
+                        "keeps the redirect URI `{uri}`, which Keycloak does not list"
+                    ));
+                }
+            }
         }
         let secret = match &source.secret {
             Secret::Known(text, _) => Some(Password::from(text.as_str())),
             Secret::None | Secret::Hidden => None,
         };
         let mut secrets = Secrets::read(client, stored, secret.as_ref()).await?;
-        let lifetime_s = self.plan_secret(
-            source,
-            &mut secrets,
-            (&previous, &mut wanted.facts),
-            name,
-            warnings,
-        );
-        let mut object = self.merged(wanted, stored, &previous)?;
+        if let Secret::Known(_, expiry_s) = &source.secret {
+            let expiry = expiry_s.unwrap_or_default().to_string();
+            spec.facts.add(SECRET_EXPIRY, &expiry);
+        }
+        let lifetime_s = self.plan_secret(source, &mut secrets, &previous, name, warnings);
+        let mut object = self.merged(spec, stored, &previous)?;
         // Keycloak admits every user of the realm. Later runs leave the access to the admins.
         if stored.is_none()
             && source.has_logins
             && self.options.level >= FeatureLevel::SAFE_DEFAULTS
         {
-            let open_to = self.directory.schema.by_number(OPEN_TO);
-            object.set(
-                open_to.expect("the attribute is built in"),
-                &[EVERYBODY.to_owned()],
-            )?;
+            let open_to = builtin_row(&self.directory.schema, OPEN_TO);
+            object.set(open_to, &[EVERYBODY.to_owned()])?;
         }
         // A revocation changes the etag.
         let reloaded: Directory;
@@ -106,15 +96,14 @@ impl Migration<'_> {
             reloaded = Directory::read(client).await?;
             stored = matched.id().and_then(|id| reloaded.by_id(id));
         }
-        let mut changes = self
-            .send(
-                &object,
-                stored,
-                client,
-                self.waits_for_deletion(source) || self.has_renames(),
-            )
-            .await?;
-        changes.extend((!secrets.are_equal()).then(|| Change::without_values("secret")));
+        // A dry run cannot validate a client that depends on a deletion or a rename.
+        let depends_on_earlier_step = self.waits_for_deletion(source) || self.has_renames();
+        let mut changes = if client.is_dry_run() && depends_on_earlier_step {
+            self.describe(&object, stored)
+        } else {
+            self.send(&object, stored, client).await?
+        };
+        changes.extend((!secrets.is_up_to_date()).then(|| Change::without_values("secret")));
         if !client.is_dry_run()
             && let Some(mut request) = secrets.addition(name, secret.as_ref())
         {
@@ -131,16 +120,14 @@ impl Migration<'_> {
         &self,
         source: &keycloak::Client,
         secrets: &mut Secrets,
-        (previous, next): (&Baseline, &mut Baseline),
+        previous: &Baseline,
         name: &str,
         warnings: &mut Vec<String>,
     ) -> u64 {
-        if let Secret::Known(_, expiry_s) = &source.secret {
-            next.add(SECRET_EXPIRY, &expiry_s.unwrap_or_default().to_string());
-        }
+        // An admin has replaced the migrated secret with a generated one.
         let is_replaced = !secrets.generated.is_empty()
             && secrets.outdated.is_empty()
-            && secrets.present.is_none();
+            && secrets.current.is_none();
         let (text, expiry_s) = match &source.secret {
             Secret::Known(text, expiry_s) if !is_replaced => (text, *expiry_s),
             Secret::None => return 0,
@@ -149,19 +136,15 @@ impl Migration<'_> {
                 return 0;
             }
         };
-        let now_s = self
-            .options
-            .now
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default()
-            .as_secs();
-        let was_accepted = secrets.present.is_some();
+        let unix_time = self.options.now.duration_since(UNIX_EPOCH);
+        let now_s = unix_time.unwrap_or_default().as_secs();
+        let was_accepted = secrets.current.is_some();
         let expiry = expiry_s.unwrap_or_default().to_string();
         let has_expired = expiry_s.is_some_and(|expiry_s| expiry_s <= now_s);
         let expiry_changed = !previous.has(SECRET_EXPIRY, &expiry)
             && (expiry_s.is_some() || previous.has(NAME, &source.record.source_name));
         if has_expired || expiry_changed {
-            secrets.outdated.extend(secrets.present.take());
+            secrets.outdated.extend(secrets.current.take());
             secrets.is_missing = !has_expired;
         }
         if has_expired {
@@ -191,18 +174,18 @@ impl Migration<'_> {
         matched: &Match,
         client: &Client,
     ) -> Result<Vec<Change>> {
-        let present = client.providers(Some(&matched.name)).await?.pop();
+        let current = client.providers(Some(&matched.name)).await?.pop();
         let mut settings = source.settings.clone();
         settings.name.clone_from(&matched.name);
         let stored = self.stored(matched);
         let previous = stored.and_then(|stored| self.baseline(stored));
-        let mut wanted = Wanted::new(Kind::Service, &matched.name, &source.record);
+        let mut spec = Spec::new(Kind::Service, &matched.name, &source.record);
         let admission = format!("{} {}", settings.issuer, settings.admits.join(" "));
-        wanted.facts.add(ADMISSION, &admission);
+        spec.facts.add(ADMISSION, &admission);
         let is_unchanged = previous
             .as_ref()
             .is_none_or(|previous| previous.has(ADMISSION, &admission));
-        let kept = present
+        let kept = current
             .as_ref()
             .and_then(|provider| provider.settings.clone());
         let kept = kept.filter(|kept| kept.client_id == settings.client_id && is_unchanged);
@@ -210,22 +193,22 @@ impl Migration<'_> {
             secret: Some(Password::from(source.secret.as_str())),
             ..kept.unwrap_or(settings).into()
         };
-        let saving = ProviderUpdate::new(&entry, present.as_ref())?;
-        let mut changes = saving
+        let update = ProviderUpdate::new(&entry, current.as_ref())?;
+        let mut changes = update
             .as_ref()
-            .map(|saving| saving.changes.clone())
+            .map(|update| update.changes.clone())
             .unwrap_or_default();
-        let saved: Directory;
+        let reloaded: Directory;
         let mut stored: Option<&Stored> = stored;
         if !client.is_dry_run()
-            && let Some(saving) = saving
+            && let Some(update) = update
         {
-            saving.send(client).await?;
-            saved = Directory::read(client).await?;
-            stored = saved.get(Kind::Service, &matched.name);
+            update.send(client).await?;
+            reloaded = Directory::read(client).await?;
+            stored = reloaded.get(Kind::Service, &matched.name);
         }
-        let object = self.merged(wanted, stored, &previous.unwrap_or_default())?;
-        changes.extend(self.send(&object, stored, client, false).await?);
+        let object = self.merged(spec, stored, &previous.unwrap_or_default())?;
+        changes.extend(self.send(&object, stored, client).await?);
         Ok(changes)
     }
 }

@@ -9,14 +9,15 @@ use quorid_directory::{
 };
 use quorid_formats::keycloak::{Client, Record};
 
-use super::{GONE, Migration, NAME, baseline::Baseline};
+use super::{Migration, NAME, ORPHANED, baseline::Baseline};
 use crate::{
     Result,
     document::{
         directory::{Kind, Stored},
         object::Object,
     },
-    names::usual_name,
+    entry::non_default,
+    names::{builtin_row, usual_name},
 };
 
 /// Baseline key for a restriction that caused a client to be disabled.
@@ -25,7 +26,7 @@ const RESTRICTION: &str = "restriction";
 pub(super) type Values = BTreeMap<AttributeNumber, Vec<String>>;
 
 /// An object as the source has it now.
-pub(super) struct Wanted<'a> {
+pub(super) struct Spec<'a> {
     pub(super) kind: Kind,
     pub(super) name: &'a str,
     pub(super) record: &'a Record,
@@ -34,7 +35,7 @@ pub(super) struct Wanted<'a> {
     pub(super) facts: Baseline,
 }
 
-impl<'a> Wanted<'a> {
+impl<'a> Spec<'a> {
     pub(super) fn new(kind: Kind, name: &'a str, record: &'a Record) -> Self {
         let mut facts = Baseline::default();
         facts.add(NAME, &record.source_name);
@@ -49,7 +50,7 @@ impl<'a> Wanted<'a> {
 
     /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an admin
     /// who has enabled it.
-    pub(super) fn close(&mut self, client: &Client, previous: &mut Baseline) {
+    pub(super) fn apply_restrictions(&mut self, client: &Client, previous: &mut Baseline) {
         let disabled = client.is_disabled.then(|| "disabled".to_owned());
         let restrictions = client
             .restrictions
@@ -113,25 +114,20 @@ impl Migration<'_> {
     /// The object with the merged values, and with the baseline for the next run.
     pub(super) fn merged(
         &self,
-        wanted: Wanted<'_>,
+        spec: Spec<'_>,
         stored: Option<&Stored>,
         previous: &Baseline,
     ) -> Result<Object> {
-        let Wanted {
-            kind,
-            name,
-            record,
-            values,
-            facts: mut next,
-        } = wanted;
-        let mut merged = self.merge(&values, stored, previous);
-        for (attribute, values) in &values {
-            values
-                .iter()
-                .for_each(|value| next.add(usual_name(*attribute), value));
+        let Spec { kind, name, .. } = spec;
+        let mut merged = self.merge(&spec.values, stored, previous);
+        let mut next = spec.facts;
+        for (attribute, values) in &spec.values {
+            for value in values {
+                next.add(usual_name(*attribute), value);
+            }
         }
         merged.insert(MANAGED_BY, vec![self.owner.to_owned()]);
-        merged.insert(SOURCE_ID, vec![record.source_id.clone()]);
+        merged.insert(SOURCE_ID, vec![spec.record.source_id.clone()]);
         if kind == Kind::Group && stored.is_some_and(|stored| stored.name != name) {
             merged.insert(GROUP_NAME, vec![name.to_owned()]);
         }
@@ -141,17 +137,15 @@ impl Migration<'_> {
     /// Deactivates an object that the source no longer has, or that the run cannot update. A
     /// service is disabled, and a group loses the values that grant something. The next run that
     /// imports its record undoes this.
-    pub(super) fn deactivated(
-        &self,
-        kind: Kind,
-        stored: &Stored,
-        released_values: Values,
-        is_gone: bool,
-    ) -> Result<Object> {
+    pub(super) fn deactivated(&self, kind: Kind, stored: &Stored) -> Result<Object> {
         let mut next = self
             .baseline(stored)
             .unwrap_or_else(|| self.legacy_grants(stored));
-        let mut values = released_values;
+        let mut values = Values::new();
+        let is_orphan = self.orphans.iter().any(|(_, id)| *id == stored.id);
+        if is_orphan {
+            values = self.released_values(stored);
+        }
         if kind == Kind::Group {
             values.extend(self.merge(&Values::new(), Some(stored), &next));
             values.remove(&NEEDS_SECOND_FACTOR);
@@ -160,20 +154,14 @@ impl Migration<'_> {
             next.add(usual_name(DISABLED), "true");
         }
         for (attribute, kept) in &values {
-            if *attribute == DISABLED {
-                continue;
-            }
-            let lost = self
-                .directory
-                .values(stored, *attribute)
-                .iter()
-                .filter(|value| !kept.contains(value));
-            for value in lost {
-                next.remove(usual_name(*attribute), value);
+            for value in self.directory.values(stored, *attribute) {
+                if *attribute != DISABLED && !kept.contains(value) {
+                    next.remove(usual_name(*attribute), value);
+                }
             }
         }
-        if is_gone {
-            next.add(GONE, "");
+        if is_orphan {
+            next.add(ORPHANED, "");
         }
         self.object(kind, &stored.name, values, &next)
     }
@@ -182,13 +170,13 @@ impl Migration<'_> {
     fn merge(&self, source: &Values, stored: Option<&Stored>, previous: &Baseline) -> Values {
         let mut merged = Values::new();
         for row in Schema::builtin().rows() {
-            let wanted = source.get(&row.number).map_or(&[][..], Vec::as_slice);
+            let from_source = source.get(&row.number).map_or(&[][..], Vec::as_slice);
             let current =
                 stored.map_or(&[][..], |stored| self.directory.values(stored, row.number));
-            let mut values = previous.merge(&row.name, wanted, current, row.values_max == 1);
+            let mut values = previous.merge(&row.name, from_source, current, row.values_max == 1);
             // An empty list would allow all flows.
             if row.number == CLIENT_FLOW && values.is_empty() && !current.is_empty() {
-                values = wanted.to_vec();
+                values = from_source.to_vec();
             }
             if values != current {
                 merged.insert(row.number, values);
@@ -197,6 +185,8 @@ impl Migration<'_> {
         merged
     }
 
+    /// The object with these values and the `next` baseline, without the attributes that the
+    /// feature level does not have.
     pub(super) fn object(
         &self,
         kind: Kind,
@@ -204,27 +194,14 @@ impl Migration<'_> {
         mut values: Values,
         next: &Baseline,
     ) -> Result<Object> {
-        values.insert(
-            MIGRATED_VALUES,
-            Some(next.text())
-                .filter(|text| !text.is_empty())
-                .into_iter()
-                .collect::<Vec<_>>(),
-        );
-        let is_supported = |attribute| {
-            Schema::builtin()
-                .by_number(attribute)
-                .is_some_and(|row| row.level <= self.options.level)
-        };
-        values.retain(|attribute, _| is_supported(*attribute));
+        let baseline = non_default(next.text());
+        values.insert(MIGRATED_VALUES, baseline.into_iter().collect());
         let mut object = Object::new(kind, name, "");
         for (attribute, values) in values {
-            let row = self
-                .directory
-                .schema
-                .by_number(attribute)
-                .expect("the attribute is built in");
-            object.set(row, &values)?;
+            let row = builtin_row(&self.directory.schema, attribute);
+            if row.level <= self.options.level {
+                object.set(row, &values)?;
+            }
         }
         Ok(object)
     }

@@ -6,15 +6,16 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{AccountName, Client, Error as ApiError, Read, Reason};
 use quorid_directory::{AttributeSyntax, FOLLOWS_CLAIM, Schema};
 
-use super::entries::Wanted;
+use super::entries::Spec;
 use crate::{
     Error, Result,
     document::{
         difference::Difference,
-        directory::{Directory, Kind, key},
+        directory::{Directory, Kind},
         file::Document,
         members::find_cycle,
     },
+    names::name_key,
 };
 
 /// Number of users that are looked up at the same time.
@@ -25,47 +26,43 @@ const IN_FLIGHT: usize = 32;
 /// the pipeline.
 pub(super) async fn references(
     document: &Document,
-    wanted: &[Wanted],
+    specs: &[Spec],
     pruned: &[(Kind, Difference)],
     directory: &Directory,
     schema: &Schema,
     client: &Client,
 ) -> Result<BTreeSet<String>> {
     let mut names: BTreeSet<_> = directory.objects.keys().cloned().collect();
-    names.extend(
-        wanted
-            .iter()
-            .map(|wanted| (wanted.object.kind, key(&wanted.object.name))),
-    );
-    for (kind, difference) in pruned {
-        names.remove(&(*kind, key(&difference.name)));
+    for Spec { object, .. } in specs {
+        names.insert((object.kind, name_key(&object.name)));
     }
-    let exists = |kind, name: &str| names.contains(&(kind, key(name)));
+    for (kind, difference) in pruned {
+        names.remove(&(*kind, name_key(&difference.name)));
+    }
+    let exists = |kind, name: &str| names.contains(&(kind, name_key(name)));
     let require = |kind, name: &String, place: &str| {
-        let what = if kind == Kind::Group {
-            "group"
-        } else {
-            "service or app"
-        };
         if exists(kind, name) {
-            Ok(())
-        } else {
-            Err(Error::input(format!("there is no {what} `{name}`")).after(place))
+            return Ok(());
         }
+        let what = match kind {
+            Kind::Group => "group",
+            Kind::Service => "service or app",
+        };
+        Err(Error::input(format!("there is no {what} `{name}`")).after(place))
     };
     for entry in &document.receiver {
         require(Kind::Service, &entry.value.app, &entry.place)?;
     }
     // Any other unknown group of an app is found by its own plan, which also takes ids.
     for entry in &document.app {
-        let mut existing = entry
-            .value
-            .group_names()
-            .filter(|name| directory.get(Kind::Group, name).is_some());
-        existing.try_for_each(|name| require(Kind::Group, name, &entry.place))?;
+        for name in entry.value.group_names() {
+            if directory.get(Kind::Group, name).is_some() {
+                require(Kind::Group, name, &entry.place)?;
+            }
+        }
     }
     let mut users = BTreeMap::new();
-    for Wanted { object, .. } in wanted {
+    for Spec { object, .. } in specs {
         let members = &object.members;
         let place = object.place.as_str();
         let values_with_syntax = |syntax| {
@@ -73,67 +70,52 @@ pub(super) async fn references(
                 .attributes
                 .iter()
                 .filter(move |(name, _)| schema.by_name(name).is_ok_and(|row| row.syntax == syntax))
-                .flat_map(|attribute| attribute.1)
+                .flat_map(|(_, values)| values)
         };
-        members
-            .groups
-            .iter()
-            .flatten()
-            .chain(values_with_syntax(AttributeSyntax::GroupReference))
-            .try_for_each(|name| require(Kind::Group, name, place))?;
-        let followed = object
+        let referenced_groups = values_with_syntax(AttributeSyntax::GroupReference);
+        for name in members.groups.iter().flatten().chain(referenced_groups) {
+            require(Kind::Group, name, place)?;
+        }
+        let claims = object
             .attributes
-            .get(directory.names.by_number(FOLLOWS_CLAIM))
-            .into_iter()
-            .flatten();
-        for (provider, _) in followed.filter_map(|value| value.split_once(':')) {
+            .get(directory.names.by_number(FOLLOWS_CLAIM));
+        for claim in claims.into_iter().flatten() {
+            let Some((provider, _)) = claim.split_once(':') else {
+                continue;
+            };
+            // A group may keep following a provider that no longer exists.
             let is_stored = directory
                 .get(Kind::Group, &object.name)
-                .is_some_and(|stored| {
-                    directory
-                        .values(stored, FOLLOWS_CLAIM)
-                        .iter()
-                        .any(|value| value.starts_with(&format!("{provider}:")))
+                .is_some_and(|group| {
+                    let mut claims = directory.values(group, FOLLOWS_CLAIM).iter();
+                    claims.any(|claim| claim.starts_with(&format!("{provider}:")))
                 });
             if !is_stored && !exists(Kind::Service, provider) {
-                return Err(
-                    Error::input(format!("there is no identity provider `{provider}`"))
-                        .after(place),
-                );
+                let why = format!("there is no identity provider `{provider}`");
+                return Err(Error::input(why).after(place));
             }
         }
-        members
-            .services
-            .iter()
-            .flatten()
-            .try_for_each(|name| require(Kind::Service, name, place))?;
-        if let Some(name) = members
-            .users
-            .iter()
-            .flatten()
-            .find(|name| exists(Kind::Service, name))
-        {
-            return Err(Error::input(format!(
-                "`{name}` is not a user; list it in member_services"
-            ))
-            .after(place));
+        for name in members.services.iter().flatten() {
+            require(Kind::Service, name, place)?;
         }
-        let referenced = values_with_syntax(AttributeSyntax::Reference)
-            .filter(|name| !exists(Kind::Service, name));
-        users.extend(
-            members
-                .users
-                .iter()
-                .flatten()
-                .chain(referenced)
-                .map(|name| (name, place)),
-        );
+        for name in members.users.iter().flatten() {
+            if exists(Kind::Service, name) {
+                let why = format!("`{name}` is not a user; list it in member_services");
+                return Err(Error::input(why).after(place));
+            }
+            users.insert(name, place);
+        }
+        for name in values_with_syntax(AttributeSyntax::Reference) {
+            if !exists(Kind::Service, name) {
+                users.insert(name, place);
+            }
+        }
     }
     let lookups = stream::iter(users).map(async |(name, place)| {
-        let found = client
+        let result = client
             .get_account(&AccountName::Login(name.clone()), Read::Linearizable)
             .await;
-        match found {
+        match result {
             Ok(_) => Ok(None),
             Err(ApiError::Rejected(why))
                 if why.reason == Reason::AccountNotFound && document.declares_whole() =>
@@ -144,26 +126,23 @@ pub(super) async fn references(
         }
     });
     let absent: Vec<_> = lookups.buffered(IN_FLIGHT).try_collect().await?;
-    cycles(wanted, directory, client).await?;
+    check_cycles(specs, directory, client).await?;
     Ok(absent.into_iter().flatten().collect())
 }
 
-async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Result {
-    let nesting = wanted
+async fn check_cycles(specs: &[Spec], directory: &Directory, client: &Client) -> Result {
+    let nesting = specs
         .iter()
-        .filter_map(|wanted| Some((&wanted.object, wanted.object.members.groups.as_ref()?)));
+        .filter_map(|spec| Some((&spec.object, spec.object.members.groups.as_ref()?)));
     let mut member_groups: BTreeMap<_, _> = nesting
         .clone()
-        .map(|(object, groups)| (key(&object.name), groups.clone()))
+        .map(|(object, groups)| (name_key(&object.name), groups.clone()))
         .collect();
     for (object, _) in nesting {
-        if let Some(path) =
-            find_cycle(client, directory, &mut member_groups, &key(&object.name)).await?
-        {
-            return Err(
-                Error::input(format!("it would contain itself: {}", path.join(" > ")))
-                    .after(&object.place),
-            );
+        let start = name_key(&object.name);
+        if let Some(path) = find_cycle(client, directory, &mut member_groups, &start).await? {
+            let why = format!("it would contain itself: {}", path.join(" > "));
+            return Err(Error::input(why).after(&object.place));
         }
     }
     Ok(())

@@ -9,9 +9,10 @@ use super::{Plan, Step};
 use crate::{
     Result,
     document::{
-        directory::{Kind, Stored, key},
+        directory::{Kind, Stored},
         members::{self, CurrentMembers, permanent_members},
     },
+    names::name_key,
 };
 
 impl Plan<'_> {
@@ -55,25 +56,22 @@ impl Plan<'_> {
             .iter()
             .map(|step| step.members.remove.len())
             .sum();
-        let (lost, all) = (
-            removed + members_of_deleted,
-            self.compared_members + members_of_deleted,
-        );
+        let lost = removed + members_of_deleted;
+        let all = self.compared_members + members_of_deleted;
         if exceeds_threshold(lost as u64, all as u64) {
             losses.push(format!("{lost} of {all} memberships would be removed"));
         }
         losses
     }
 
-    /// The usernames of the accounts with the role `operator`: now, or after these steps and the
+    /// The usernames of the admins: now if `steps` is `None`, or else after these steps and the
     /// deletions.
     async fn admins(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
         let is_deleted = |kind, name: &str| {
             steps.is_some()
-                && self
-                    .pruned
-                    .iter()
-                    .any(|(pruned_kind, gone)| *pruned_kind == kind && key(&gone.name) == key(name))
+                && self.pruned.iter().any(|(pruned_kind, deletion)| {
+                    *pruned_kind == kind && name_key(&deletion.name) == name_key(name)
+                })
         };
         let steps = steps.unwrap_or_default();
         let stored = self
@@ -83,11 +81,11 @@ impl Plan<'_> {
             .filter(|(kind, _)| *kind == Kind::Group);
         let new = steps
             .iter()
-            .map(|step| &step.wanted.object)
+            .map(|step| &step.spec.object)
             .filter(|object| object.kind == Kind::Group);
         let mut pending: Vec<_> = stored
             .map(|(_, name)| name.clone())
-            .chain(new.map(|group| key(&group.name)))
+            .chain(new.map(|group| name_key(&group.name)))
             .collect();
         pending.retain(|name| {
             self.will_have_value(steps, Kind::Group, name, ROLE, Role::Operator.as_str())
@@ -98,10 +96,7 @@ impl Plan<'_> {
             if is_deleted(Kind::Group, &group) || !seen.insert(group.clone()) {
                 continue;
             }
-            let current = match self.directory.get(Kind::Group, &group) {
-                Some(stored) => CurrentMembers::read(client, &self.directory, &stored.id).await?,
-                None => CurrentMembers::default(),
-            };
+            let current = CurrentMembers::by_name(client, &self.directory, &group).await?;
             let mut accounts: BTreeSet<_> = permanent_members(&current.users)
                 .chain(permanent_members(&current.services))
                 .cloned()
@@ -141,7 +136,7 @@ impl Plan<'_> {
     ) -> bool {
         let stored: Option<&Stored> = self.directory.get(kind, name);
         let changes =
-            find(steps, kind, name).map(|step| step.wanted.object.changes(&self.schema, stored));
+            find(steps, kind, name).map(|step| step.spec.object.changes(&self.schema, stored));
         let changed = changes
             .iter()
             .flatten()
@@ -175,8 +170,8 @@ impl Plan<'_> {
 }
 
 fn find<'a>(steps: &'a [Step], kind: Kind, name: &str) -> Option<&'a Step> {
-    let name = key(name);
+    let name = name_key(name);
     steps
         .iter()
-        .find(|step| step.wanted.object.kind == kind && key(&step.wanted.object.name) == name)
+        .find(|step| step.spec.object.kind == kind && name_key(&step.spec.object.name) == name)
 }

@@ -1,12 +1,12 @@
 //! The requests of a plan that affect access, collected in a draft.
 
-use quorid_api::{Client, Draft, MemberChanges};
+use quorid_api::{Client, Draft};
 
 use super::Plan;
 use crate::{
     Error, Result,
     document::{difference::Action, directory::Stored, object::Object, site},
-    members::change_members,
+    members::add_members,
 };
 
 impl Plan<'_> {
@@ -25,7 +25,7 @@ impl Plan<'_> {
         for identity in &self.identities {
             identity.execute(drafting).await?;
         }
-        let added = site::added_attributes(&self.first);
+        let added = site::added_attributes(&self.prerequisites);
         let changes = |object: &Object| {
             let mut changes = object.changes(&self.schema, object.stored(&self.directory));
             changes.retain(|change| !added.contains(&change.name));
@@ -34,29 +34,27 @@ impl Plan<'_> {
         let objects = self
             .objects
             .iter()
-            .filter(|step| step.wanted.label != "provider")
-            .map(|step| &step.wanted.object);
-        for object in objects
-            .clone()
-            .filter(|object| object.stored(&self.directory).is_none())
-        {
-            object.send(drafting, None, Vec::new()).await?;
+            .filter(|step| step.spec.label != "provider")
+            .map(|step| &step.spec.object);
+        // Create all objects first, because their attributes may refer to each other.
+        for object in objects.clone() {
+            if object.stored(&self.directory).is_none() {
+                object.send(drafting, None, Vec::new()).await?;
+            }
         }
         for object in objects {
             // Requests take a name wherever they take an id.
-            let named = Stored {
+            let by_name = Stored {
                 id: object.name.clone(),
                 ..Stored::default()
             };
-            object.send(drafting, Some(&named), changes(object)).await?;
+            object
+                .send(drafting, Some(&by_name), changes(object))
+                .await?;
         }
         self.remove_members(drafting, |_| true).await?;
         for step in &self.objects {
-            let additions = MemberChanges {
-                add: step.members.add.clone(),
-                ..MemberChanges::default()
-            };
-            change_members(drafting, &step.wanted.object.name, additions).await?;
+            add_members(drafting, &step.spec.object.name, step.members.add.clone()).await?;
         }
         for app in self.apps.iter() {
             app.draft_changes(drafting).await?;

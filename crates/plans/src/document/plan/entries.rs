@@ -10,17 +10,18 @@ use crate::{
     Error, Result,
     app::{self, attribute::KEYED_ATTRIBUTES, batch::Batch},
     document::{
-        directory::{Directory, Kind, is_listed, key, usual_name},
+        directory::{Directory, Kind, builtin_name, is_listed},
         file::Document,
         members::Members,
         object::Object,
-        providers::{ProviderUpdate, set_permissions},
+        providers::{ProviderUpdate, has_provider_key, set_permissions},
     },
-    entry::Attributes,
+    entry::{Attributes, Entry},
+    names::{builtin_row, name_key},
 };
 
 /// An entry that is a group or a service account.
-pub(super) struct Wanted {
+pub(super) struct Spec {
     /// The part of the file, such as `app`.
     pub(super) label: &'static str,
     pub(super) object: Object,
@@ -30,7 +31,7 @@ pub(super) struct Wanted {
     pub(super) secret_count: Option<usize>,
 }
 
-impl Wanted {
+impl Spec {
     /// The plan of its app, if it is one.
     pub(super) fn app<'a>(&self, apps: &'a Batch) -> Option<&'a app::plan::Plan> {
         apps.iter().find(|app| {
@@ -41,7 +42,7 @@ impl Wanted {
     /// Excludes the attributes that the app's own plan manages, and drops members who do not exist.
     pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>) {
         if let Some(app) = self.app(apps) {
-            let names = Schema::builtin().rows().iter().map(usual_name);
+            let names = Schema::builtin().rows().iter().map(builtin_name);
             self.object
                 .keyed
                 .extend(names.filter(|name| app.decides(name)));
@@ -67,7 +68,7 @@ pub(super) async fn read(
     schema: &Schema,
     directory: &Directory,
     client: &Client,
-) -> Result<Vec<Wanted>> {
+) -> Result<Vec<Spec>> {
     let reader = Reader {
         owner: document.managed_by.as_ref(),
         is_whole: document.whole.is_some(),
@@ -80,105 +81,70 @@ pub(super) async fn read(
         client.providers(None).await?
     };
     let mut all = Vec::new();
-    for entry in &document.provider {
-        let mut wanted = reader.wanted(
-            "provider",
-            &entry.value.name,
-            &entry.place,
-            &entry.value.attributes,
-        )?;
+    for Entry { place, value } in &document.provider {
+        let mut spec = reader.read("provider", &value.name, place, &value.attributes)?;
         let stored = providers.iter().find(|provider| {
-            provider
-                .settings
-                .as_ref()
-                .is_some_and(|settings| settings.name == key(&entry.value.name))
+            let settings = provider.settings.as_ref();
+            settings.is_some_and(|settings| settings.name == name_key(&value.name))
         });
-        if stored.is_none() && wanted.object.stored(directory).is_some() {
-            return Err(Error::input(
-                "a service account that is not an identity provider already has this name",
-            )
-            .after(&entry.place));
+        if stored.is_none() && spec.object.stored(directory).is_some() {
+            let why = "a service account that is not an identity provider already has this name";
+            return Err(Error::input(why).after(place));
         }
-        set_permissions(&entry.value, schema, &mut wanted.object)?;
-        wanted.provider =
-            ProviderUpdate::new(&entry.value, stored).map_err(|error| error.after(&entry.place))?;
-        all.push(wanted);
+        set_permissions(value, schema, &mut spec.object)?;
+        spec.provider = ProviderUpdate::new(value, stored).map_err(|error| error.after(place))?;
+        all.push(spec);
     }
-    for entry in &document.group {
-        let mut wanted = reader.wanted(
-            "group",
-            &entry.value.name,
-            &entry.place,
-            &entry.value.attributes,
-        )?;
-        wanted.object.members =
-            Members::from_entry(&entry.value, document.whole.map(|_| options.now))
-                .map_err(|error| error.after(&entry.place))?;
-        all.push(wanted);
+    for Entry { place, value } in &document.group {
+        let mut spec = reader.read("group", &value.name, place, &value.attributes)?;
+        let members = Members::from_entry(value, document.whole.map(|_| options.now));
+        spec.object.members = members.map_err(|error| error.after(place))?;
+        all.push(spec);
     }
-    for entry in &document.service {
-        all.push(reader.wanted(
-            "service",
-            &entry.value.name,
-            &entry.place,
-            &entry.value.attributes,
-        )?);
+    for Entry { place, value } in &document.service {
+        all.push(reader.read("service", &value.name, place, &value.attributes)?);
     }
-    for entry in &document.app {
-        let mut wanted = reader.wanted(
-            "app",
-            &entry.value.name,
-            &entry.place,
-            &entry.value.attributes,
-        )?;
-        wanted.object.secret.clone_from(&entry.value.secret);
-        wanted.secret_count = entry.value.secret_count;
-        if wanted
-            .object
-            .secret
-            .as_ref()
-            .is_some_and(|secret| !PresentedToken::can_be_chosen(secret.reveal()))
+    for Entry { place, value } in &document.app {
+        let mut spec = reader.read("app", &value.name, place, &value.attributes)?;
+        if let Some(secret) = &value.secret
+            && !PresentedToken::can_be_chosen(secret.reveal())
         {
             let why = format!(
                 "its secret must be {} to 512 random ASCII characters, without spaces",
                 PresentedToken::CHOSEN_CHARS_MIN
             );
-            return Err(Error::input(why)
-                .after(&entry.place)
-                .hint("openssl rand -hex 32"));
+            return Err(Error::input(why).after(place).hint("openssl rand -hex 32"));
         }
-        all.push(wanted);
+        spec.object.secret.clone_from(&value.secret);
+        spec.secret_count = value.secret_count;
+        all.push(spec);
     }
     Ok(all)
 }
 
 impl Reader<'_> {
-    fn wanted(
+    fn read(
         &self,
         label: &'static str,
         name: &str,
         place: &str,
         attributes: &Attributes,
-    ) -> Result<Wanted> {
-        let mut object = Object::new(
-            if label == "group" {
-                Kind::Group
-            } else {
-                Kind::Service
-            },
-            name,
-            place,
-        );
-        let has_own_key = |row: &SchemaAttribute| match (label, usual_name(row)) {
+    ) -> Result<Spec> {
+        let kind = match label {
+            "group" => Kind::Group,
+            _ => Kind::Service,
+        };
+        let mut object = Object::new(kind, name, place);
+        let has_own_key = |row: &SchemaAttribute| match (label, builtin_name(row)) {
             ("app", name) => KEYED_ATTRIBUTES.contains(&name),
-            ("provider", name) => name.starts_with("provider_") || name == "app_name",
+            ("provider", name) => has_provider_key(name),
             _ => false,
         };
         let keyed = Schema::builtin()
             .rows()
             .iter()
             .filter(|row| has_own_key(row));
-        object.keyed = keyed.map(usual_name).collect();
+        object.keyed = keyed.map(builtin_name).collect();
         object.is_whole =
             self.is_whole || (self.owner.is_some() && ["group", "service"].contains(&label));
         let is_allowed = |row: &SchemaAttribute| is_listed(row) && !has_own_key(row);
@@ -186,7 +152,7 @@ impl Reader<'_> {
             .set_all(self.schema, attributes, is_allowed)
             .and_then(|()| self.set_owner(&mut object));
         checked.map_err(|error| error.after(place))?;
-        Ok(Wanted {
+        Ok(Spec {
             label,
             object,
             provider: None,
@@ -206,11 +172,7 @@ impl Reader<'_> {
         if !other.is_empty() && other != owner && !other.starts_with(KEYCLOAK_SOURCE) {
             return Err(object.name_taken_error(other, owner));
         }
-        object.set(
-            self.schema
-                .by_number(MANAGED_BY)
-                .expect("the attribute is built in"),
-            std::slice::from_ref(owner),
-        )
+        let row = builtin_row(self.schema, MANAGED_BY);
+        object.set(row, std::slice::from_ref(owner))
     }
 }

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use quorid_api::{Attribute, AttributeEdit, Client, GroupName, Read, UpdateGroup};
+use quorid_api::{Attribute, AttributeEdit, Client, GroupName, Read};
 
 use crate::{
     Change, Error, Result,
     document::{
         difference::{Action, Difference},
-        directory::{Deleted, Directory, Kind, key},
+        directory::{Deleted, Directory, Kind},
         file::Document,
     },
+    names::name_key,
+    requests::group_update,
 };
 
 const GROUP_NAME: &str = "group_name";
@@ -18,7 +20,7 @@ const GROUP_NAME: &str = "group_name";
 const CHANGES_MAX: u32 = 200;
 
 /// An object that is renamed or restored before all other changes.
-pub(super) struct Identity {
+pub(super) struct IdentityChange {
     pub(super) difference: Difference,
     pub(super) kind: Kind,
     pub(super) id: String,
@@ -26,24 +28,20 @@ pub(super) struct Identity {
     pub(super) attributes: Vec<Attribute>,
 }
 
-impl Identity {
+impl IdentityChange {
     pub(super) async fn execute(&self, client: &Client) -> Result {
         let Difference { name, action, .. } = &self.difference;
-        let done = if *action == Action::Restore {
+        let result = if *action == Action::Restore {
             client
                 .restore(&self.kind.history(&self.id), None)
                 .await
                 .map(drop)
         } else {
-            let change = UpdateGroup {
-                group: GroupName::meant_by(&self.id),
-                etag: None,
-                edits: vec![AttributeEdit::replace(GROUP_NAME, [name.clone()])],
-                request_id: None,
-            };
+            let edit = AttributeEdit::replace(GROUP_NAME, [name.clone()]);
+            let change = group_update(GroupName::meant_by(&self.id), vec![edit]);
             client.update_group(change).await.map(drop)
         };
-        done.map_err(|error| {
+        result.map_err(|error| {
             Error::from(error).after(&format!("cannot {} `{name}`", action.verb()))
         })
     }
@@ -51,15 +49,15 @@ impl Identity {
 
 /// Finds the groups to rename, and treats them as renamed. An owned group that is no longer listed
 /// gets its previous name back if the file lists that name, as after `git revert`.
-pub(super) async fn renamed(
+pub(super) async fn find_renames(
     document: &Document,
     directory: &mut Directory,
     client: &Client,
-) -> Result<Vec<Identity>> {
+) -> Result<Vec<IdentityChange>> {
     let listed: BTreeSet<_> = document
         .group
         .iter()
-        .map(|entry| key(&entry.value.name))
+        .map(|entry| name_key(&entry.value.name))
         .collect();
     let mut missing: Vec<_> = document.group.iter().collect();
     missing.retain(|entry| directory.get(Kind::Group, &entry.value.name).is_none());
@@ -79,11 +77,9 @@ pub(super) async fn renamed(
                 .into_iter()
                 .flat_map(|change| change.attributes);
             let last_rename = edits.find(|edit| edit.attribute == GROUP_NAME);
-            previous_names.extend(
-                last_rename
-                    .and_then(|mut edit| edit.before.pop())
-                    .map(|before| (key(&before), name.clone())),
-            );
+            if let Some(before) = last_rename.and_then(|mut edit| edit.before.pop()) {
+                previous_names.push((name_key(&before), name.clone()));
+            }
         }
     }
     let mut identities = Vec::new();
@@ -91,7 +87,7 @@ pub(super) async fn renamed(
         let new = entry.value.name.trim();
         let reverted = previous_names
             .iter()
-            .filter(|(before, _)| *before == key(new));
+            .filter(|(before, _)| *before == name_key(new));
         let mut candidates = entry
             .value
             .former_names
@@ -101,16 +97,13 @@ pub(super) async fn renamed(
             continue;
         };
         let old = stored.name.clone();
+        let change = Change::between(GROUP_NAME, std::slice::from_ref(&old), &[new.to_owned()]);
         let difference = Difference {
-            changes: vec![Change::between(
-                GROUP_NAME,
-                std::slice::from_ref(&old),
-                &[new.to_owned()],
-            )],
-            sources: vec![Kind::Group.history(&stored.id)],
+            changes: vec![change],
+            histories: vec![Kind::Group.history(&stored.id)],
             ..Difference::one_sided(Action::Change, Kind::Group.label(), new)
         };
-        identities.push(Identity {
+        identities.push(IdentityChange {
             difference,
             kind: Kind::Group,
             id: stored.id.clone(),
@@ -122,15 +115,15 @@ pub(super) async fn renamed(
 }
 
 /// Finds the deleted objects that the file owned, and has again.
-pub(super) async fn restored(
-    wanted: &[super::Wanted],
+pub(super) async fn find_restores(
+    specs: &[super::Spec],
     document: &Document,
     directory: &Directory,
     client: &Client,
-) -> Result<Vec<Identity>> {
-    let mut missing = wanted
+) -> Result<Vec<IdentityChange>> {
+    let mut missing = specs
         .iter()
-        .filter(|wanted| wanted.object.stored(directory).is_none())
+        .filter(|spec| spec.object.stored(directory).is_none())
         .peekable();
     let Some(owner) = &document.managed_by else {
         return Ok(Vec::new());
@@ -139,18 +132,16 @@ pub(super) async fn restored(
         return Ok(Vec::new());
     }
     let deleted = Deleted::read(client).await?;
-    let identities = missing.filter_map(|wanted| {
+    let identities = missing.filter_map(|spec| {
         let Deleted { kind, stored } = deleted.iter().find(|Deleted { kind, stored }| {
-            *kind == wanted.object.kind
-                && key(&stored.name) == key(&wanted.object.name)
+            *kind == spec.object.kind
+                && name_key(&stored.name) == name_key(&spec.object.name)
                 && directory.owner(stored) == owner
         })?;
-        let difference = Difference {
-            sources: vec![kind.history(&stored.id)],
-            ..Difference::one_sided(Action::Restore, wanted.label, &wanted.object.name)
-        };
+        let difference = Difference::one_sided(Action::Restore, spec.label, &spec.object.name)
+            .with_history(kind.history(&stored.id));
         let attributes = stored.attributes.clone().into_iter();
-        Some(Identity {
+        Some(IdentityChange {
             difference,
             kind: *kind,
             id: stored.id.clone(),

@@ -6,18 +6,19 @@ use std::collections::BTreeSet;
 use quorid_api::{Client, Receiver};
 use quorid_directory::{EXTERNAL_ID, ROLE, SHARED_ROLE, Schema, provisioning::Protocol};
 
-use super::Wanted;
+use super::Spec;
 use crate::{
     Change, Result,
     app::batch::Batch,
     document::{
         difference::{Action, Difference},
-        directory::{Directory, Kind, Stored, key},
+        directory::{Directory, Kind, Stored},
         file::{Document, Whole},
         members::CurrentMembers,
         secrets::Secrets,
         site,
     },
+    names::name_key,
 };
 
 /// The parts that no run changes.
@@ -34,12 +35,13 @@ impl Leftovers {
     pub(super) fn add_object(
         &mut self,
         document: &Document,
-        wanted: &Wanted,
+        spec: &Spec,
         secrets: &Secrets,
         apps: &Batch,
-        (directory, schema): (&Directory, &Schema),
+        directory: &Directory,
+        schema: &Schema,
     ) {
-        let Wanted { label, object, .. } = wanted;
+        let Spec { label, object, .. } = spec;
         let Some(stored) = object.stored(directory) else {
             return;
         };
@@ -49,39 +51,30 @@ impl Leftovers {
         let mut changes: Vec<_> = kept
             .map(|(name, _)| Change::between(name, &stored.attributes[name], &[]))
             .collect();
-        let accepted = match object.secret {
+        let allowed_count = match object.secret {
             Some(_) => 0,
-            None => wanted
+            None => spec
                 .secret_count
                 .unwrap_or(directory.needs_secret(stored).into()),
         };
-        if secrets.generated.len() > accepted {
+        if secrets.generated.len() > allowed_count {
             changes.push(Change::between("secret", &secrets.generated, &[]));
         }
         if document.whole.is_some() {
-            let sources = vec![object.kind.history(&stored.id)];
-            let difference = Difference::new(label, &object.name, false, changes);
-            self.differences
-                .extend(difference.map(|difference| Difference {
-                    sources,
-                    ..difference
-                }));
+            if let Some(difference) = Difference::changed(label, &object.name, changes) {
+                let history = object.kind.history(&stored.id);
+                self.differences.push(difference.with_history(history));
+            }
             return;
         }
-        let app = wanted.app(apps);
-        let mut names: Vec<_> = app
-            .iter()
-            .flat_map(|app| &app.omitted)
-            .map(|name| (*name).to_owned())
-            .collect();
-        names.extend(
-            changes
-                .into_iter()
-                .map(|change| match change.name.as_str() {
-                    "secret" => format!("the secrets {}", change.old.join(" and ")),
-                    _ => change.name,
-                }),
-        );
+        let omitted = spec.app(apps).into_iter().flat_map(|app| &app.omitted);
+        let mut names: Vec<_> = omitted.map(|name| (*name).to_owned()).collect();
+        for change in changes {
+            names.push(match change.name.as_str() {
+                "secret" => format!("the secrets {}", change.old.join(" and ")),
+                _ => change.name,
+            });
+        }
         if !names.is_empty() {
             let name = &object.name;
             self.remarks.push(format!(
@@ -101,23 +94,19 @@ impl Leftovers {
         client: &Client,
     ) -> Result {
         if document.whole != Some(Whole::Directory) {
-            let privileged = unlisted
-                .iter()
-                .filter(|(_, stored)| !directory.values(stored, ROLE).is_empty());
-            self.remarks.extend(privileged.map(|(_, group)| {
-                format!(
-                    "the group `{}` has a role, but is not in the file",
-                    group.name
-                )
-            }));
+            for (_, stored) in unlisted {
+                if !directory.values(stored, ROLE).is_empty() {
+                    let name = &stored.name;
+                    let remark = format!("the group `{name}` has a role, but is not in the file");
+                    self.remarks.push(remark);
+                }
+            }
             let settings = client.settings().await?;
-            let changed = site::omitted_settings(document, &settings);
-            self.remarks.extend(changed.map(|setting| {
-                format!(
-                    "the setting {} was changed, but is not in the file",
-                    setting.name
-                )
-            }));
+            for setting in site::omitted_settings(document, &settings) {
+                let name = &setting.name;
+                let remark = format!("the setting {name} was changed, but is not in the file");
+                self.remarks.push(remark);
+            }
             return Ok(());
         }
         for (kind, stored) in unlisted {
@@ -125,12 +114,9 @@ impl Leftovers {
             let is_provisioned = *kind == Kind::Group
                 && !directory.values(stored, EXTERNAL_ID).is_empty()
                 && directory.values(stored, SHARED_ROLE).is_empty();
-            let has_other_owner = document
-                .other_owners
-                .iter()
-                .any(|owner| owner == directory.owner(stored));
+            let owner = directory.owner(stored);
+            let has_other_owner = document.other_owners.iter().any(|other| other == owner);
             if has_other_owner && has_role {
-                let owner = directory.owner(stored);
                 self.remarks.push(format!(
                     "the group `{}` has a role, and is managed by `{owner}`",
                     stored.name
@@ -155,10 +141,10 @@ impl Leftovers {
 
 /// The groups and services that the file does not have. Services come first, because groups may
 /// grant access to them.
-pub(super) fn unlisted<'a>(wanted: &[Wanted], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
-    let names: BTreeSet<_> = wanted
+pub(super) fn unlisted<'a>(specs: &[Spec], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
+    let names: BTreeSet<_> = specs
         .iter()
-        .map(|wanted| (wanted.object.kind, key(&wanted.object.name)))
+        .map(|spec| (spec.object.kind, name_key(&spec.object.name)))
         .collect();
     let objects = directory.objects.iter().rev();
     objects
@@ -184,15 +170,15 @@ pub(super) async fn deletion(
 }
 
 fn surplus(kind: Kind, stored: &Stored) -> Difference {
-    Difference {
-        sources: vec![kind.history(&stored.id)],
-        ..Difference::one_sided(Action::Delete, kind.label(), &stored.name)
-    }
+    Difference::one_sided(Action::Delete, kind.label(), &stored.name)
+        .with_history(kind.history(&stored.id))
 }
 
 /// Whether the file has no entry for a stored target.
 pub(super) fn is_unlisted(target: &Receiver, document: &Document) -> bool {
     let is_scim = target.protocol == Protocol::Scim.as_str();
     let mut entries = document.receiver.iter().map(|entry| &entry.value);
-    !entries.any(|entry| key(&entry.app) == key(&target.app) && entry.scim.is_some() == is_scim)
+    !entries.any(|entry| {
+        name_key(&entry.app) == name_key(&target.app) && entry.scim.is_some() == is_scim
+    })
 }

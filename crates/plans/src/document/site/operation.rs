@@ -17,7 +17,7 @@ use crate::{
         difference::Difference,
         file::{BackupsEntry, Document, MailEntry, Whole},
     },
-    source_spec::non_default,
+    entry::non_default,
 };
 
 const WITHOUT_KEYS: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
@@ -37,36 +37,32 @@ pub(in crate::document) async fn email_and_backups(
     if document.mail.is_some() || is_whole {
         let entry = document.mail.as_ref();
         let before = stored.mail.unwrap_or_default();
-        let wanted = entry
+        let after = entry
             .map(|entry| email_settings(&entry.value, &before))
             .unwrap_or_default();
         let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let mut changes = compare(&email_entry(before), &email_entry(wanted.clone()));
+        let mut changes = compare(&email_entry(before), &email_entry(after.clone()));
         changes.extend(new_secret(secret, &stored.mail_secret_fingerprint));
         let request = ChangeSiteRequest {
-            mail: Some(wanted),
+            mail: Some(after),
             mail_secret: reveal(secret),
             ..ChangeSiteRequest::default()
         };
-        steps.extend(step(
-            "mail",
-            entry.map(|entry| &entry.place),
-            changes,
-            request,
-        ));
+        let place = entry.map(|entry| &entry.place);
+        steps.extend(step("mail", place, changes, request));
     }
     if document.backups.is_some() || is_whole {
         let entry = document.backups.as_ref();
         let before = stored.backups.unwrap_or_default();
-        let wanted = entry
+        let after = entry
             .map(|entry| backup_settings(&entry.value, &before))
             .unwrap_or_default();
         let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let drops_keys = wanted.recipients.is_empty() && !before.recipients.is_empty();
-        let mut changes = compare(&backups_entry(before), &backups_entry(wanted.clone()));
+        let drops_keys = after.recipients.is_empty() && !before.recipients.is_empty();
+        let mut changes = compare(&backups_entry(before), &backups_entry(after.clone()));
         changes.extend(new_secret(secret, &stored.bucket_secret_fingerprint));
         let request = ChangeSiteRequest {
-            backups: Some(wanted),
+            backups: Some(after),
             bucket_secret: reveal(secret),
             ..ChangeSiteRequest::default()
         };
@@ -100,7 +96,7 @@ fn step(
         .is_none()
         .then(|| omission_warning(&format!("[{kind}]")));
     Some(Step {
-        difference: Difference::new(kind, "", false, changes)?,
+        difference: Difference::changed(kind, "", changes)?,
         warnings: removal.into_iter().collect(),
         place: place.map_or(kind, String::as_str).to_owned(),
         request: Request::Site(Box::new(request)),
