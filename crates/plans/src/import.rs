@@ -24,13 +24,12 @@ use quorid_directory::Schema;
 use quorid_formats::{
     FilePosition,
     account::ParsedAccount,
-    entries::{LdifGroup, LdifRemainder},
+    entries::LdifRemainder,
     lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 
 use self::{
     accounts::{AccountImporter, LineOutcome},
-    groups::GroupImporter,
     memberships::Memberships,
     references::DeferredReferences,
     report::{Effect, Imported, Recorder, Rejection, Report},
@@ -59,35 +58,38 @@ pub struct Import {
 struct Task {
     line: ParsedImportLine,
     /// The line's effect, if the plan already knows it and no request is needed.
-    known: Option<Effect>,
+    known_effect: Option<Effect>,
 }
 
 impl Task {
     fn new(
         position: FilePosition,
         content: Result<ParsedAccount, InvalidImportLine>,
-        known: Option<Effect>,
+        known_effect: Option<Effect>,
     ) -> Self {
         let line = ParsedImportLine {
             number: position.line,
             bytes: position.bytes,
             content,
         };
-        Self { line, known }
+        Self { line, known_effect }
     }
 }
 
 impl Import {
-    /// Imports the accounts of a source, then their references and groups. `others` is the rest of
-    /// an LDIF source.
+    /// Imports the accounts of a source, then their references and groups. `remainder` is the rest
+    /// of an LDIF source.
     pub async fn run<R: Report>(
         &self,
         lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
-        others: Option<LdifRemainder>,
+        remainder: Option<LdifRemainder>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        let tasks = lines.map_ok(|line| Task { line, known: None });
-        self.run_with(AccountImporter::new(self), tasks, others, report)
+        let tasks = lines.map_ok(|line| Task {
+            line,
+            known_effect: None,
+        });
+        self.run_with(AccountImporter::new(self), tasks, remainder, report)
             .await?;
         Ok(())
     }
@@ -97,7 +99,7 @@ impl Import {
         &self,
         importer: AccountImporter,
         tasks: impl Stream<Item = Result<Task, ImportReadError>>,
-        others: Option<LdifRemainder>,
+        remainder: Option<LdifRemainder>,
         report: &mut Recorder<R>,
     ) -> Result<HashSet<FilePosition>, R::Error> {
         let importer = Arc::new(importer);
@@ -107,28 +109,22 @@ impl Import {
             .buffered(self.in_flight);
         let (deferred, mut memberships) = report_lines(outcomes, &self.schema, report).await?;
         references::set_all(&importer, &turns, deferred, self.in_flight, report).await?;
-        let groups = GroupImporter::new(self);
-        if let Some(mut others) = others {
+        if let Some(mut remainder) = remainder {
             memberships
-                .add_primary_groups(&self.client, others.primary_groups, &mut others.passed_over)
+                .add_primary_groups(
+                    &self.client,
+                    remainder.primary_groups,
+                    &mut remainder.passed_over,
+                )
                 .await?;
-            importer.leave_out_namesakes(&mut others.groups);
+            importer.leave_out_namesakes(&mut remainder.groups);
             report.begin_groups();
-            report.pass_over(others.passed_over);
-            groups.import(others.groups, report).await?;
+            report.pass_over(remainder.passed_over);
+            self.run_groups(remainder.groups, report).await?;
         }
         let rejected = take(&mut memberships.rejected);
-        memberships.import(&groups, report).await?;
+        memberships.import(self, report).await?;
         Ok(rejected)
-    }
-
-    /// Imports a source that has only groups.
-    pub async fn run_groups<R: Report>(
-        &self,
-        groups: Vec<LdifGroup>,
-        report: &mut Recorder<R>,
-    ) -> Result<(), R::Error> {
-        GroupImporter::new(self).import(groups, report).await
     }
 }
 
@@ -177,9 +173,9 @@ async fn report_lines<R: Report>(
         // Whether an existing account changes is known only when its references are compared.
         let mut unreported = None;
         if references.is_empty() || object.effect == Effect::Created {
-            references
-                .iter()
-                .for_each(|reference| object.adds(&reference.name));
+            for reference in &references {
+                object.adds(&reference.name);
+            }
             report.record(position, object)?;
         } else {
             unreported = Some(object);
@@ -202,7 +198,7 @@ async fn process(
     importer: Arc<AccountImporter>,
     task: Result<Task, ImportReadError>,
 ) -> (FilePosition, LineOutcome) {
-    let Task { line, known } = match task {
+    let Task { line, known_effect } = match task {
         Ok(task) => task,
         Err(error) => {
             let position = FilePosition {
@@ -229,11 +225,11 @@ async fn process(
     if let Some(why) = line.invalid_date {
         let rejection = Rejection {
             login_name: line.login_name,
-            error: Error::new(ErrorKind::Refused(Reason::InvalidValue), why),
+            error: Error::refused(Reason::InvalidValue, why),
         };
         return (position, LineOutcome::Rejected(rejection));
     }
-    if let Some(effect) = known {
+    if let Some(effect) = known_effect {
         let object = Imported::new(effect, line.login_name.clone(), Vec::new());
         let outcome = LineOutcome::Done(object, Box::new(line), Vec::new());
         return (position, outcome);
@@ -244,17 +240,13 @@ async fn process(
         && importer.writer.is_none()
         && let Err(error) = derived_names::identify(&importer, &mut line).await
     {
-        let outcome = Rejection::from_error(line.login_name, error, importer.rejects_denied)
-            .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected);
-        return (position, outcome);
+        return (position, importer.failed(line.login_name, error));
     }
     // Spawn a task per line to use all cores.
     let task = tokio::spawn(async move { importer.import(line).await });
     let outcome = task.await.unwrap_or_else(|error| {
-        LineOutcome::Stopped(Error::new(
-            ErrorKind::Fault,
-            format!("a task failed: {error}"),
-        ))
+        let why = format!("a task failed: {error}");
+        LineOutcome::Stopped(Error::new(ErrorKind::Fault, why))
     });
     (position, outcome)
 }

@@ -5,11 +5,9 @@ mod partial;
 
 use std::{
     collections::HashSet,
-    pin::pin,
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use futures_util::TryStreamExt as _;
 use parking_lot::Mutex;
 use quorid_api::{
     Account, AccountName, Attribute, Client, Error as ApiError, NewAccount, Password, Read, Reason,
@@ -34,7 +32,11 @@ use super::{
     report::{Effect, Imported, Rejection},
     sync::{PrivilegedRules, Writer, access_warning},
 };
-use crate::{Error, ErrorKind, Result, names::values};
+use crate::{
+    Error, ErrorKind, Result,
+    names::{single_value, values},
+    requests::{find_account, first_account_where},
+};
 
 /// Maximum number of attempts to import a line whose account is changed by other clients at the
 /// same time.
@@ -69,7 +71,7 @@ pub(super) struct AccountImporter {
     /// The group for users whose MFA methods could not be imported.
     pub(super) mfa_group: MfaGroup,
     /// Values of references whose accounts are known to exist.
-    existing: Mutex<HashSet<String>>,
+    valid_references: Mutex<HashSet<String>>,
     /// Usernames of lines that were rejected because another account has them, in any spelling.
     namesakes: Mutex<HashSet<String>>,
     passwords: PasswordRequestLimit,
@@ -90,7 +92,7 @@ impl AccountImporter {
             writer: None,
             released: Released::new(),
             mfa_group: MfaGroup::Shared(tokio::sync::Mutex::default()),
-            existing: Mutex::default(),
+            valid_references: Mutex::default(),
             namesakes: Mutex::default(),
             passwords: PasswordRequestLimit::up_to(import.in_flight),
             last_existed: AtomicBool::new(false),
@@ -99,7 +101,7 @@ impl AccountImporter {
 
     /// Any failure that concerns more than one line stops the import, because other lines would
     /// fail too.
-    fn failed(&self, username: String, failure: Error) -> LineOutcome {
+    pub(super) fn failed(&self, username: String, failure: Error) -> LineOutcome {
         Rejection::from_error(username, failure, self.rejects_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
     }
@@ -152,10 +154,8 @@ impl AccountImporter {
             object
                 .attributes
                 .retain(|attribute| !is_assigned(attribute));
-            object.attributes.push(Attribute {
-                name: "login_name".to_owned(),
-                values: vec![account.login_name],
-            });
+            let username = single_value("login_name", &account.login_name);
+            object.attributes.push(username);
         }
         Ok((object, references))
     }
@@ -180,7 +180,7 @@ impl AccountImporter {
         // If anonymous writes are allowed, anyone could take over an account without a password.
         if !self.client.leader_status().await?.denies_anonymous_writes {
             let why = format!("the password is not accepted: {why}");
-            return Err(Error::new(ErrorKind::Refused(Reason::WeakPassword), why));
+            return Err(Error::refused(Reason::WeakPassword, why));
         }
         line.drop_password();
         let (effect, fields, account) = self.write_unmodified(line).await?;
@@ -213,11 +213,8 @@ impl AccountImporter {
         line: &mut ParsedAccount,
     ) -> Result<Vec<Attribute>, ApiError> {
         let mut unknown = Vec::new();
-        for attribute in line
-            .attributes
-            .iter()
-            .filter(|attribute| is_reference(&self.schema, attribute))
-        {
+        let attributes = line.attributes.iter();
+        for attribute in attributes.filter(|attribute| is_reference(&self.schema, attribute)) {
             for value in &attribute.values {
                 if !self.exists(value).await? {
                     unknown.push(attribute.clone());
@@ -234,25 +231,29 @@ impl AccountImporter {
 
     /// Whether there is an account with this username or id.
     pub(super) async fn exists(&self, reference: &str) -> Result<bool, ApiError> {
-        let Ok(reference) = AttributeSyntax::Reference
-            .parse(reference)
-            .map(|value| value.to_string())
-        else {
+        let Ok(reference) = AttributeSyntax::Reference.parse(reference) else {
             return Ok(false);
         };
-        if self.existing.lock().contains(&reference) {
+        let reference = reference.to_string();
+        if self.valid_references.lock().contains(&reference) {
             return Ok(true);
         }
         let exists = self
             .account(&AccountName::meant_by(&reference))
             .await?
             .is_some_and(|account| account.login_name == reference || account.id == reference);
-        self.existing.lock().extend(exists.then_some(reference));
+        self.valid_references
+            .lock()
+            .extend(exists.then_some(reference));
         Ok(exists)
     }
 
     /// Runs a request for a line, within the limit for passwords if the line has one.
-    async fn paced<T>(&self, line: &ParsedAccount, request: impl Future<Output = T>) -> T {
+    async fn with_password_limit<T>(
+        &self,
+        line: &ParsedAccount,
+        request: impl Future<Output = T>,
+    ) -> T {
         if line.password.is_some() {
             self.passwords.run(request).await
         } else {
@@ -263,22 +264,16 @@ impl AccountImporter {
     /// Creates the account of a line, together with its MFA methods and links.
     async fn send_new(&self, line: &ParsedAccount) -> Result<Account, ApiError> {
         let mut new = new_account(line);
-        let ownership = self
-            .writer
-            .as_ref()
-            .and_then(|writer| writer.initial_ownership(line));
-        new.attributes.extend(ownership);
-        match &line.credentials {
-            Some(credentials) => {
-                self.paced(
-                    line,
-                    self.client
-                        .create_with_credentials(new, credentials.values.clone()),
-                )
-                .await
-            }
-            None => self.paced(line, self.client.create_account(new)).await,
+        if let Some(writer) = &self.writer {
+            new.attributes.extend(writer.initial_ownership(line));
         }
+        let Some(credentials) = &line.credentials else {
+            let request = self.client.create_account(new);
+            return self.with_password_limit(line, request).await;
+        };
+        let credentials = credentials.values.clone();
+        let request = self.client.create_with_credentials(new, credentials);
+        self.with_password_limit(line, request).await
     }
 
     async fn create(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
@@ -299,16 +294,14 @@ impl AccountImporter {
             Err(error) => return Err(error.into()),
         };
         let holder = rejected.metadata.get("account_id");
-        let holder = holder.and_then(|id| Uuid::try_parse(id).ok());
-        let name = holder.map_or_else(
-            || AccountName::Login(line.login_name.clone()),
-            AccountName::Id,
-        );
+        let name = match holder.and_then(|id| Uuid::try_parse(id).ok()) {
+            Some(id) => AccountName::Id(id),
+            None => AccountName::Login(line.login_name.clone()),
+        };
         let account = self.account(&name).await?;
         self.check_spelling(line, account.as_ref())?;
-        if let Some(account) = account
-            .as_ref()
-            .filter(|account| self.kind_differs(account, line))
+        if let Some(account) = &account
+            && self.kind_differs(account, line)
         {
             return Err(kind_mismatch_error(account));
         }
@@ -340,18 +333,14 @@ impl AccountImporter {
                     let mut fields = difference.fields();
                     let is_unchanged = fields.is_empty();
                     // Import MFA methods first, so that a new password never works without them.
-                    if let Some(credentials) = line.credentials.as_ref().filter(|credentials| {
-                        credentials.replace || !has_factor(&self.schema, &account)
-                    }) {
+                    if let Some(credentials) = &line.credentials
+                        && (credentials.replace || !has_factor(&self.schema, &account))
+                    {
                         fields.push("credentials".to_owned());
                         if !self.client.is_dry_run() {
-                            account = self
-                                .client
-                                .import_credentials(
-                                    &AccountName::meant_by(&account.id),
-                                    credentials.values.clone(),
-                                )
-                                .await?;
+                            let name = AccountName::meant_by(&account.id);
+                            let values = credentials.values.clone();
+                            account = self.client.import_credentials(&name, values).await?;
                         }
                     }
                     if is_unchanged {
@@ -366,8 +355,9 @@ impl AccountImporter {
                         .privileged_rules
                         .check(&self.client, &self.schema, difference.change(&account))
                         .await?;
-                    let changed = self.client.update_account(change);
-                    (self.paced(line, changed).await, Effect::Updated, fields)
+                    let request = self.client.update_account(change);
+                    let result = self.with_password_limit(line, request).await;
+                    (result, Effect::Updated, fields)
                 }
                 None => {
                     check_new_account(line)?;
@@ -402,9 +392,8 @@ impl AccountImporter {
             // username since.
             let Some(id) = line.id else { return Ok(None) };
             let name = AccountName::Id(id);
-            return Ok(Some(
-                self.client.get_account(&name, Read::Linearizable).await?,
-            ));
+            let account = self.client.get_account(&name, Read::Linearizable).await?;
+            return Ok(Some(account));
         }
         if let Some(id) = line.id
             && let Some(account) = self.account(&AccountName::Id(id)).await?
@@ -414,8 +403,7 @@ impl AccountImporter {
         if let Some(subject) = self.foreign_subject(line) {
             let attribute = self.schema.name(FORMER_SUBJECT).name;
             let filter = format!("{attribute}={}", serde_json::Value::from(subject));
-            let mut found = pin!(self.client.accounts_where(&filter, Read::Linearizable));
-            if let Some(account) = found.try_next().await? {
+            if let Some(account) = first_account_where(&self.client, &filter).await? {
                 self.check_subject(line, &account)?;
                 return Ok(Some(account));
             }
@@ -446,10 +434,8 @@ impl AccountImporter {
     fn check_subject(&self, line: &ParsedAccount, account: &Account) -> Result {
         let attribute = self.schema.name(FORMER_SUBJECT).name;
         let stored = values(&account.attributes, &attribute);
-        let Some(subject) = self
-            .foreign_subject(line)
-            .filter(|subject| stored != [*subject])
-        else {
+        let subject = self.foreign_subject(line);
+        let Some(subject) = subject.filter(|subject| stored != [*subject]) else {
             return Ok(());
         };
         let why = format!(
@@ -457,7 +443,7 @@ impl AccountImporter {
              are the same user, set the account's {attribute} to that value",
             account.login_name
         );
-        Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
+        Err(Error::refused(Reason::LoginNameTaken, why))
     }
 
     /// Rejects a line whose username differs from the account's only in spelling. In the source
@@ -476,7 +462,7 @@ impl AccountImporter {
              that account's spelling, or choose another username"
         );
         self.namesakes.lock().insert(name);
-        Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
+        Err(Error::refused(Reason::LoginNameTaken, why))
     }
 
     /// Marks group members as unknown if their usernames were rejected as belonging to other
@@ -495,13 +481,7 @@ impl AccountImporter {
     }
 
     pub(super) async fn account(&self, name: &AccountName) -> Result<Option<Account>, ApiError> {
-        match self.client.get_account(name, Read::Linearizable).await {
-            Ok(account) => Ok(Some(account)),
-            Err(ApiError::Rejected(rejected)) if rejected.reason == Reason::AccountNotFound => {
-                Ok(None)
-            }
-            Err(error) => Err(error),
-        }
+        find_account(&self.client, name).await
     }
 }
 
@@ -533,35 +513,26 @@ fn check_new_account(line: &ParsedAccount) -> Result {
         ),
         (_, _) => return Ok(()),
     };
-    Err(Error::new(ErrorKind::Refused(Reason::AccountNotFound), why))
+    Err(Error::refused(Reason::AccountNotFound, why))
 }
 
 /// Failure for an import line whose username belongs to an existing account with other values.
 /// Uses the same message as the server.
 pub(super) fn already_exists(account: &Account) -> Error {
-    Error::new(
-        ErrorKind::Refused(Reason::LoginNameTaken),
-        format!(
-            "username `{}` already belongs to account {}; choose another one",
-            account.login_name, account.id
-        ),
-    )
+    let why = format!(
+        "username `{}` already belongs to account {}; choose another one",
+        account.login_name, account.id
+    );
+    Error::refused(Reason::LoginNameTaken, why)
 }
 
 fn kind_mismatch_error(account: &Account) -> Error {
-    let Account {
-        login_name: username,
-        id,
-        kind,
-        ..
-    } = account;
-    Error::new(
-        ErrorKind::KindDiffers,
-        format!(
-            "username `{username}` belongs to account {id} of kind {kind}, and the kind cannot be changed; choose \
-             another name, or specify that kind"
-        ),
-    )
+    let why = format!(
+        "username `{}` belongs to account {} of kind {}, and the kind cannot be changed; choose \
+         another name, or specify that kind",
+        account.login_name, account.id, account.kind
+    );
+    Error::new(ErrorKind::KindDiffers, why)
 }
 
 /// Returns the names of all fields that an account gets if this line of the import file creates it.

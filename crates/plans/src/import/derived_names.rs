@@ -1,13 +1,10 @@
 //! Finds the account of a row whose username was derived, in an update that is not a sync.
 
-use std::pin::pin;
-
-use futures_util::TryStreamExt as _;
-use quorid_api::{AccountName, Read, Reason};
+use quorid_api::{AccountName, Reason};
 use quorid_formats::account::ParsedAccount;
 
 use super::accounts::AccountImporter;
-use crate::{Error, ErrorKind, Result, names::values};
+use crate::{Error, Result, names::values, requests::first_account_where};
 
 /// Points a row to the account with its employee number or, if it has none, its email address.
 /// Fails if there is no such account and the derived username belongs to somebody else.
@@ -17,8 +14,7 @@ pub(super) async fn identify(importer: &AccountImporter, row: &mut ParsedAccount
         .find_map(|name| Some((name, values(&row.attributes, name).first()?)));
     if let Some((name, value)) = key {
         let filter = format!("{name}={}", serde_json::Value::from(value.as_str()));
-        let mut found = pin!(importer.client.accounts_where(&filter, Read::Linearizable));
-        if let Some(account) = found.try_next().await? {
+        if let Some(account) = first_account_where(&importer.client, &filter).await? {
             row.id = account.id.parse().ok();
             row.login_name = account.login_name;
             return Ok(());
@@ -33,5 +29,5 @@ pub(super) async fn identify(importer: &AccountImporter, row: &mut ParsedAccount
          otherwise give the row a username",
         row.login_name
     );
-    Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
+    Err(Error::refused(Reason::LoginNameTaken, why))
 }

@@ -14,7 +14,7 @@ use quorid_formats::{
     account::{POSIX_NUMBER_NAME, ParsedAccount},
 };
 
-use crate::names::values;
+use crate::names::{has_attribute, values};
 
 /// Changes that give an account the values of its line in an import file.
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ impl AccountDiff {
     /// have changed it, and a user who has set up a passkey instead gets no password.
     /// `replaces_password` overrides both.
     pub(super) fn new(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
-        let is_same = |requested: &Attribute| has(schema, account, requested);
+        let is_same = |requested: &Attribute| account_has(schema, account, requested);
         Self::compare(schema, account, line, &line.cleared, is_same)
     }
 
@@ -64,15 +64,9 @@ impl AccountDiff {
             .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
         let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
-        let exists = |name: &&String| {
-            account
-                .attributes
-                .iter()
-                .any(|attribute| attribute.name == **name)
-        };
         let removals = cleared
             .iter()
-            .filter(exists)
+            .filter(|name| has_attribute(&account.attributes, name))
             .map(|name| AttributeEdit::clear(name));
         let password = match (&line.password, &line.password_hash) {
             _ if (account.has_password || has_factor(schema, account))
@@ -91,10 +85,7 @@ impl AccountDiff {
         };
         Self {
             login_name: Some(&line.login_name)
-                .filter(|name| !name.is_empty())
-                .filter(|name| {
-                    !equals_normalized(AttributeSyntax::LoginName, name, &account.login_name)
-                })
+                .filter(|name| !name.is_empty() && !is_username(account, name))
                 .cloned(),
             real_name: line
                 .real_name
@@ -109,7 +100,8 @@ impl AccountDiff {
     /// Drops the edits that would lift a hold or enable the account. A plain import owns no holds,
     /// and its file may be outdated.
     pub(super) fn preserving_holds(mut self, schema: &Schema, account: &Account) -> Self {
-        let (disabled, holds) = (schema.name(DISABLED).name, schema.name(HOLDS).name);
+        let disabled = schema.name(DISABLED).name;
+        let holds = schema.name(HOLDS).name;
         let is_disabled = values(&account.attributes, &disabled)
             .iter()
             .any(|flag| is_true(flag));
@@ -163,26 +155,18 @@ pub(super) fn matches_new_account(
     account: &Account,
     line: &ParsedAccount,
 ) -> bool {
-    let same_kind = line.is_new_service() == (account.kind == SERVICE);
-    same_kind
-        && equals_normalized(
-            AttributeSyntax::LoginName,
-            &line.login_name,
-            &account.login_name,
-        )
+    line.is_new_service() == (account.kind == SERVICE)
+        && is_username(account, &line.login_name)
         && is_full_name(account, &line.new_full_name())
         && line.attributes.iter().all(|requested| {
-            has(schema, account, requested) || is_missing_reference(schema, account, requested)
+            account_has(schema, account, requested)
+                || is_missing_reference(schema, account, requested)
         })
         && (!line.assign_posix_number || has_posix_number(account))
 }
 
 pub(super) fn has_factor(schema: &Schema, account: &Account) -> bool {
-    let factors = schema.name(SECOND_FACTORS).name;
-    account
-        .attributes
-        .iter()
-        .any(|attribute| attribute.name == factors)
+    has_attribute(&account.attributes, &schema.name(SECOND_FACTORS).name)
 }
 
 pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
@@ -196,11 +180,7 @@ pub(super) fn is_missing_reference(
     account: &Account,
     requested: &Attribute,
 ) -> bool {
-    is_reference(schema, requested)
-        && account
-            .attributes
-            .iter()
-            .all(|attribute| attribute.name != requested.name)
+    is_reference(schema, requested) && !has_attribute(&account.attributes, &requested.name)
 }
 
 /// The new full name, built from the line's given and family name. `None` unless the account's
@@ -219,16 +199,19 @@ fn derived_full_name(
     if !is_full_name(account, &join(PARTS.map(stored))?) {
         return None;
     }
-    let wanted = PARTS.map(|name| match values(&line.attributes, name).first() {
+    let new_parts = PARTS.map(|name| match values(&line.attributes, name).first() {
         None if cleared.iter().any(|cleared| cleared == name) => None,
         stated => stated.or(stored(name)),
     });
-    join(wanted).or_else(|| Some(line.login_name.clone()).filter(|name| !name.is_empty()))
+    join(new_parts).or_else(|| Some(line.login_name.clone()).filter(|name| !name.is_empty()))
 }
 
 fn has_posix_number(account: &Account) -> bool {
-    let mut attributes = account.attributes.iter();
-    attributes.any(|attribute| attribute.name == POSIX_NUMBER_NAME)
+    has_attribute(&account.attributes, POSIX_NUMBER_NAME)
+}
+
+fn is_username(account: &Account, name: &str) -> bool {
+    equals_normalized(AttributeSyntax::LoginName, name, &account.login_name)
 }
 
 pub(super) fn is_full_name(account: &Account, name: &str) -> bool {
@@ -244,7 +227,8 @@ fn equals_normalized(syntax: AttributeSyntax, text: &str, stored: &str) -> bool 
     value.is_ok_and(|value| value.as_text() == Some(stored))
 }
 
-pub(super) fn has(schema: &Schema, account: &Account, requested: &Attribute) -> bool {
+/// Like [`has_values`], for an account.
+pub(super) fn account_has(schema: &Schema, account: &Account, requested: &Attribute) -> bool {
     has_values(schema, &account.attributes, &account.referenced, requested)
 }
 
@@ -266,16 +250,19 @@ pub(super) fn is_stored(
         return has_values(schema, stored, referenced, requested);
     }
     let mut keys = BTreeSet::new();
-    let mut wanted = Vec::new();
+    let mut normalized = Vec::new();
     for text in &requested.values {
         let Ok(value) = row.syntax.parse(text) else {
             return false;
         };
         if keys.insert(row.syntax.key(&value)) {
-            wanted.push(row.syntax.fold(&value.to_string()));
+            normalized.push(row.syntax.fold(&value.to_string()));
         }
     }
-    current.iter().map(|text| row.syntax.fold(text)).eq(wanted)
+    current
+        .iter()
+        .map(|text| row.syntax.fold(text))
+        .eq(normalized)
 }
 
 /// The key under which all spellings of a value are equal. `None` if the value is invalid.

@@ -4,8 +4,8 @@ use std::{collections::HashSet, pin::pin};
 
 use futures_util::{StreamExt as _, stream};
 use quorid_api::{
-    AccountName, Attribute, AttributeEdit, Error as ApiError, Group, GroupName, MemberChanges,
-    MemberName, NewGroup, Read, Reason, UpdateGroup,
+    AccountName, Attribute, AttributeEdit, Group, GroupName, MemberChanges, MemberName, NewGroup,
+    Read, UpdateGroup,
 };
 use quorid_formats::{
     account::{POSIX_NUMBER_NAME, is_automatic_number},
@@ -22,11 +22,17 @@ use super::{
 use crate::{
     Error, Result,
     members::{NAMES_BYTES_MAX, parts},
+    names::{has_attribute, single_value},
+    requests::{find_group, group_update, new_group},
 };
 
-/// Imports groups with their attributes and members.
-pub(super) struct GroupImporter<'a> {
-    import: &'a Import,
+/// A group after its first request.
+struct SavedGroup {
+    object: Imported,
+    /// The errors for rejected members.
+    errors: Vec<Error>,
+    /// The members that must wait until all groups exist.
+    deferred: Vec<MemberName>,
 }
 
 /// Normalized name of an account or group that is a member of an imported group.
@@ -69,13 +75,9 @@ impl GroupRequest {
     }
 }
 
-impl<'a> GroupImporter<'a> {
-    pub(super) fn new(import: &'a Import) -> Self {
-        Self { import }
-    }
-
-    /// Imports all groups of the import source, with their members.
-    pub(super) async fn import<R: Report>(
+impl Import {
+    /// Imports groups with their attributes and members.
+    pub async fn run_groups<R: Report>(
         &self,
         groups: Vec<LdifGroup>,
         report: &mut Recorder<R>,
@@ -101,10 +103,10 @@ impl<'a> GroupImporter<'a> {
         });
         let groups: Vec<(_, Vec<_>, Vec<_>)> = groups.collect();
         let imported = stream::iter(groups).map(async |(group, now, later)| {
-            let imported = self.group(&group.line, now, &later).await;
+            let imported = self.import_group(&group.line, now, &later).await;
             (group, imported)
         });
-        let mut imported = pin!(imported.buffered(self.import.in_flight));
+        let mut imported = pin!(imported.buffered(self.in_flight));
         let mut nested = Vec::new();
         while let Some((group, imported)) = imported.next().await {
             for dn in &group.members {
@@ -116,43 +118,49 @@ impl<'a> GroupImporter<'a> {
             }
             match imported {
                 Ok(imported) => nested.push((group, imported)),
-                Err(failure) => {
-                    let rejection = Rejection::from_error(
-                        report_name(&group.line),
-                        failure,
-                        self.import.rejects_denied,
-                    )?;
-                    report.rejected(group.position, rejection)?;
-                }
+                Err(error) => self.reject_group(&group, error, report)?,
             }
         }
-        let nested = stream::iter(nested).map(async |(group, (mut object, mut refused, later))| {
-            let requested = later.len();
-            let errors_before = refused.len();
+
+        let nested = stream::iter(nested).map(async |(group, saved)| {
+            let SavedGroup {
+                mut object,
+                mut errors,
+                deferred,
+            } = saved;
+            let requested = deferred.len();
+            let errors_before = errors.len();
             if requested > 0 {
-                match self.add_deferred(&group.line, later).await {
-                    Ok(errors) => refused.extend(errors),
-                    Err(failure) => refused.push(failure),
+                match self.add_deferred(&group.line, deferred).await {
+                    Ok(member_errors) => errors.extend(member_errors),
+                    Err(error) => errors.push(error),
                 }
             }
-            if refused.len() - errors_before < requested {
+            if errors.len() - errors_before < requested {
                 object.adds("members");
             }
-            (group, object, refused)
+            (group, object, errors)
         });
-        let mut nested = pin!(nested.buffered(self.import.in_flight));
-        while let Some((group, object, refused)) = nested.next().await {
-            for failure in refused {
-                let rejection = Rejection::from_error(
-                    report_name(&group.line),
-                    failure,
-                    self.import.rejects_denied,
-                )?;
-                report.rejected(group.position, rejection)?;
+        let mut nested = pin!(nested.buffered(self.in_flight));
+        while let Some((group, object, errors)) = nested.next().await {
+            for error in errors {
+                self.reject_group(&group, error, report)?;
             }
             report.record(group.position, object)?;
         }
         Ok(())
+    }
+
+    /// Reports the error of a group or of a member, or returns it if it must stop the import.
+    fn reject_group<R: Report>(
+        &self,
+        group: &LdifGroup,
+        error: Error,
+        report: &mut Recorder<R>,
+    ) -> Result<(), R::Error> {
+        let name = report_name(&group.line);
+        let rejection = Rejection::from_error(name, error, self.rejects_denied)?;
+        report.rejected(group.position, rejection)
     }
 
     /// Adds the members that had to wait for other lines. Returns the errors for rejected ones.
@@ -161,8 +169,8 @@ impl<'a> GroupImporter<'a> {
             add,
             ..MemberChanges::default()
         };
-        let change = update_request(line, None, Vec::new());
-        let client = &self.import.client;
+        let change = group_update(GroupName::Name(line.group_name.clone()), Vec::new());
+        let client = &self.client;
         if client.is_dry_run() {
             client
                 .unvalidated()
@@ -170,8 +178,10 @@ impl<'a> GroupImporter<'a> {
                 .await?;
             return Ok(Vec::new());
         }
-        let (_, refused) = self.save(GroupRequest::Update(change), members).await?;
-        Ok(refused)
+        let (_, errors) = self
+            .save_group(GroupRequest::Update(change), members)
+            .await?;
+        Ok(errors)
     }
 
     /// Leaves out the groups that do not exist, unless the import creates them.
@@ -180,10 +190,10 @@ impl<'a> GroupImporter<'a> {
         groups: Vec<LdifGroup>,
         report: &mut Recorder<R>,
     ) -> Result<Vec<LdifGroup>, R::Error> {
-        let mut wanted = Vec::new();
+        let mut importable = Vec::new();
         for group in groups {
-            if self.import.creates_groups || self.find(&group.line).await?.is_some() {
-                wanted.push(group);
+            if self.creates_groups || self.stored_group(&group.line).await?.is_some() {
+                importable.push(group);
                 continue;
             }
             let message = format!(
@@ -193,38 +203,27 @@ impl<'a> GroupImporter<'a> {
             );
             report.left_out(group.position, "", message)?;
         }
-        Ok(wanted)
+        Ok(importable)
     }
 
     /// Looks up the group that a line of the import file describes. `None` if it does not exist.
-    pub(super) async fn find(&self, line: &ParsedGroup) -> Result<Option<Group>> {
-        let name = GroupName::Name(line.group_name.clone());
-        match self
-            .import
-            .client
-            .get_group(&name, Read::Linearizable)
-            .await
-        {
-            Ok(group) => Ok(Some(group)),
-            Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => Ok(None),
-            Err(error) => Err(error.into()),
-        }
+    pub(super) async fn stored_group(&self, line: &ParsedGroup) -> Result<Option<Group>> {
+        Ok(find_group(&self.client, &line.group_name).await?)
     }
 
-    /// Creates or changes the group of an import line, and adds the members in `now`. Returns the
-    /// imported group, the errors for rejected members, and the members in `later` that still have
-    /// to be added.
-    async fn group(
+    /// Creates or changes the group of a line, and adds the members in `now`. Those in `later` are
+    /// only compared with the current members.
+    async fn import_group(
         &self,
         line: &ParsedGroup,
         now: Vec<Member>,
         later: &[Member],
-    ) -> Result<(Imported, Vec<Error>, Vec<MemberName>)> {
-        let group = self.find(line).await?;
+    ) -> Result<SavedGroup> {
+        let group = self.stored_group(line).await?;
         let name = GroupName::Name(line.group_name.clone());
         let mut current_members = HashSet::new();
         if group.is_some() {
-            let mut members = pin!(self.import.client.members(name, Read::Linearizable));
+            let mut members = pin!(self.client.members(name, Read::Linearizable));
             while let Some(member) = members.next().await {
                 let member = member?;
                 current_members.insert(if member.group_name.is_empty() {
@@ -244,8 +243,8 @@ impl<'a> GroupImporter<'a> {
             add: missing(&now),
             remove: Vec::new(),
         };
-        let later = missing(later);
-        let (request, fields) = self.request(line, group.as_ref());
+        let deferred = missing(later);
+        let (request, fields) = self.group_request(line, group.as_ref());
         let effect = match (&group, fields.is_empty()) {
             (None, _) => Effect::Created,
             (Some(_), false) => Effect::Updated,
@@ -257,23 +256,29 @@ impl<'a> GroupImporter<'a> {
             ..Imported::new(effect, report_name(line), fields)
         };
         let requested = members.add.len();
-        let (changed, refused) = self.save(request, members).await?;
-        if refused.len() < requested {
+        let (changed, errors) = self.save_group(request, members).await?;
+        if errors.len() < requested {
             object.adds("members");
         }
         if let Some(group) = changed {
             object.attributes = group.attributes;
-            object.attributes.push(Attribute {
-                name: "group_name".to_owned(),
-                values: vec![group.group_name],
-            });
+            let name = single_value("group_name", &group.group_name);
+            object.attributes.push(name);
         }
-        Ok((object, refused, later))
+        Ok(SavedGroup {
+            object,
+            errors,
+            deferred,
+        })
     }
 
     /// Returns the request that creates the group of an import line or updates the existing group,
     /// and the names of the fields that the request sets.
-    fn request(&self, line: &ParsedGroup, group: Option<&Group>) -> (GroupRequest, Vec<String>) {
+    fn group_request(
+        &self,
+        line: &ParsedGroup,
+        group: Option<&Group>,
+    ) -> (GroupRequest, Vec<String>) {
         let attributes = line.attributes.iter();
         let attributes = attributes.filter(|(_, values)| !values.is_empty());
         let attributes = attributes.map(|(name, values)| Attribute {
@@ -282,100 +287,74 @@ impl<'a> GroupImporter<'a> {
         });
         let (automatic, attributes): (Vec<_>, Vec<_>) = attributes.partition(is_automatic_number);
         let Some(group) = group else {
-            let new = NewGroup {
-                group_name: line.group_name.clone(),
-                attributes,
-                assign_posix_number: !automatic.is_empty(),
-                ..NewGroup::default()
-            };
-            let fields = new
-                .attributes
-                .iter()
-                .chain(&automatic)
-                .map(|attribute| attribute.name.clone());
-            let fields = ["group_name".to_owned()]
-                .into_iter()
-                .chain(fields)
-                .collect();
+            let mut fields = vec!["group_name".to_owned()];
+            for attribute in attributes.iter().chain(&automatic) {
+                fields.push(attribute.name.clone());
+            }
+            let mut new = new_group(&line.group_name, attributes);
+            new.assign_posix_number = !automatic.is_empty();
             return (GroupRequest::Create(new), fields);
         };
-        let differs = |attribute: &Attribute| {
-            self.import.update
-                && !has_values(
-                    &self.import.schema,
-                    &group.attributes,
-                    &group.referenced,
-                    attribute,
-                )
-        };
-        let mut edits: Vec<_> = attributes
-            .into_iter()
-            .filter(differs)
-            .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values))
-            .collect();
-        let has_number = group
-            .attributes
-            .iter()
-            .any(|attribute| attribute.name == POSIX_NUMBER_NAME);
-        if self.import.update && !has_number {
-            edits.extend(
-                automatic
-                    .iter()
-                    .map(|attribute| AttributeEdit::assign(&attribute.name)),
-            );
+        let mut edits = Vec::new();
+        if self.update {
+            let schema = &self.schema;
+            for attribute in attributes {
+                if !has_values(schema, &group.attributes, &group.referenced, &attribute) {
+                    edits.push(AttributeEdit::replace(&attribute.name, attribute.values));
+                }
+            }
+            if !automatic.is_empty() && !has_attribute(&group.attributes, POSIX_NUMBER_NAME) {
+                edits.push(AttributeEdit::assign(POSIX_NUMBER_NAME));
+            }
         }
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
-        let etag = (!edits.is_empty()).then_some(group.etag.clone());
-        let change = update_request(line, etag, edits);
+        let mut change = group_update(GroupName::Name(line.group_name.clone()), edits);
+        change.etag = (!change.edits.is_empty()).then(|| group.etag.clone());
         (GroupRequest::Update(change), fields)
     }
 
     /// Creates or changes a group together with its members, in one request if the names fit into
     /// one. A rejected member does not prevent changes of other members. Returns the changed group
     /// and the errors for rejected members.
-    async fn save(
+    async fn save_group(
         &self,
         request: GroupRequest,
         members: MemberChanges,
     ) -> Result<(Option<Group>, Vec<Error>)> {
         let mut next = request;
         let mut group = None;
-        let mut refused = Vec::new();
+        let mut errors = Vec::new();
         for part in parts(members, NAMES_BYTES_MAX) {
             let is_empty = part == MemberChanges::default();
             if is_empty && !next.changes_attributes() {
                 break;
             }
-            match self.send(&next, part.clone()).await {
+            match self.send_group(&next, part.clone()).await {
                 Ok(changed) => group = Some(changed),
-                Err(failure)
-                    if is_empty || !failure.rejects_one_line(self.import.rejects_denied) =>
-                {
-                    return Err(failure);
+                Err(error) if is_empty || !error.rejects_one_line(self.rejects_denied) => {
+                    return Err(error);
                 }
                 // Either a member or the group itself was rejected. To find out which, retry
                 // without members, and then with one member at a time.
                 Err(_) => {
                     if next.changes_attributes() && group.is_none() {
-                        group = Some(self.send(&next, MemberChanges::default()).await?);
+                        group = Some(self.send_group(&next, MemberChanges::default()).await?);
                         next = self.follow_up_request(next);
                     }
                     for member in parts(part, 0) {
-                        match self.send(&next, member).await {
+                        match self.send_group(&next, member).await {
                             Ok(changed) => group = Some(changed),
-                            Err(failure)
-                                if failure.rejects_one_line(self.import.rejects_denied) =>
-                            {
-                                refused.push(failure)
+                            Err(error) if error.rejects_one_line(self.rejects_denied) => {
+                                errors.push(error)
                             }
-                            Err(failure) => return Err(failure),
+                            Err(error) => return Err(error),
                         }
                     }
                 }
             }
             next = self.follow_up_request(next);
         }
-        Ok((group, refused))
+        Ok((group, errors))
     }
 
     /// Returns the request with which more members are sent after `request` has created or changed
@@ -383,39 +362,21 @@ impl<'a> GroupImporter<'a> {
     /// exist.
     fn follow_up_request(&self, request: GroupRequest) -> GroupRequest {
         let name = match request {
-            GroupRequest::Create(_) if self.import.client.is_dry_run() => return request,
+            GroupRequest::Create(_) if self.client.is_dry_run() => return request,
             GroupRequest::Create(new) => GroupName::Name(new.group_name),
             GroupRequest::Update(change) => change.group,
         };
-        GroupRequest::Update(UpdateGroup {
-            group: name,
-            etag: None,
-            edits: Vec::new(),
-            request_id: None,
-        })
+        GroupRequest::Update(group_update(name, Vec::new()))
     }
 
-    async fn send(&self, request: &GroupRequest, members: MemberChanges) -> Result<Group> {
-        let client = &self.import.client;
+    async fn send_group(&self, request: &GroupRequest, members: MemberChanges) -> Result<Group> {
+        let client = &self.client;
         Ok(match request.clone() {
             GroupRequest::Create(new) => client.create_group_with_members(new, members.add).await?,
             GroupRequest::Update(change) => {
                 client.update_group_with_members(change, members).await?
             }
         })
-    }
-}
-
-fn update_request(
-    line: &ParsedGroup,
-    etag: Option<String>,
-    edits: Vec<AttributeEdit>,
-) -> UpdateGroup {
-    UpdateGroup {
-        group: GroupName::Name(line.group_name.clone()),
-        etag,
-        edits,
-        request_id: None,
     }
 }
 

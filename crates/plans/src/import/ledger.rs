@@ -11,7 +11,7 @@ use quorid_directory::{LOGIN_NAME, Schema, UniqueValueKey};
 use quorid_formats::entries::normal_name;
 
 use super::report::{Effect, GROUP, Imported, Rejection};
-use crate::{Error, ErrorKind, Result};
+use crate::{Error, Result};
 
 /// Accounts, groups and unique values that an import would create, recorded during its dry run.
 /// Grows with the import file.
@@ -67,12 +67,10 @@ impl Ledger {
             } else {
                 "account"
             };
+            let why = format!("{subject} would belong to the {kind} on line {other_line}");
             Rejection {
                 login_name: object.name.clone(),
-                error: Error::new(
-                    ErrorKind::Refused(reason),
-                    format!("{subject} would belong to the {kind} on line {other_line}"),
-                ),
+                error: Error::refused(reason, why),
             }
         };
         // Group names are case-insensitive, so compare them in lower case.
@@ -92,12 +90,8 @@ impl Ledger {
                 }
                 Some((other_line, _)) => {
                     let subject = format!("username `{}`", object.name);
-                    return Err(taken_error(
-                        Reason::LoginNameTaken,
-                        subject,
-                        &object.name,
-                        *other_line,
-                    ));
+                    let reason = Reason::LoginNameTaken;
+                    return Err(taken_error(reason, subject, &object.name, *other_line));
                 }
                 None => {}
             }
@@ -113,10 +107,7 @@ impl Ledger {
             if !is_new {
                 continue;
             }
-            for value in values
-                .iter()
-                .filter_map(|value| row.syntax.parse(value).ok())
-            {
+            for value in values.iter().filter_map(|text| row.syntax.parse(text).ok()) {
                 let key = UniqueValueKey {
                     attribute: row.number,
                     key: row.syntax.folded_key(&value),

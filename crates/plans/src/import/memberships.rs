@@ -15,10 +15,10 @@ use quorid_formats::{
 };
 
 use super::{
-    groups::GroupImporter,
+    Import,
     report::{Recorder, Report},
 };
-use crate::Result;
+use crate::{Result, names::values};
 
 /// Memberships that are added when all accounts exist.
 #[derive(Default)]
@@ -66,15 +66,9 @@ impl Memberships {
         let mut groups = pin!(client.groups(Read::Linearizable));
         while let Some(group) = groups.next().await {
             let group = group?;
-            let numbers = group
-                .attributes
-                .into_iter()
-                .filter(|attribute| attribute.name == POSIX_NUMBER_NAME);
-            names.extend(
-                numbers
-                    .flat_map(|attribute| attribute.values)
-                    .map(|number| (number, group.group_name.clone())),
-            );
+            for number in values(&group.attributes, POSIX_NUMBER_NAME) {
+                names.insert(number.clone(), group.group_name.clone());
+            }
         }
         for membership in memberships {
             match names.get(&membership.number) {
@@ -92,25 +86,17 @@ impl Memberships {
     /// Adds the members, and creates the groups that are missing.
     pub(super) async fn import<R: Report>(
         self,
-        importer: &GroupImporter<'_>,
+        import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
         let mut groups = Vec::new();
         for group in self.groups.into_values() {
-            let ParsedGroup {
-                group_name,
-                members,
-                ..
-            } = &group.line;
+            let name = &group.line.group_name;
             // `staff, sales` may be one group or two, so no such group is created.
-            if group_name.contains(',') && matches!(importer.find(&group.line).await, Ok(None)) {
+            if name.contains(',') && matches!(import.stored_group(&group.line).await, Ok(None)) {
                 let why = "there is no such group; separate multiple groups with semicolons, or create it first";
-                for username in members {
-                    report.left_out(
-                        group.position,
-                        username,
-                        left_out("groups", group_name, why),
-                    )?;
+                for username in &group.line.members {
+                    report.left_out(group.position, username, left_out("groups", name, why))?;
                 }
                 continue;
             }
@@ -119,6 +105,6 @@ impl Memberships {
         if !groups.is_empty() {
             report.begin_groups();
         }
-        importer.import(groups, report).await
+        import.run_groups(groups, report).await
     }
 }

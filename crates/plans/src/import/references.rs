@@ -4,7 +4,7 @@
 use std::{collections::HashMap, pin::pin};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{AccountName, Attribute, AttributeEdit, Read, UpdateAccount};
+use quorid_api::{AccountName, Attribute, AttributeEdit};
 use quorid_directory::{Schema, UniqueValueKey};
 use quorid_formats::{
     FilePosition,
@@ -13,11 +13,15 @@ use quorid_formats::{
 
 use super::{
     accounts::{AccountImporter, already_exists},
-    difference::{has, value_key},
+    difference::{account_has, value_key},
     report::{Imported, Recorder, Rejection, Report},
     turns::Turns,
 };
-use crate::Result;
+use crate::{
+    Result,
+    names::has_attribute,
+    requests::{account_update, first_account_where},
+};
 
 /// References of an imported account that are not set yet.
 pub(super) struct DeferredReferences {
@@ -123,14 +127,11 @@ async fn resolve_aliases<R: Report>(
         if let Some(username) = planned {
             return Ok(Some((text, username)));
         }
-        let mut found = pin!(importer.client.accounts_where(&filter, Read::Linearizable));
-        Ok(found
-            .try_next()
-            .await?
-            .map(|account| (text, account.login_name)))
+        let account = first_account_where(&importer.client, &filter).await?;
+        Ok(account.map(|account| (text, account.login_name)))
     });
-    let found: Vec<_> = lookups.buffer_unordered(in_flight).try_collect().await?;
-    Ok(found.into_iter().flatten().collect())
+    let usernames: Vec<_> = lookups.buffer_unordered(in_flight).try_collect().await?;
+    Ok(usernames.into_iter().flatten().collect())
 }
 
 /// Returns the unique attribute and its value by which a reference may name an account.
@@ -163,13 +164,9 @@ impl DeferredReferences {
         if self.unreported.is_some()
             && let Some(account) = importer.account(&name).await?
         {
-            references.retain(|reference| !has(&importer.schema, &account, reference));
-            let has_different_value = |requested: &Attribute| {
-                account
-                    .attributes
-                    .iter()
-                    .any(|attribute| attribute.name == requested.name)
-            };
+            references.retain(|reference| !account_has(&importer.schema, &account, reference));
+            let has_different_value =
+                |requested: &Attribute| has_attribute(&account.attributes, &requested.name);
             if !importer.update && references.iter().any(has_different_value) {
                 return Err(already_exists(&account));
             }
@@ -178,32 +175,28 @@ impl DeferredReferences {
         let mut edits = Vec::new();
         let mut messages = Vec::new();
         for Attribute { name, values } in references {
-            let mut known = Vec::new();
+            let mut valid_values = Vec::new();
             for value in values {
                 if planned.contains(&value) || importer.exists(&value).await? {
-                    known.push(value)
+                    valid_values.push(value)
                 } else {
                     messages.push(left_out(&name, &value, "there is no such account"))
                 }
             }
             // A sync does not keep a reference that its source has replaced.
-            let is_outdated =
-                importer.writer.is_some() && stored.iter().any(|other| other.name == name);
-            if !known.is_empty() || is_outdated {
-                self.unreported
-                    .iter_mut()
-                    .for_each(|object| object.adds(&name));
-                edits.push(AttributeEdit::replace(&name, known));
+            let is_outdated = importer.writer.is_some() && has_attribute(&stored, &name);
+            if !valid_values.is_empty() || is_outdated {
+                if let Some(object) = &mut self.unreported {
+                    object.adds(&name);
+                }
+                edits.push(AttributeEdit::replace(&name, valid_values));
             }
         }
         // A dry run cannot validate a change that needs accounts which it has not created.
         let is_unverifiable =
             importer.client.is_dry_run() && (self.unreported.is_none() || !planned.is_empty());
         if !edits.is_empty() {
-            let change = UpdateAccount {
-                edits,
-                ..UpdateAccount::of(name)
-            };
+            let change = account_update(name, edits);
             let client = if is_unverifiable {
                 &importer.client.unvalidated()
             } else {

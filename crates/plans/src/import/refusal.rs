@@ -6,7 +6,7 @@ use quorid_api::{AccountName, Attribute, Client, GroupName, Read, Reason};
 use quorid_directory::Schema;
 
 use super::difference::value_key;
-use crate::{Error, ErrorKind};
+use crate::Error;
 
 /// Unique attributes from which the sync releases a value first, as (attribute name, object id).
 pub(super) type Released = HashSet<(String, String)>;
@@ -25,12 +25,7 @@ pub(super) struct RefusedValue {
 impl RefusedValue {
     /// Returns `None` if the error is not about one value.
     pub(super) fn from_error(error: &Error) -> Option<Self> {
-        let ErrorKind::Request(request) = &error.kind else {
-            return None;
-        };
-        let quorid_api::Error::Rejected(rejected) = &**request else {
-            return None;
-        };
+        let rejected = error.rejection()?;
         let detail = |key: &str| rejected.metadata.get(key).cloned();
         let value_reasons = [
             Reason::ValueTaken,

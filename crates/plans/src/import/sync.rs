@@ -42,9 +42,7 @@ mod withdrawals;
 mod writer;
 
 use quorid_api::{Attribute, AttributeEdit};
-use quorid_directory::{
-    AttributeNumber, AttributeSyntax, EXTERNAL_ID, MANAGED_BY, PASSWORD_SOURCE, Schema,
-};
+use quorid_directory::{AttributeNumber, EXTERNAL_ID, MANAGED_BY, PASSWORD_SOURCE, Schema};
 
 pub(crate) use self::replicas::{Doubt, Replica};
 pub use self::{
@@ -127,14 +125,14 @@ impl Source {
 
     /// The immutable key among the attributes of a record or an account, in comparable form.
     fn key(&self, schema: &Schema, attributes: &[Attribute]) -> Option<String> {
+        let own_id = |number| {
+            let mut ids = values(attributes, &schema.name(number).name).iter();
+            ids.find(|id| self.is_own_id(id))
+        };
         let key = match self.mode {
             Mode::Sync => values(attributes, EMPLOYEE_NUMBER).first(),
-            Mode::Migration => values(attributes, &schema.name(EXTERNAL_ID).name)
-                .iter()
-                .find(|value| self.is_own_id(value)),
-            Mode::Live => values(attributes, &schema.name(PASSWORD_SOURCE).name)
-                .iter()
-                .find(|value| self.is_own_id(value)),
+            Mode::Migration => own_id(EXTERNAL_ID),
+            Mode::Live => own_id(PASSWORD_SOURCE),
             Mode::Realm => None,
         };
         Some(key?.trim().to_ascii_lowercase())
@@ -161,12 +159,14 @@ impl Source {
     }
 }
 
+/// The first value of a built-in attribute; empty if there is none.
 fn text<'a>(schema: &Schema, attributes: &'a [Attribute], number: AttributeNumber) -> &'a str {
     values(attributes, &schema.name(number).name)
         .first()
         .map_or("", String::as_str)
 }
 
+/// The edit that gives a built-in attribute one value.
 fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
     AttributeEdit::replace(&schema.name(number).name, [value.to_owned()])
 }
@@ -175,11 +175,4 @@ fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
 /// POSIX name.
 fn interim_name(id: &str) -> String {
     format!("swap-{}", &id[id.len().saturating_sub(12)..])
-}
-
-fn group_key(name: &str) -> String {
-    let normal = AttributeSyntax::GroupName.parse(name);
-    normal
-        .map_or_else(|_| name.to_owned(), |name| name.to_string())
-        .to_ascii_lowercase()
 }

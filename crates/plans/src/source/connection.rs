@@ -153,18 +153,16 @@ impl LdapConnection {
             return Ok(Self::from_stream(stream, server));
         };
         if address.tls_first {
-            return Ok(Self::from_stream(
-                tls(stream, address, roots).await?,
-                server,
-            ));
+            let stream = tls(stream, address, roots).await?;
+            return Ok(Self::from_stream(stream, server));
         }
         let mut connection = Self::from_stream(stream, server);
         let request = LdapOp::ExtendedRequest(LdapExtendedRequest {
             name: START_TLS.to_owned(),
             value: None,
         });
-        let response = connection.round_trip(request).await?;
-        let LdapOp::ExtendedResponse(response) = response else {
+        connection.send(request, Vec::new()).await?;
+        let LdapOp::ExtendedResponse(response) = connection.next().await?.op else {
             return Err(connection.unexpected());
         };
         connection
@@ -251,7 +249,7 @@ impl LdapConnection {
         let mut dns = Vec::new();
         let request = search(base, filter, &[NO_ATTRIBUTES]);
         let page = self
-            .page(request, Vec::new(), |found| dns.push(found.dn))
+            .page(request, Vec::new(), |raw_entry| dns.push(raw_entry.dn))
             .await?;
         self.check(&page.result, &format!("the search under `{base}`"))?;
         Ok(dns)
@@ -270,7 +268,7 @@ impl LdapConnection {
         attributes: &[&str],
     ) -> Result<Option<LdifEntry>> {
         let mut entry = None;
-        let on_entry = |found| entry = Some(found);
+        let on_entry = |raw_entry| entry = Some(raw_entry);
         let page = self
             .page(read(name, attributes), Vec::new(), on_entry)
             .await?;
@@ -278,7 +276,7 @@ impl LdapConnection {
             self.check(&page.result, &format!("the request for `{name}`"))?;
         }
         match entry {
-            Some(found) => self.complete(found).await.map(Some),
+            Some(raw_entry) => self.complete(raw_entry).await.map(Some),
             None => Ok(None),
         }
     }
@@ -286,7 +284,7 @@ impl LdapConnection {
     /// Reads the root DSE. A server may hide it, so a rejected search is not an error.
     pub(super) async fn root_dse(&mut self) -> Result<RootDse> {
         let mut root = RootDse::default();
-        let on_entry = |found| root = RootDse::parse(&into_entry(found));
+        let on_entry = |raw_entry| root = RootDse::parse(&into_entry(raw_entry));
         self.page(read("", &RootDse::ATTRIBUTES), Vec::new(), on_entry)
             .await?;
         Ok(root)
@@ -308,16 +306,16 @@ impl LdapConnection {
         let mut first_dns = HashSet::new();
         loop {
             let mut first_dn = None;
-            let dispatch = |found: LdapSearchResultEntry| {
-                first_dn.get_or_insert_with(|| found.dn.clone());
-                let mut ranges = found
+            let dispatch = |raw_entry: LdapSearchResultEntry| {
+                first_dn.get_or_insert_with(|| raw_entry.dn.clone());
+                let mut ranges = raw_entry
                     .attributes
                     .iter()
                     .map(|attribute| ValueRange::parse(&attribute.atype));
                 if ranges.all(|range| range == Ok(None)) {
-                    on_entry(into_entry(found));
+                    on_entry(into_entry(raw_entry));
                 } else {
-                    partial.push(found);
+                    partial.push(raw_entry);
                 }
             };
             let page = self.page(request.clone(), cookie, dispatch).await?;
@@ -332,17 +330,17 @@ impl LdapConnection {
                 return Err(unreachable_error(why));
             }
         }
-        for found in partial {
-            on_entry(self.complete(found).await?);
+        for raw_entry in partial {
+            on_entry(self.complete(raw_entry).await?);
         }
         Ok(referrals)
     }
 
     /// Fetches the remaining values of attributes for which the server returned only the first
     /// range.
-    async fn complete(&mut self, found: LdapSearchResultEntry) -> Result<LdifEntry> {
+    async fn complete(&mut self, raw_entry: LdapSearchResultEntry) -> Result<LdifEntry> {
         let mut rest = Vec::new();
-        for attribute in &found.attributes {
+        for attribute in &raw_entry.attributes {
             let range = ValueRange::parse(&attribute.atype)
                 .map_err(|why| unreachable_error(format!("{}: {why}", self.server)))?;
             match range {
@@ -351,7 +349,7 @@ impl LdapConnection {
                 None => {}
             }
         }
-        let mut entry = into_entry(found);
+        let mut entry = into_entry(raw_entry);
         for (attribute, mut next) in rest {
             while let Some(start) = next {
                 next = self.add_range(&mut entry, &attribute, start).await?;
@@ -370,7 +368,9 @@ impl LdapConnection {
         let request = read(&entry.dn, &[&format!("{attribute};range={start}-*")]);
         let mut parts = Vec::new();
         let page = self
-            .page(request, Vec::new(), |found| parts.extend(found.attributes))
+            .page(request, Vec::new(), |raw_entry| {
+                parts.extend(raw_entry.attributes)
+            })
             .await?;
         self.check(&page.result, &format!("the request for `{}`", entry.dn))?;
         for part in parts {
@@ -426,7 +426,7 @@ impl LdapConnection {
                 return Err(Error::invalid(why).hint("a narrower --base, or narrower filters"));
             }
             match message.op {
-                LdapOp::SearchResultEntry(found) => on_entry(found),
+                LdapOp::SearchResultEntry(raw_entry) => on_entry(raw_entry),
                 LdapOp::SearchResultReference(reference) => referrals.extend(reference.uris),
                 LdapOp::SearchResultDone(result) => {
                     let cookie = message.ctrl.into_iter().find_map(|control| match control {
@@ -442,11 +442,6 @@ impl LdapConnection {
                 _ => return Err(self.unexpected()),
             }
         }
-    }
-
-    async fn round_trip(&mut self, request: LdapOp) -> Result<LdapOp> {
-        self.send(request, Vec::new()).await?;
-        Ok(self.next().await?.op)
     }
 
     async fn send(&mut self, op: LdapOp, ctrl: Vec<LdapControl>) -> Result<()> {
@@ -467,10 +462,8 @@ impl LdapConnection {
                     return Err(unreachable_error(why));
                 }
                 Ok(None) => {
-                    return Err(unreachable_error(format!(
-                        "{} closed the connection",
-                        self.server
-                    )));
+                    let why = format!("{} closed the connection", self.server);
+                    return Err(unreachable_error(why));
                 }
                 Err(_) => return Err(timed_out(&self.server)),
             }
@@ -527,12 +520,12 @@ fn timed_out(server: &str) -> Error {
     unreachable_error(format!("{server} did not respond within {seconds} s"))
 }
 
-fn into_entry(found: LdapSearchResultEntry) -> LdifEntry {
+fn into_entry(raw_entry: LdapSearchResultEntry) -> LdifEntry {
     let mut entry = LdifEntry {
-        dn: found.dn,
+        dn: raw_entry.dn,
         attributes: Vec::new(),
     };
-    for attribute in found.attributes {
+    for attribute in raw_entry.attributes {
         for value in attribute.vals {
             entry.add(&attribute.atype, value);
         }
@@ -542,13 +535,10 @@ fn into_entry(found: LdapSearchResultEntry) -> LdifEntry {
 
 /// Request for attributes of one entry.
 fn read(dn: &str, attributes: &[&str]) -> LdapSearchRequest {
+    let any = LdapFilter::Present("objectClass".to_owned());
     LdapSearchRequest {
         scope: LdapSearchScope::Base,
-        ..search(
-            dn,
-            LdapFilter::Present("objectClass".to_owned()),
-            attributes,
-        )
+        ..search(dn, any, attributes)
     }
 }
 
@@ -632,9 +622,9 @@ mod tests {
             let mut client = LdapConnection::from_stream(Box::new(client), "dc1".to_owned());
             client.limit_entries(entries_max);
             let filter = LdapFilter::Present("uid".to_owned());
-            let found = client.search("", filter, &[], drop).await;
-            let found = found.map(drop).map_err(|error| error.message);
-            assert_eq!(found, expected.map_err(str::to_owned));
+            let result = client.search("", filter, &[], drop).await;
+            let result = result.map(drop).map_err(|error| error.message);
+            assert_eq!(result, expected.map_err(str::to_owned));
         }
     }
 

@@ -89,7 +89,7 @@ impl Run<'_> {
     /// Losses are applied before other replicas are asked, because reading these can take long.
     async fn execute(&self, report: &mut RunReport) -> Result {
         let approved = self.request.approved;
-        let (plan, replica) = self.plan(("", HashSet::new()), approved, report).await?;
+        let (plan, replica) = self.plan("", HashSet::new(), approved, report).await?;
         let doubts = plan.doubts();
         let mut failure = self.apply(plan, report).await?;
         let settled = self.settle(&replica, doubts).await;
@@ -100,7 +100,7 @@ impl Run<'_> {
             }
             // The first pass has used the approval, unless it was a preview.
             let approved = if self.request.is_dry_run { approved } else { 0 };
-            let (plan, _) = self.plan((&replica, settled), approved, &mut next).await?;
+            let (plan, _) = self.plan(&replica, settled, approved, &mut next).await?;
             let applied = self.apply(plan, &mut next).await;
             report.append(next);
             failure = applied?;
@@ -116,11 +116,12 @@ impl Run<'_> {
         Ok(outcome.failure)
     }
 
-    /// Plans from the first replica that answers, and also returns its name. `settled` is a
-    /// replica's name and the doubts that are resolved if that replica answers again.
+    /// Plans from the first replica that answers, and also returns its name. The `settled` doubts
+    /// count only if that is the `previous_replica`, which is empty in the first pass.
     async fn plan(
         &self,
-        settled: (&str, HashSet<Doubt>),
+        previous_replica: &str,
+        mut settled: HashSet<Doubt>,
         approved: u32,
         report: &mut RunReport,
     ) -> Result<(Plan, String)> {
@@ -129,14 +130,13 @@ impl Run<'_> {
         let source = Source::live(&self.source.settings.name, self.request.adopts);
         let mut planner = Planner::new(&self.import, source).await?;
         planner.has_referrals = !entries.referrals.is_empty();
+        if replica != previous_replica {
+            settled.clear();
+        }
         planner.replica = Some(Replica {
             name: replica.clone(),
             last_success: self.source.last_success.unwrap_or_default(),
-            settled: if settled.0 == replica {
-                settled.1
-            } else {
-                HashSet::new()
-            },
+            settled,
         });
         let mut lines = AccountImportFileReader::<Empty>::from_ldif(entries.content);
         planner.read_groups(lines.others.take().unwrap_or_default());

@@ -6,11 +6,9 @@ use std::{
     io::Empty,
 };
 
+use quorid_api::Attribute;
 use quorid_directory::{LdapSource, SOURCE_ID};
-use quorid_formats::{
-    entries::{LdifGroup, normal_name},
-    lines::AccountImportFileReader,
-};
+use quorid_formats::{entries::normal_name, lines::AccountImportFileReader};
 
 use super::{connection::LdapConnection, live::Run};
 use crate::{Error, Result, import::sync::Doubt, names::values};
@@ -41,8 +39,8 @@ impl Run<'_> {
         }
         for (server, name) in servers {
             let is_needed = name == current || doubts.iter().any(|doubt| doubt.replica == name);
-            if is_needed && let Ok(found) = self.contents(server, &ids).await {
-                contents.insert(name, found);
+            if is_needed && let Ok(entries) = self.contents(server, &ids).await {
+                contents.insert(name, entries);
             }
         }
         let content = |replica: &str, entry: &str| contents.get(replica)?.get(entry);
@@ -58,6 +56,7 @@ impl Run<'_> {
         let mut lines =
             AccountImportFileReader::<Empty>::from_ldif(self.read(server).await?.content);
         let others = lines.others.take().unwrap_or_default();
+        let namesakes = &others.namesakes;
         let mut contents = Contents::new();
         let mut by_handle = HashMap::new();
         for line in lines {
@@ -65,53 +64,30 @@ impl Run<'_> {
             let Ok(user) = line.content else { continue };
             let id = values(&user.attributes, &schema.name(SOURCE_ID).name).concat();
             if ids.contains(&id) {
-                let facts = user.attributes.iter().flat_map(|attribute| {
-                    attribute
-                        .values
-                        .iter()
-                        .map(|value| format!("{}={value}", attribute.name))
-                });
-                contents.insert(id.clone(), facts.collect());
-                by_handle.insert(
-                    others
-                        .namesakes
-                        .handle(line.number, &normal_name(&user.login_name)),
-                    id,
-                );
+                let mut facts = Vec::new();
+                for Attribute { name, values } in &user.attributes {
+                    facts.extend(values.iter().map(|value| format!("{name}={value}")));
+                }
+                contents.insert(id.clone(), facts);
+                let username = normal_name(&user.login_name);
+                by_handle.insert(namesakes.handle(line.number, &username), id);
             }
         }
-        let handle = |group: &LdifGroup| {
-            others
-                .namesakes
-                .handle(group.position.line, &group.line.group_name)
-        };
-        let keys: HashMap<_, _> = others
-            .groups
-            .iter()
-            .map(|group| (handle(group), &group.key))
-            .collect();
+        let mut keys = HashMap::new();
         for group in &others.groups {
-            let users = group
-                .line
-                .members
-                .iter()
-                .filter_map(|name| by_handle.get(&normal_name(name)));
-            for id in users {
-                contents
-                    .entry(id.clone())
-                    .or_default()
-                    .push(group.key.clone());
+            let handle = namesakes.handle(group.position.line, &group.line.group_name);
+            keys.insert(handle, &group.key);
+        }
+        for group in &others.groups {
+            let members = group.line.members.iter();
+            for id in members.filter_map(|name| by_handle.get(&normal_name(name))) {
+                let facts = contents.entry(id.clone()).or_default();
+                facts.push(group.key.clone());
             }
             if ids.contains(&group.key) {
-                let nested = group
-                    .line
-                    .member_groups
-                    .iter()
-                    .filter_map(|name| keys.get(name));
-                contents.insert(
-                    group.key.clone(),
-                    nested.map(|key| (*key).clone()).collect(),
-                );
+                let names = group.line.member_groups.iter();
+                let nested = names.filter_map(|name| keys.get(name).copied());
+                contents.insert(group.key.clone(), nested.cloned().collect());
             }
         }
         contents.values_mut().for_each(|facts| facts.sort());

@@ -24,23 +24,11 @@ pub(super) struct RunReport {
     rejections: Vec<String>,
     pub(super) warnings: Vec<String>,
     left_out: Vec<String>,
+    /// Creations and updates.
     routine: Vec<String>,
 }
 
 impl RunReport {
-    fn note(&mut self, line: String) {
-        self.notable.push(line);
-    }
-
-    fn reject(&mut self, name: &str, why: &str) {
-        self.rejected += 1;
-        self.rejections.push(format!("rejected {name}: {why}"));
-    }
-
-    fn change(&mut self, line: String) {
-        self.routine.push(line);
-    }
-
     /// Adds the changes of a second pass over the same entries, whose rejections replace these.
     pub(super) fn append(&mut self, next: Self) {
         let repeated: HashSet<_> = next.warnings.iter().collect();
@@ -88,18 +76,20 @@ impl Report for &mut RunReport {
         let Imported { name, fields, .. } = &object;
         match (object.effect, name.strip_prefix(GROUP)) {
             (Effect::Unchanged, Some(_)) => {}
-            (Effect::Created, Some(group)) => self.change(format!("create group {group}")),
+            (Effect::Created, Some(group)) => self.routine.push(format!("create group {group}")),
             (Effect::Updated, Some(group)) => {
-                self.change(format!("update group {group}: {}", fields.join(", ")));
+                self.routine
+                    .push(format!("update group {group}: {}", fields.join(", ")));
             }
             (Effect::Unchanged, None) => self.unchanged += 1,
             (Effect::Created, None) => {
                 self.created += 1;
-                self.change(format!("create {name}"));
+                self.routine.push(format!("create {name}"));
             }
             (Effect::Updated, None) => {
                 self.updated += 1;
-                self.change(format!("update {name}: {}", fields.join(", ")));
+                self.routine
+                    .push(format!("update {name}: {}", fields.join(", ")));
             }
         }
         Ok(())
@@ -110,7 +100,9 @@ impl Report for &mut RunReport {
             "" => "an entry".to_owned(),
             name => display_name(name),
         };
-        self.reject(&name, &line.error.message);
+        self.rejected += 1;
+        self.rejections
+            .push(format!("rejected {name}: {}", line.error));
         Ok(())
     }
 
@@ -129,11 +121,12 @@ impl Report for &mut RunReport {
     fn loses(&mut self, name: &str, loss: &Loss) -> Result {
         self.losses += 1;
         if loss.is_disabled {
-            self.note(format!("disable {name}"));
+            self.notable.push(format!("disable {name}"));
         }
         if !loss.groups.is_empty() {
             let groups: Vec<_> = loss.groups.iter().map(String::as_str).collect();
-            self.note(format!("remove {name} from {}", groups.join(", ")));
+            self.notable
+                .push(format!("remove {name} from {}", groups.join(", ")));
         }
         Ok(())
     }
@@ -141,14 +134,14 @@ impl Report for &mut RunReport {
     fn gains(&mut self, name: &str, gain: Gain) -> Result {
         for (applies, verb) in [(gain.is_adopted, "adopt"), (gain.is_enabled, "enable")] {
             if applies {
-                self.note(format!("{verb} {}", display_name(name)));
+                self.notable.push(format!("{verb} {}", display_name(name)));
             }
         }
         Ok(())
     }
 
     fn nests(&mut self, inner: &str, outer: &str, is_added: bool) {
-        self.note(if is_added {
+        self.notable.push(if is_added {
             format!("add group {inner} to {outer}")
         } else {
             format!("remove group {inner} from {outer}")

@@ -1,15 +1,18 @@
 //! Keeps MFA in force while the credentials of a user are imported.
 
-use quorid_api::{
-    Account, AccountName, Attribute, Error as ApiError, GroupName, MemberChanges, MemberName,
-    NewGroup, Read, Reason,
-};
+use quorid_api::{Account, AccountName, MemberName};
 use quorid_directory::{MIGRATED_STATE, NEEDS_SECOND_FACTOR};
 use quorid_formats::account::ParsedAccount;
 use tokio::sync::Mutex;
 
 use super::{AccountImportResult, AccountImporter};
-use crate::{Error, ErrorKind, Result, import::report::Effect, members::change_members};
+use crate::{
+    Error, ErrorKind, Result,
+    import::report::Effect,
+    members::add_members,
+    names::single_value,
+    requests::{find_group, new_group},
+};
 
 const SHARED_GROUP: &str = "imported: needs a second factor";
 
@@ -104,42 +107,27 @@ impl AccountImporter {
         if *exists {
             return Ok(());
         }
-        let flag = Attribute {
-            name: self.schema.name(NEEDS_SECOND_FACTOR).name.into_owned(),
-            values: vec!["true".to_owned()],
-        };
-        let name = GroupName::Name(SHARED_GROUP.to_owned());
-        let group = match self.client.get_group(&name, Read::Linearizable).await {
-            Err(ApiError::Rejected(why)) if why.reason == Reason::GroupNotFound => {
-                let group = NewGroup {
-                    group_name: SHARED_GROUP.to_owned(),
-                    attributes: vec![flag.clone()],
-                    ..NewGroup::default()
-                };
+        let attribute = self.schema.name(NEEDS_SECOND_FACTOR).name;
+        let flag = single_value(&attribute, "true");
+        let group = match find_group(&self.client, SHARED_GROUP).await? {
+            Some(group) => group,
+            None => {
+                let group = new_group(SHARED_GROUP, vec![flag.clone()]);
                 self.client.create_group(group).await?
             }
-            found => found?,
         };
         if !group.attributes.contains(&flag) {
-            return Err(
-                Error::input(format!("the group `{SHARED_GROUP}` does not require MFA")).hint(
-                    format!(
-                        "quorid group modify '{SHARED_GROUP}' --set {}=true",
-                        flag.name
-                    ),
-                ),
-            );
+            let why = format!("the group `{SHARED_GROUP}` does not require MFA");
+            let hint = format!("quorid group modify '{SHARED_GROUP}' --set {attribute}=true");
+            return Err(Error::input(why).hint(hint));
         }
         *exists = true;
         Ok(())
     }
 
     async fn join(&self, group: &str, account_id: &str) -> Result {
-        let changes = MemberChanges {
-            add: vec![MemberName::Account(AccountName::meant_by(account_id))],
-            remove: Vec::new(),
-        };
-        Ok(change_members(&self.client, group, changes).await?)
+        let member = MemberName::Account(AccountName::meant_by(account_id));
+        Ok(add_members(&self.client, group, vec![member]).await?)
     }
 }
 

@@ -52,7 +52,7 @@ impl Planner {
         }
         let swaps = self.assign_usernames();
         if self.writer.source.mode == Mode::Sync {
-            self.point_names_at_holders();
+            self.retarget_references();
         }
         for row in 0..self.rows.len() {
             self.complete_record(row);
@@ -72,7 +72,7 @@ impl Planner {
     }
 
     /// Points each username in a file's references at the row that keeps or gets it, if any.
-    fn point_names_at_holders(&mut self) {
+    fn retarget_references(&mut self) {
         for (index, row) in self.rows.iter().enumerate() {
             let name = row.name.as_str();
             if let Some(target) = self.names.get_mut(name)
@@ -143,7 +143,7 @@ impl Planner {
     fn rank_for_username(&self, row: usize) -> impl Ord + use<> {
         let row = &self.rows[row];
         let attributes = row.record().map_or(&[][..], |record| &record.attributes);
-        let key = self.writer.source.key(&self.writer.schema, attributes);
+        let key = self.writer.key(attributes);
         (row.account.is_none(), row.has_left, key)
     }
 
@@ -170,7 +170,8 @@ impl Planner {
                 ),
             }
         };
-        let (for_first, for_others) = (why(self, rows[1]), why(self, rows[0]));
+        let for_first = why(self, rows[1]);
+        let for_others = why(self, rows[0]);
         // Reject both new employees: an invitation or a later row could refer to either.
         if is_file && self.rows[rows[0]].account.is_none() {
             self.rows[rows[0]].action = Action::Reject(for_first);
@@ -208,13 +209,13 @@ impl Planner {
             if !is_posix_name(&self.rows[row].name, FeatureLevel::SUPPORTED) {
                 let mut numbers =
                     remove_values(&mut record.attributes, POSIX_NUMBER_NAME, |_| true);
-                numbers.extend(
-                    std::mem::take(&mut record.assign_posix_number).then(|| "auto".to_owned()),
-                );
-                let messages = numbers
-                    .iter()
-                    .map(|number| left_out(POSIX_NUMBER_NAME, number, NO_POSIX_NAME));
-                record.left_out.extend(messages);
+                if std::mem::take(&mut record.assign_posix_number) {
+                    numbers.push("auto".to_owned());
+                }
+                for number in &numbers {
+                    let message = left_out(POSIX_NUMBER_NAME, number, NO_POSIX_NAME);
+                    record.left_out.push(message);
+                }
             }
             record.attributes.retain_mut(|attribute| {
                 if is_reference(&self.writer.schema, attribute) {
@@ -268,23 +269,26 @@ impl Planner {
             // The shorter name is usually the everyday account: `jsmith`, not `adm-jsmith`.
             (row.has_left, row.name.len(), &row.name)
         };
-        claims.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| rank(a.1).cmp(&rank(b.1))));
+        claims.sort_unstable_by(|(key, row), (other_key, other_row)| {
+            key.cmp(other_key)
+                .then_with(|| rank(*row).cmp(&rank(*other_row)))
+        });
         let mut winners = HashMap::new();
         for &(key, row) in &claims {
             winners.entry(key).or_insert(row);
         }
-        let is_wanted = |key: &u64| winners.contains_key(key) || numbers.wanted.contains(key);
+        let is_requested = |key: &u64| winners.contains_key(key) || numbers.requested.contains(key);
         // Wanted values that their current holders keep, with the holders' indexes. There can be
         // several, because two accounts can hold different spellings of one value.
         let mut kept = HashMap::<_, Vec<_>>::new();
-        if !claims.is_empty() || !numbers.wanted.is_empty() {
+        if !claims.is_empty() || !numbers.requested.is_empty() {
             for index in 0..self.snapshot.entries.len() {
                 let account = self.snapshot.account(index);
-                let wanted = self
+                let requested = self
                     .unique_values(&account.attributes)
-                    .filter(|(key, ..)| is_wanted(key));
-                for (key, attribute, value) in wanted {
-                    if self.gives_up(index, &account, attribute, key, absence) {
+                    .filter(|(key, ..)| is_requested(key));
+                for (key, attribute, value) in requested {
+                    if self.releases_value(index, &account, attribute, key, absence) {
                         let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
                         withdrawals.release(self, index, edit);
                     } else {
@@ -309,9 +313,8 @@ impl Planner {
                 self.leave_out(row, key, &why);
             }
         }
-        let wanted = numbers.wanted.iter();
-        wanted
-            .filter_map(|key| Some((*key, why_taken(self, *key)?)))
+        let keys = numbers.requested.iter();
+        keys.filter_map(|key| Some((*key, why_taken(self, *key)?)))
             .collect()
     }
 
@@ -331,7 +334,7 @@ impl Planner {
     }
 
     /// Whether the source no longer has this value of an account.
-    fn gives_up(
+    fn releases_value(
         &self,
         index: usize,
         account: &Account,
@@ -351,12 +354,10 @@ impl Planner {
         else {
             return false;
         };
-        let after = status::edited(
-            &account.attributes,
-            &self.writer.diff(account, record).edits,
-        );
-        let mut wanted = values(&after, &attribute.name).iter();
-        wanted.all(|value| claim_key(attribute, value) != Some(key))
+        let edits = self.writer.diff(account, record).edits;
+        let after = status::edited(&account.attributes, &edits);
+        let mut remaining = values(&after, &attribute.name).iter();
+        remaining.all(|value| claim_key(attribute, value) != Some(key))
     }
 
     fn leave_out(&mut self, row: usize, key: u64, why: &str) {

@@ -51,16 +51,11 @@ impl Planner {
         reader.is_strict = true;
         let fields = reader.header_fields();
         self.has_groups = fields.contains(&AccountField::Groups);
-        let columns: Vec<_> = fields
-            .iter()
-            .map(|field| {
-                if matches!(field, AccountField::AccountExpires | AccountField::LastDay) {
-                    EXPIRES
-                } else {
-                    field.name()
-                }
-            })
-            .collect();
+        let mut columns = Vec::new();
+        for field in fields.iter() {
+            let is_expiry = matches!(field, AccountField::AccountExpires | AccountField::LastDay);
+            columns.push(if is_expiry { EXPIRES } else { field.name() });
+        }
         while let Some(line) = reader.next() {
             let mut line = line.map_err(|error| Error::input(error.to_string()))?;
             if let Ok(record) = &mut line.content {

@@ -16,11 +16,14 @@ use quorid_formats::{
 };
 
 pub(super) use self::numbers::Numbers;
-use super::{Mode, Planner, group_key, ownership::keep_valid, text};
+use super::{Mode, Planner, Writer, ownership::keep_valid, text};
 use crate::{
     Error, ErrorKind,
-    import::{refusal::remove_values, report::Imported},
-    names::values,
+    import::{
+        refusal::remove_values,
+        report::{Imported, Rejection},
+    },
+    names::{name_key, single_value, values},
 };
 
 /// Attributes that a group of a live source takes from its entry. Others could grant access.
@@ -35,9 +38,9 @@ pub(super) struct Groups {
     /// The LDAP groups of each member, by the member's username or handle.
     memberships: HashMap<String, Memberships>,
     namesakes: Namesakes,
-    /// The entries that get no group, each with its name and the reason.
-    rejected: Vec<(FilePosition, String, String)>,
-    /// `None` unless an LDAP server was read.
+    /// The entries that get no group.
+    rejected: Vec<(FilePosition, Rejection)>,
+    /// Counts of the entries and values that are ignored. `None` unless an LDAP server was read.
     passed_over: Option<IgnoredLdifItemCounts>,
 }
 
@@ -83,10 +86,11 @@ pub(super) struct Entry {
 impl PlannedGroup {
     /// Notes that a part of the group's entry is rejected.
     pub(super) fn reject(&mut self, why: String) {
-        self.refuse(Error::new(ErrorKind::InvalidLine, why));
+        self.add_error(Error::new(ErrorKind::InvalidLine, why));
     }
 
-    pub(super) fn refuse(&mut self, error: Error) {
+    /// Like [`reject`](Self::reject), for the error of a request.
+    pub(super) fn add_error(&mut self, error: Error) {
         if let Some(entry) = &mut self.entry {
             entry.rejections.push(error);
         }
@@ -110,7 +114,7 @@ impl Groups {
     }
 
     fn index_names(&mut self) {
-        let keys = self.list.iter().map(|group| group_key(&group.name));
+        let keys = self.list.iter().map(|group| name_key(&group.name));
         self.by_key = keys.zip(0..).collect();
     }
 
@@ -137,11 +141,17 @@ impl Groups {
         }
     }
 
+    fn add_member(&mut self, group: usize, member: &str) {
+        let memberships = self.memberships.entry(normal_name(member)).or_default();
+        memberships.groups.push(group);
+    }
+
+    /// The index of the group with this name, which is added if it does not exist.
     fn index(&mut self, name: &str) -> usize {
         if let Some(&index) = self.by_spelling.get(name) {
             return index;
         }
-        let index = *self.by_key.entry(group_key(name)).or_insert_with(|| {
+        let index = *self.by_key.entry(name_key(name)).or_insert_with(|| {
             self.list.push(PlannedGroup {
                 name: name.to_owned(),
                 ..PlannedGroup::default()
@@ -161,32 +171,21 @@ impl Planner {
         self.deletes_missing = others.deletes_others;
         self.groups.namesakes = others.namesakes;
         let indexes = self.name_groups(&others.groups);
-        let handles: HashMap<_, _> = (others.groups.iter().zip(&indexes))
-            .map(|(entry, index)| {
-                (
-                    self.groups.handle(entry.position, &entry.line.group_name),
-                    *index,
-                )
-            })
-            .collect();
+        let mut handles = HashMap::new();
+        for (entry, index) in others.groups.iter().zip(&indexes) {
+            let handle = self.groups.handle(entry.position, &entry.line.group_name);
+            handles.insert(handle, *index);
+        }
         for (entry, index) in others.groups.into_iter().zip(indexes) {
             let Some(index) = index else { continue };
             for member in &entry.line.members {
-                let memberships = self.groups.memberships.entry(normal_name(member));
-                memberships.or_default().groups.push(index);
+                self.groups.add_member(index, member);
             }
             let group = &mut self.groups.list[index];
-            let nested = entry
-                .line
-                .member_groups
-                .iter()
-                .filter_map(|name| *handles.get(name)?);
-            group
-                .entry
-                .as_mut()
-                .expect("the group was named")
-                .groups
-                .extend(nested);
+            let names = entry.line.member_groups.iter();
+            let nested = names.filter_map(|name| *handles.get(name)?);
+            let group_entry = group.entry.as_mut().expect("the group was named");
+            group_entry.groups.extend(nested);
             // Only one-time imports report unknown members. A live source would repeat the error on
             // every sync, and its admin cannot fix the server's data.
             if !is_live {
@@ -198,19 +197,11 @@ impl Planner {
         if !is_live {
             for primary in others.primary_groups {
                 let has_number = |group: &PlannedGroup| {
-                    group.entry.is_none()
-                        && group.stored.as_ref().is_some_and(|stored| {
-                            values(&stored.attributes, POSIX_NUMBER_NAME).contains(&primary.number)
-                        })
+                    let numbers = values(attributes_of(group.stored.as_ref()), POSIX_NUMBER_NAME);
+                    group.entry.is_none() && numbers.contains(&primary.number)
                 };
                 match self.groups.list.iter().position(has_number) {
-                    Some(index) => {
-                        let memberships = self
-                            .groups
-                            .memberships
-                            .entry(normal_name(&primary.login_name));
-                        memberships.or_default().groups.push(index);
-                    }
+                    Some(index) => self.groups.add_member(index, &primary.login_name),
                     None => others
                         .passed_over
                         .value("gidnumber of accounts whose group is missing"),
@@ -222,7 +213,7 @@ impl Planner {
 
     /// Builds the entry of a group: its valid attributes, and those that tie it to the source.
     fn entry(&self, group: &LdifGroup, stored: Option<&Group>) -> Entry {
-        let (schema, source) = (&self.writer.schema, &self.writer.source);
+        let Writer { schema, source, .. } = &self.writer;
         let mut attributes = Vec::new();
         let mut left_out = Vec::new();
         for (name, values) in &group.line.attributes {
@@ -251,13 +242,10 @@ impl Planner {
             // Other tools store their ids in the same attribute.
             let name = schema.name(EXTERNAL_ID).name;
             let mut ids = remove_values(&mut attributes, &name, |_| true);
-            if ids.is_empty() {
-                ids.extend(
-                    stored
-                        .into_iter()
-                        .flat_map(|stored| values(&stored.attributes, &name))
-                        .cloned(),
-                );
+            if ids.is_empty()
+                && let Some(stored) = stored
+            {
+                ids.extend_from_slice(values(&stored.attributes, &name));
             }
             ids.retain(|id| !source.is_own_id(id));
             ids.push(link);
@@ -276,12 +264,11 @@ impl Planner {
     /// Creates entries for the groups that appear only in accepted records. A file source claims
     /// these groups, so that a later file that omits them still empties them.
     pub(super) fn add_named_groups(&mut self) {
-        let (schema, source) = (&self.writer.schema, &self.writer.source);
-        for row in self
-            .rows
-            .iter_mut()
-            .filter(|row| row.is_accepted() && source.mode != Mode::Realm)
-        {
+        let Writer { schema, source, .. } = &self.writer;
+        if source.mode == Mode::Realm {
+            return;
+        }
+        for row in self.rows.iter_mut().filter(|row| row.is_accepted()) {
             for &index in &row.groups {
                 let group = &mut self.groups.list[index];
                 if group.entry.is_some() {
@@ -293,17 +280,12 @@ impl Planner {
                     row.action.leave_out(left_out("groups", &group.name, why));
                     continue;
                 }
-                let stored = group
-                    .stored
-                    .as_ref()
-                    .map_or(&[][..], |stored| &stored.attributes);
+                let stored = attributes_of(group.stored.as_ref());
                 let is_free = [MANAGED_BY, MEMBER_RULE]
                     .iter()
                     .all(|number| text(schema, stored, *number).is_empty());
-                let claim = (source.mode == Mode::Sync && is_free).then(|| Attribute {
-                    name: schema.name(MANAGED_BY).name.into_owned(),
-                    values: vec![source.id.clone()],
-                });
+                let claim = (source.mode == Mode::Sync && is_free)
+                    .then(|| single_value(&schema.name(MANAGED_BY).name, &source.id));
                 group.entry = Some(Entry {
                     position: row.position,
                     attributes: claim.into_iter().collect(),
@@ -323,7 +305,7 @@ impl Planner {
             .into_iter()
             .filter(|(_, member)| !member.has_record)
             .collect();
-        others.sort_by(|a, b| a.0.cmp(&b.0));
+        others.sort_by(|(name, _), (other_name, _)| name.cmp(other_name));
         for (name, memberships) in others {
             let account = self.snapshot.by_name.get(name.as_str()).copied();
             let account = account.filter(|index| {
@@ -338,6 +320,11 @@ impl Planner {
             }
         }
     }
+}
+
+/// The attributes of a group; none if it does not exist yet.
+fn attributes_of(group: Option<&Group>) -> &[Attribute] {
+    group.map_or(&[], |group| &group.attributes)
 }
 
 fn unknown_member(name: &str) -> String {

@@ -35,17 +35,13 @@ pub(super) fn find(
     let key_name = source.key_name();
     let key = source.key(schema, &record.attributes);
     let subject = text(schema, &record.attributes, FORMER_SUBJECT).trim();
-    let identified = record
+    let mut identified = record
         .id
         .and_then(|id| snapshot.by_id.get(&id))
-        .or_else(|| snapshot.by_key.get(key.as_deref()?))
-        .or_else(|| {
-            if record.is_foreign {
-                snapshot.by_subject.get(subject)
-            } else {
-                None
-            }
-        });
+        .or_else(|| snapshot.by_key.get(key.as_deref()?));
+    if identified.is_none() && record.is_foreign {
+        identified = snapshot.by_subject.get(subject);
+    }
     if identified.is_none() && record.has_derived_name && key.is_none() {
         return Err(RecordError::NoKey { key_name });
     }

@@ -14,7 +14,7 @@ use quorid_api::{
 use quorid_directory::{MANAGED_BY, MEMBER_RULE, Schema};
 use uuid::Uuid;
 
-use super::{Mode, Planner, plan::Absence, text};
+use super::{Mode, Planner, Writer, plan::Absence, text};
 use crate::Result;
 
 #[derive(Default)]
@@ -25,6 +25,7 @@ pub(super) struct Members {
     movers: HashSet<usize>,
 }
 
+#[derive(Default)]
 pub(super) struct GroupChange {
     /// Index of the group.
     pub(super) group: usize,
@@ -33,7 +34,7 @@ pub(super) struct GroupChange {
     /// Whether leavers lose the whole membership, and not only this source's origin of it.
     removes_all_origins: bool,
     /// The edit that sets the group's revocation marker before a nested group leaves it.
-    pub(super) mark: Option<AttributeEdit>,
+    pub(super) marker_edit: Option<AttributeEdit>,
 }
 
 pub(super) enum Joiner {
@@ -55,7 +56,7 @@ pub(super) struct Leaver {
 
 /// The members that the source lists for one group and that have not been found in it yet.
 #[derive(Default)]
-struct Missing {
+struct MissingMembers {
     rows: BTreeSet<usize>,
     accounts: BTreeSet<usize>,
     groups: BTreeSet<usize>,
@@ -85,13 +86,9 @@ impl Members {
             return Ok(members);
         }
         let groups = &planner.groups.list;
-        let mut missing: Vec<_> = groups.iter().map(|_| Missing::default()).collect();
-        for (number, row) in planner
-            .rows
-            .iter()
-            .enumerate()
-            .filter(|(_, row)| row.is_accepted())
-        {
+        let mut missing: Vec<_> = groups.iter().map(|_| MissingMembers::default()).collect();
+        let rows = planner.rows.iter().enumerate();
+        for (number, row) in rows.filter(|(_, row)| row.is_accepted()) {
             let is_mover = row.record().is_some()
                 && row.account.is_some_and(|index| movers.contains_key(&index));
             if is_mover {
@@ -110,6 +107,7 @@ impl Members {
                 .collect(),
             nesting: HashMap::new(),
         };
+        // The new nested groups, as indexes of the change, the outer group and the inner group.
         let mut additions = Vec::new();
         for (index, mut missing) in missing.into_iter().enumerate() {
             let group = &groups[index];
@@ -120,20 +118,16 @@ impl Members {
             let Some(mut change) = comparison.group(client, index, &mut missing).await? else {
                 continue;
             };
-            let accounts = missing
-                .accounts
-                .into_iter()
-                .map(|index| planner.snapshot.entries[index].id);
-            change
-                .joiners
-                .extend(missing.rows.into_iter().map(Joiner::Row));
-            change.joiners.extend(accounts.map(Joiner::Account));
-            additions.extend(
-                missing
-                    .groups
-                    .into_iter()
-                    .map(|inner| (members.changes.len(), index, inner)),
-            );
+            for row in missing.rows {
+                change.joiners.push(Joiner::Row(row));
+            }
+            for account in missing.accounts {
+                let id = planner.snapshot.entries[account].id;
+                change.joiners.push(Joiner::Account(id));
+            }
+            for inner in missing.groups {
+                additions.push((members.changes.len(), index, inner));
+            }
             members.changes.push(change);
         }
         additions.sort_by_key(|(_, outer, inner)| (&groups[*outer].name, &groups[*inner].name));
@@ -161,17 +155,14 @@ impl Comparison<'_> {
         &mut self,
         client: &Client,
         index: usize,
-        missing: &mut Missing,
+        missing: &mut MissingMembers,
     ) -> Result<Option<GroupChange>> {
         let planner = self.planner;
-        let (schema, source) = (&planner.writer.schema, &planner.writer.source);
+        let Writer { schema, source, .. } = &planner.writer;
         let group = &planner.groups.list[index];
         let mut change = GroupChange {
             group: index,
-            joiners: Vec::new(),
-            leavers: Vec::new(),
-            removes_all_origins: false,
-            mark: None,
+            ..GroupChange::default()
         };
         let Some(stored) = &group.stored else {
             return Ok(group.entry.is_some().then_some(change));
@@ -193,7 +184,7 @@ impl Comparison<'_> {
         let mut current_members =
             pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
         while let Some(member) = current_members.try_next().await? {
-            let has_origin = may_have_origin && member.origins.contains(&planner.writer.mark);
+            let has_origin = may_have_origin && member.origins.contains(&planner.writer.origin);
             if !member.group_name.is_empty() {
                 let leaver = self.nested_group(index, member, missing, is_mirrored || has_origin);
                 change.leavers.extend(leaver);
@@ -204,7 +195,7 @@ impl Comparison<'_> {
                 continue;
             };
             let row = planner.row_of[account];
-            let is_wanted = row.is_some_and(|row| missing.rows.remove(&row))
+            let must_stay = row.is_some_and(|row| missing.rows.remove(&row))
                 || missing.accounts.remove(&account);
             let is_unlisted = match row.map(|row| &planner.rows[row]) {
                 Some(row) => row.lists_groups() && !row.groups.contains(&index),
@@ -216,7 +207,7 @@ impl Comparison<'_> {
             } else {
                 is_mirrored || has_origin
             };
-            if !is_wanted && is_unlisted && may_remove && is_removable {
+            if !must_stay && is_unlisted && may_remove && is_removable {
                 change.leavers.push(Leaver {
                     member: MemberName::Account(AccountName::meant_by(&member.id)),
                     is_loss: !planner.deletes_missing && (is_owned || member.origins.len() == 1),
@@ -233,7 +224,7 @@ impl Comparison<'_> {
         &mut self,
         outer: usize,
         member: Member,
-        missing: &mut Missing,
+        missing: &mut MissingMembers,
         may_remove: bool,
     ) -> Option<Leaver> {
         let inner = *self.groups_by_id.get(member.id.as_str())?;

@@ -91,7 +91,7 @@ impl Writer {
 
     fn own_list<'a>(&self, value: &'a str) -> Option<&'a str> {
         let (source, names) = value.rsplit_once('=')?;
-        (source == self.mark).then_some(names)
+        (source == self.origin).then_some(names)
     }
 
     /// The sorted names of the optional attributes among these.
@@ -111,7 +111,7 @@ impl Writer {
         let name = self.schema.name(SOURCE_ATTRIBUTES).name.into_owned();
         let others = values(object, &name).iter();
         let others = others.filter(|value| self.own_list(value).is_none());
-        let own = format!("{}={}", self.mark, provided.join(","));
+        let own = format!("{}={}", self.origin, provided.join(","));
         let values = others.take(SOURCES_MAX - 1).cloned().chain([own]).collect();
         Some(Attribute { name, values })
     }
@@ -146,8 +146,8 @@ impl Writer {
         }
         let mut cleared = explicitly_cleared.to_vec();
         for name in owned.into_iter().flatten() {
-            let is_gone = !provided.contains(&name) && self.is_optional(name);
-            if is_gone && !explicitly_cleared.iter().any(|other| other == name) {
+            let is_removed = !provided.contains(&name) && self.is_optional(name);
+            if is_removed && !explicitly_cleared.iter().any(|other| other == name) {
                 cleared.push(name.to_owned());
             }
         }
@@ -157,8 +157,9 @@ impl Writer {
                 Some(record.new_full_name()).filter(|name| !is_full_name(account, name));
         }
         let ownership = self.ownership(&account.attributes, &provided);
-        diff.edits
-            .extend(ownership.map(|owned| AttributeEdit::replace(&owned.name, owned.values)));
+        if let Some(Attribute { name, values }) = ownership {
+            diff.edits.push(AttributeEdit::replace(&name, values));
+        }
         diff
     }
 }

@@ -45,8 +45,7 @@ pub struct Plan {
     pub(super) groups: Groups,
     pub(super) members: Members,
     pub(super) withdrawals: Withdrawals,
-    /// (row, current username, dynamic groups that the user leaves only if that row is written).
-    pub(super) dynamic_losses: Vec<(usize, String, BTreeSet<String>)>,
+    pub(super) dynamic_losses: Vec<DynamicLoss>,
     /// The gains that wait for another replica.
     pub(super) waiting: Vec<Regain>,
     /// The value of `--approve` that approves the waiting gains.
@@ -59,7 +58,7 @@ pub struct Plan {
     /// Why the plan needs approval. Only the terminations in `lockouts` are then applied.
     pub(super) threshold_error: Option<Error>,
     /// The current usernames of the accounts that a migration has records for.
-    pub(super) listed: HashSet<String>,
+    pub(super) listed_names: HashSet<String>,
 }
 
 impl Plan {
@@ -78,6 +77,14 @@ impl Plan {
     }
 }
 
+/// The dynamic groups that a user leaves only if their row is written.
+pub(super) struct DynamicLoss {
+    pub(super) row: usize,
+    /// The username before the run.
+    pub(super) name: String,
+    pub(super) groups: BTreeSet<String>,
+}
+
 /// The rules of the dynamic groups, each with the name of its group.
 #[derive(Default)]
 pub(super) struct Rules(pub(super) Vec<(String, MemberRule)>);
@@ -90,7 +97,8 @@ impl Rules {
         from: &[Attribute],
         to: &[Attribute],
     ) -> BTreeSet<String> {
-        let (from, to) = (rule::numbered(schema, from), rule::numbered(schema, to));
+        let from = rule::numbered(schema, from);
+        let to = rule::numbered(schema, to);
         let rules = self
             .0
             .iter()
@@ -114,8 +122,8 @@ pub(super) struct Lockout {
     /// Position of the user's record, if there is one.
     pub(super) position: Option<FilePosition>,
     pub(super) status: Status,
-    /// The edit that records which replica reported the lockout.
-    pub(super) mark: Option<AttributeEdit>,
+    /// The edit that records which replica reported the lockout (see `replicas`).
+    pub(super) marker_edit: Option<AttributeEdit>,
     /// Whether the source adopts the account in the same request.
     pub(super) adopts: bool,
     /// False if the user is already disabled, and only gets the source's hold too.
@@ -128,10 +136,11 @@ impl Planner {
     /// Completes the plan after the last record. Up to `approved` users may lose access regardless
     /// of the deletion threshold, or regain a role.
     pub async fn finish(self, import: &Import, approved: usize) -> Result<Plan> {
-        Ok(self
-            .finish_with_snapshot(import, approved, Withdrawals::default())
-            .await?
-            .0)
+        let withdrawals = Withdrawals::default();
+        let (plan, _) = self
+            .finish_with_snapshot(import, approved, withdrawals)
+            .await?;
+        Ok(plan)
     }
 
     /// Like [`finish`](Self::finish), and also returns the accounts that the rows refer to.
@@ -166,7 +175,7 @@ impl Planner {
         self.release_usernames(&swaps, &mut withdrawals);
         self.restrict_rejected(&rules, &mut dynamic_losses, &mut withdrawals);
         let movers = dynamic_losses.keys().copied().collect();
-        self.mark(
+        self.add_markers(
             &allowed_regains,
             movers,
             &mut lockouts,
@@ -181,11 +190,12 @@ impl Planner {
             .retain(|(row, _)| self.rows[*row].is_accepted());
         let dynamic_losses = dynamic_losses.into_iter().filter_map(|(index, groups)| {
             let row = self.row_of[index].filter(|row| self.rows[*row].record().is_some())?;
-            Some((row, self.snapshot.account(index).login_name, groups))
+            let name = self.snapshot.account(index).login_name;
+            Some(DynamicLoss { row, name, groups })
         });
         let plan = Plan {
             dynamic_losses: dynamic_losses.collect(),
-            listed: self.listed(),
+            listed_names: self.listed_names(),
             returning: self.returning(),
             approved,
             privileged_rules: self.privileges.rules(&rules),
@@ -239,20 +249,14 @@ impl Planner {
         for change in &members.changes {
             for leaver in change.leavers.iter().filter(|leaver| leaver.is_loss) {
                 let group = self.groups.list[change.group].name.clone();
-                losses
-                    .entry(leaver.name.clone())
-                    .or_default()
-                    .groups
-                    .insert(group);
+                let loss = losses.entry(leaver.name.clone()).or_default();
+                loss.groups.insert(group);
             }
         }
         for (index, groups) in dynamic_losses {
             let name = self.snapshot.account(*index).login_name;
-            losses
-                .entry(name)
-                .or_default()
-                .groups
-                .extend(groups.iter().cloned());
+            let loss = losses.entry(name).or_default();
+            loss.groups.extend(groups.iter().cloned());
         }
         losses
     }
@@ -373,7 +377,7 @@ impl Planner {
             lockouts.push(Lockout {
                 id: entry.id,
                 position: Some(row.position),
-                mark: None,
+                marker_edit: None,
                 status: status.clone(),
                 adopts: !entry.is_claimed && row.is_accepted(),
                 is_loss: true,
@@ -397,7 +401,7 @@ impl Planner {
                     id: entry.id,
                     name: account.login_name,
                     position: None,
-                    mark: None,
+                    marker_edit: None,
                     status,
                     adopts: false,
                     needs_approval: true,
@@ -430,13 +434,10 @@ impl Planner {
         let privileged = losses
             .iter()
             .find(|(name, loss)| self.privileges.is_affected(name, loss));
-        let what = match privileged {
+        let is_missing = |lockout: &Lockout| lockout.needs_approval && lockout.is_loss;
+        let reason = match privileged {
             Some((name, _)) => format!("`{name}` would lose a role"),
-            None if self.has_referrals
-                && lockouts
-                    .iter()
-                    .any(|lockout| lockout.needs_approval && lockout.is_loss) =>
-            {
+            None if self.has_referrals && lockouts.iter().any(is_missing) => {
                 "users are missing, and may be on another server that an LDAP referral points \
                  to"
                 .to_owned()
@@ -449,21 +450,19 @@ impl Planner {
         if lockouts.len() > threshold.max(approved) && !mode.is_migration() {
             lockouts.clear();
         }
-        let what = match privileged {
+        let reason = match privileged {
             Some((name, _)) if lockouts.iter().any(|lockout| lockout.name == *name) => {
                 format!("the terminated user `{name}` has a role")
             }
-            Some(_) | None => what,
+            Some(_) | None => reason,
         };
         let input = if mode == Mode::Sync { "file" } else { "source" };
-        Err(
-            Error::input(format!("{what}: is the {input} complete?")).hint(format!(
-                "review the list from --dry-run, then add --approve {count}"
-            )),
-        )
+        let hint = format!("review the list from --dry-run, then add --approve {count}");
+        Err(Error::input(format!("{reason}: is the {input} complete?")).hint(hint))
     }
 
-    fn listed(&self) -> HashSet<String> {
+    /// The usernames of the accounts that a migration must not delete.
+    fn listed_names(&self) -> HashSet<String> {
         if self.writer.source.mode != Mode::Migration {
             return HashSet::new();
         }

@@ -65,6 +65,7 @@ pub struct Planner {
 }
 
 /// A record after matching.
+#[derive(Default)]
 pub(super) struct Row {
     pub(super) position: FilePosition,
     /// The username after the run.
@@ -84,6 +85,7 @@ pub(super) struct Row {
     pub(super) action: Action,
 }
 
+#[derive(Default)]
 pub(super) enum Action {
     /// The account is up to date. The messages name the record's invalid values.
     Keep(Vec<String>),
@@ -91,6 +93,7 @@ pub(super) enum Action {
     /// The record is accepted, and its reader provides it again during the run.
     Reread,
     /// The user has left and has no account.
+    #[default]
     Skip,
     Reject(String),
     /// The record is rejected for what it grants, and only takes access away. The record is `None`
@@ -218,14 +221,7 @@ impl Planner {
                 line: line.number,
                 bytes: line.bytes,
             },
-            name: String::new(),
-            account: None,
-            id: None,
-            groups: Box::default(),
-            is_identified: false,
-            is_successor: false,
-            has_left: false,
-            action: Action::Skip,
+            ..Row::default()
         };
         row.action = match line.content {
             Ok(record) => self
@@ -234,11 +230,8 @@ impl Planner {
             Err(invalid_line) => {
                 self.groups
                     .forget_member(&normal_name(&invalid_line.login_name));
-                let key = format!(
-                    "{}:{}",
-                    self.writer.source.key_prefix(),
-                    invalid_line.source_id
-                );
+                let prefix = self.writer.source.key_prefix();
+                let key = format!("{prefix}:{}", invalid_line.source_id);
                 let account = self.snapshot.by_key.get(&*key.to_ascii_lowercase());
                 self.unreadable.extend(account);
                 row.name = invalid_line.login_name;
@@ -262,10 +255,7 @@ impl Planner {
         }
         let status = self.writer.status(&record);
         row.has_left = status.has_left(&self.writer.schema);
-        let key = self
-            .writer
-            .source
-            .key(&self.writer.schema, &record.attributes);
+        let key = self.writer.key(&record.attributes);
         row.is_identified = key.is_some() || (!row.name.is_empty() && !record.has_derived_name);
         if is_service_row {
             return Err(RecordError::ServiceAccount);
@@ -335,16 +325,14 @@ impl Planner {
         self.compare_values(&matched, record, &status, had_derived_name)
     }
 
+    /// Whether a record with a new key has the username of an account with another key.
     fn is_successor(&self, name: &str, key: Option<&str>) -> bool {
         let key = key.filter(|key| !self.snapshot.by_key.contains_key(*key));
         let (Some(key), Some(&index)) = (key, self.snapshot.by_name.get(name)) else {
             return false;
         };
         let account = self.snapshot.account(index);
-        let stored = self
-            .writer
-            .source
-            .key(&self.writer.schema, &account.attributes);
+        let stored = self.writer.key(&account.attributes);
         stored.is_some_and(|stored| !matching::is_same_number(key, &stored))
     }
 
@@ -461,20 +449,17 @@ impl Planner {
         let account = &matched.account;
         let diff = self.writer.diff(account, &record);
         let after = status::after(schema, &account.attributes, &diff.edits);
+        let old_bar = status::bar(schema, &account.attributes);
         let gain = Gain {
             is_adopted: !source.has_claimed(schema, &account.attributes)
                 && source.has_claimed(schema, &after),
-            is_enabled: matches!(
-                (
-                    status::bar(schema, &account.attributes),
-                    status::bar(schema, &after)
-                ),
-                (Some(_), None)
-                    | (
-                        Some(AccountBar::Disabled | AccountBar::Expired),
-                        Some(AccountBar::NotYetValid)
-                    )
-            ),
+            is_enabled: match status::bar(schema, &after) {
+                None => old_bar.is_some(),
+                Some(AccountBar::NotYetValid) => {
+                    matches!(old_bar, Some(AccountBar::Disabled | AccountBar::Expired))
+                }
+                Some(AccountBar::Disabled | AccountBar::Expired) => false,
+            },
         };
         // Enabling and renaming an account at once suggests a reused key. A derived username never
         // changes, so check the full name instead.

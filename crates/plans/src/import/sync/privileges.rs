@@ -11,9 +11,10 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{Client, Group, GroupName, Read, Reason, UpdateAccount};
 use quorid_directory::{MemberRule, Schema};
 
-use super::{error::RecordError, group_key, plan::Rules};
+use super::{error::RecordError, plan::Rules};
 use crate::{
-    Error, ErrorKind, Result, document::export::read_privileged_groups, import::report::Loss, rule,
+    Error, Result, document::export::read_privileged_groups, import::report::Loss, names::name_key,
+    rule,
 };
 
 /// The usernames of the direct members of each privileged group, by its key.
@@ -27,7 +28,7 @@ impl Privileges {
         for group in groups.iter().filter(|group| ids.contains(&group.id)) {
             let all = client.members(GroupName::meant_by(&group.id), Read::Linearizable);
             members.insert(
-                group_key(&group.group_name),
+                name_key(&group.group_name),
                 all.map_ok(|member| member.login_name).try_collect().await?,
             );
         }
@@ -36,11 +37,8 @@ impl Privileges {
 
     /// Rejects a line that would add an existing account to a privileged group.
     pub(super) fn check_joining(&self, account: &str, group: &str) -> Result<(), RecordError> {
-        if self
-            .0
-            .get(&group_key(group))
-            .is_none_or(|members| members.contains(account))
-        {
+        let members = self.0.get(&name_key(group));
+        if members.is_none_or(|members| members.contains(account)) {
             return Ok(());
         }
         Err(RecordError::Promotion {
@@ -66,7 +64,7 @@ impl Privileges {
     }
 
     pub(super) fn contains(&self, group: &str) -> bool {
-        self.0.contains_key(&group_key(group))
+        self.0.contains_key(&name_key(group))
     }
 
     pub(super) fn has_role(&self, account: &str) -> bool {
@@ -104,17 +102,13 @@ impl PrivilegedRules {
         let changed = client.dry_run().update_account(change.clone()).await?;
         let before = rule::numbered(schema, &account.attributes);
         let after = rule::numbered(schema, &changed.attributes);
-        match self
-            .0
-            .iter()
-            .find(|(_, rule)| !rule.matches(&before) && rule.matches(&after))
-        {
-            Some((group, _)) => Err(Error::new(
-                ErrorKind::Refused(Reason::NotPermitted),
-                promotion(&account.login_name, group),
-            )),
-            None => Ok(change),
+        for (group, rule) in &self.0 {
+            if !rule.matches(&before) && rule.matches(&after) {
+                let why = promotion(&account.login_name, group);
+                return Err(Error::refused(Reason::NotPermitted, why));
+            }
         }
+        Ok(change)
     }
 }
 

@@ -119,7 +119,7 @@ impl RealmPlanner {
         let row = self.planner.rows.len();
         let claim = Conflicts::claim(&user);
         let name = user.account.login_name.clone();
-        let mut given_up = Vec::new();
+        let mut freed_emails = Vec::new();
         let content = if user.subject.is_empty() {
             Err("it has no ID, so the file was not written by `kc.sh export`")
         } else if self.subjects.insert(content_hash(&user.subject)) {
@@ -130,11 +130,9 @@ impl RealmPlanner {
                 .as_ref()
                 .map(|account| text(rules.columns.schema, &account.attributes, MIGRATED_STATE));
             let line = user.into_line(rules, stored);
-            given_up.extend(
-                account
-                    .iter()
-                    .flat_map(|account| claim.given_up(account, &line)),
-            );
+            if let Some(account) = &account {
+                freed_emails = claim.freed_emails(account, &line);
+            }
             Ok(line)
         } else {
             Err("its ID appears twice, and only the first user with that ID is imported")
@@ -150,7 +148,7 @@ impl RealmPlanner {
             return None;
         }
         added.action = Action::Reread;
-        self.conflicts.add(row, added.account, claim, given_up);
+        self.conflicts.add(row, added.account, claim, freed_emails);
         Some(row)
     }
 

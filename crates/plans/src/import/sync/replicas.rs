@@ -71,10 +71,10 @@ impl Replica {
         markers: &'a [String],
     ) -> impl Iterator<Item = (&'a String, &'a str)> {
         let last_success = UNIX_EPOCH + Duration::from_millis(self.last_success.0);
-        markers.iter().filter_map(move |mark| {
-            let (time, replica) = mark.split_once(' ')?;
+        markers.iter().filter_map(move |marker| {
+            let (time, replica) = marker.split_once(' ')?;
             let is_recent = humantime::parse_rfc3339(time).ok()? + LAG_MAX > last_success;
-            (is_recent && replica != self.name).then_some((mark, replica))
+            (is_recent && replica != self.name).then_some((marker, replica))
         })
     }
 }
@@ -119,30 +119,18 @@ impl Planner {
             let group = &self.groups.list[change.group];
             if has_new_group && let (Some(stored), Some(entry)) = (&group.stored, &group.entry) {
                 let name = format!("group {}", group.name);
-                regains.extend(regain(
-                    Target::Group(change.group),
-                    name,
-                    &stored.attributes,
-                    &entry.key,
-                ));
+                let target = Target::Group(change.group);
+                regains.extend(regain(target, name, &stored.attributes, &entry.key));
             }
         }
         for (number, row) in self.rows.iter().enumerate() {
             let Some(index) = row.account else { continue };
             if joining_rows.contains(&number) || self.gains_by_values(number, rules) {
                 let account = self.snapshot.account(index);
-                let key = self
-                    .writer
-                    .source
-                    .key(&self.writer.schema, &account.attributes);
-                let key = key.unwrap_or_default();
-                let (_, entry) = key.split_once(':').unwrap_or_default();
-                regains.extend(regain(
-                    Target::Row(number),
-                    account.login_name,
-                    &account.attributes,
-                    entry,
-                ));
+                let key = self.writer.key(&account.attributes).unwrap_or_default();
+                let (_, id) = key.split_once(':').unwrap_or_default();
+                let target = Target::Row(number);
+                regains.extend(regain(target, account.login_name, &account.attributes, id));
             }
         }
         regains
@@ -164,9 +152,9 @@ impl Planner {
     fn grants_more_access(&self, first: &[Attribute], second: &[Attribute]) -> bool {
         let lost = lost_values(&self.writer.schema, first, second);
         let holds = self.writer.schema.name(HOLDS).name;
-        let is_held = |object| values(object, &holds).contains(&self.writer.mark);
+        let has_hold = |object| values(object, &holds).contains(&self.writer.origin);
         Expiry::from_attributes(first) > Expiry::from_attributes(second)
-            || (!is_held(first) && is_held(second))
+            || (!has_hold(first) && has_hold(second))
             || lost
                 .iter()
                 .any(|(row, _)| grants_access(row) && self.writer.is_optional(&row.name))
@@ -181,22 +169,20 @@ impl Planner {
         match regain.target {
             Target::Row(row) => self.rows[row].restrict(why),
             Target::Group(group) => {
-                for change in members
-                    .changes
-                    .iter_mut()
-                    .filter(|change| change.group == group)
-                {
-                    change
-                        .joiners
-                        .retain(|joiner| !matches!(joiner, Joiner::Group(_)));
+                let is_user = |joiner: &Joiner| !matches!(joiner, Joiner::Group(_));
+                for change in &mut members.changes {
+                    if change.group == group {
+                        change.joiners.retain(is_user);
+                    }
                 }
                 self.groups.list[group].reject(why);
             }
         }
     }
 
-    /// Marks the objects that lose access. Those in `allowed` lose the markers of other replicas.
-    pub(super) fn mark(
+    /// Plans this replica's marker for each user and group that loses access. Those in `allowed`,
+    /// whose gains are approved or confirmed, get it too, instead of the other replicas' markers.
+    pub(super) fn add_markers(
         &self,
         allowed: &[Regain],
         mut accounts_to_mark: HashSet<usize>,
@@ -212,11 +198,12 @@ impl Planner {
         }
         let allowed: HashSet<_> = allowed.iter().map(|regain| regain.target).collect();
         let own_marker = format!("{} {}", SystemClock.now(), replica.name);
-        let mark = |object: &[Attribute], keeps_others: bool| {
+        let marker_edit = |object: &[Attribute], is_allowed: bool| {
             let mut markers = Vec::new();
-            if keeps_others {
+            if !is_allowed {
                 let others = replica.other_markers(self.markers(object));
-                markers.extend(others.map(|(mark, _)| mark.clone()).take(MARKERS_MAX - 1));
+                markers.extend(others.map(|(marker, _)| marker.clone()));
+                markers.truncate(MARKERS_MAX - 1);
             }
             markers.push(own_marker.clone());
             let name = self.writer.schema.name(SOURCE_REVOCATIONS).name;
@@ -227,7 +214,7 @@ impl Planner {
             if let Some(stored) = &self.groups.list[change.group].stored
                 && (is_allowed || change.leavers.iter().any(|leaver| leaver.account.is_none()))
             {
-                change.mark = Some(mark(&stored.attributes, !is_allowed));
+                change.marker_edit = Some(marker_edit(&stored.attributes, is_allowed));
             }
             accounts_to_mark.extend(change.leavers.iter().filter_map(|leaver| leaver.account));
         }
@@ -241,18 +228,18 @@ impl Planner {
                 accounts_to_mark.insert(index);
             }
         }
-        let mark_account = |index: usize| {
+        let account_edit = |index: usize| {
             let is_allowed =
                 self.row_of[index].is_some_and(|row| allowed.contains(&Target::Row(row)));
-            mark(&self.snapshot.account(index).attributes, !is_allowed)
+            marker_edit(&self.snapshot.account(index).attributes, is_allowed)
         };
         for lockout in lockouts {
             let index = self.snapshot.by_id[&lockout.id];
             accounts_to_mark.remove(&index);
-            lockout.mark = Some(mark_account(index));
+            lockout.marker_edit = Some(account_edit(index));
         }
         for index in accounts_to_mark {
-            withdrawals.add(self, index, mark_account(index));
+            withdrawals.add(self, index, account_edit(index));
         }
     }
 }

@@ -3,14 +3,14 @@
 use std::mem::{replace, take};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{AccountName, Read, Reason, UpdateAccount};
+use quorid_api::{AccountName, Read, Reason};
 use quorid_directory::MANAGED_BY;
 use quorid_formats::{account::ParsedAccount, lines::InvalidImportLine, without_hashes};
 
 use super::{
     Mode, Plan, Writer,
     deletions::Deletions,
-    plan::Lockout,
+    plan::{DynamicLoss, Lockout},
     planner::{Action, Row},
     set,
     status::Status,
@@ -22,6 +22,7 @@ use crate::{
         accounts::{ATTEMPTS_MAX, AccountImporter},
         report::{Effect, Loss, Recorder, Rejection, Report},
     },
+    requests::account_update,
 };
 
 /// The result of a run that was not interrupted.
@@ -89,7 +90,7 @@ impl Plan {
         let refusal = self.withdraw(import, report).await?;
         let held_back = self.hold_back_privileged(client).await?;
         let deletions = if self.deletes_missing {
-            Deletions::find(client, &take(&mut self.listed)).await?
+            Deletions::find(client, &take(&mut self.listed_names)).await?
         } else {
             Deletions::default()
         };
@@ -106,7 +107,7 @@ impl Plan {
         let rejected = import
             .run_with(importer, stream::iter(tasks), None, report)
             .await?;
-        for (row, name, groups) in take(&mut self.dynamic_losses) {
+        for DynamicLoss { row, name, groups } in take(&mut self.dynamic_losses) {
             if rejected.contains(&self.rows[row].position)
                 && let Some(loss) = self.losses.get_mut(&name)
             {
@@ -150,14 +151,14 @@ impl Plan {
                 report.rejected(row.position, Rejection::invalid(&row.name, why))?;
             }
         }
-        let done = match (self.lockouts.len(), is_dry_run) {
+        let summary = match (self.lockouts.len(), is_dry_run) {
             (0, _) => "nothing was imported".to_owned(),
             (count, true) => format!("only the terminations ({count}) would be applied"),
             (count, false) => format!("only the terminations ({count}) were applied"),
         };
         Ok(match refusal {
             Some(refusal) => threshold_error.after(&refusal.message),
-            None => threshold_error.after(&done),
+            None => threshold_error.after(&summary),
         })
     }
 
@@ -188,14 +189,15 @@ impl Plan {
         }
         let mut rows = self.rows.iter();
         let (position, why) = rows.find_map(|row| Some((row.position, row.problem()?)))?;
-        let done = if is_dry_run { "would be" } else { "were" };
+        let verb = if is_dry_run { "would be" } else { "were" };
         let rest = if self.is_complete {
             "not all rows are valid"
         } else {
             "users who are missing from the source stay enabled until all rows can be matched"
         };
-        let (line, why) = (position.line, without_hashes(why));
-        let message = format!("the valid rows {done} applied, but {rest}: line {line}: {why}");
+        let line = position.line;
+        let why = without_hashes(why);
+        let message = format!("the valid rows {verb} applied, but {rest}: line {line}: {why}");
         Some(Error::input(message))
     }
 
@@ -264,7 +266,7 @@ impl Plan {
                 .await;
         }
         match result.map_err(|error| error.after(&format!("cannot disable `{}`", lockout.name))) {
-            Err(error) if !error.rejects_one_line(true) => Err(error),
+            Err(error) if error.stops_sync() => Err(error),
             result => Ok(result),
         }
     }
@@ -283,7 +285,7 @@ impl Plan {
             tries += 1;
             let account = client.get_account(&name, Read::Linearizable).await?;
             let mut edits = self.writer.status_edits(&account, status);
-            edits.extend(lockout.mark.clone());
+            edits.extend(lockout.marker_edit.clone());
             if edits.is_empty() {
                 return Ok(Vec::new());
             }
@@ -291,20 +293,15 @@ impl Plan {
                 edits.push(set(schema, MANAGED_BY, &source.id));
             }
             let fields = self.writer.fields(&edits);
-            let change = UpdateAccount {
-                etag: Some(account.etag),
-                edits,
-                ..UpdateAccount::of(name.clone())
-            };
+            let mut change = account_update(name.clone(), edits);
+            change.etag = Some(account.etag);
             let result = match self.privileged_rules.check(client, schema, change).await {
                 Ok(change) => client.update_account(change).await.map_err(Error::from),
                 Err(error) => Err(error),
             };
-            if tries == ATTEMPTS_MAX
-                || !result
-                    .as_ref()
-                    .is_err_and(|error| error.is_rejection(&Reason::EtagMismatch))
-            {
+            let is_stale = |error: &Error| error.is_rejection(&Reason::EtagMismatch);
+            let retries = tries < ATTEMPTS_MAX && result.as_ref().is_err_and(is_stale);
+            if !retries {
                 return result.map(|_| fields);
             }
         }
@@ -313,7 +310,7 @@ impl Plan {
 
 /// Takes the record out of a row. For an unchanged user, it contains only what the report needs.
 fn task(row: &mut Row) -> Option<Task> {
-    let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
+    let known_effect = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
     let content = match replace(&mut row.action, Action::Reread) {
         Action::Keep(left_out) => Ok(ParsedAccount {
             login_name: row.name.clone(),
@@ -329,5 +326,5 @@ fn task(row: &mut Row) -> Option<Task> {
         }
         Action::Reread | Action::Skip => return None,
     };
-    Some(Task::new(row.position, content, known))
+    Some(Task::new(row.position, content, known_effect))
 }

@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use quorid_api::{Attribute, AttributeEdit, proto::attribute_edit::Action};
+use quorid_api::{Attribute, AttributeEdit};
 use quorid_directory::{
     AccountBar, AttributeSyntax, DISABLED, HOLDS, Hold, MIGRATED_STATE, Schema, is_true,
 };
@@ -14,7 +14,7 @@ use quorid_formats::account::ParsedAccount;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 
 use super::{set, text};
-use crate::names::values;
+use crate::names::{apply_edit, single_value, values};
 
 pub(super) const EXPIRES: &str = "expires";
 const VALID_FROM: &str = "valid_from";
@@ -92,7 +92,7 @@ impl Status {
 
     /// The part that keeps the user from logging in now, if there is one.
     pub(super) fn restriction(&self, schema: &Schema) -> Option<Self> {
-        let blocks_login = |name, time: &str| bar(schema, &[attribute(name, time)]).is_some();
+        let blocks_login = |name, time: &str| bar(schema, &[single_value(name, time)]).is_some();
         let restriction = Self {
             presence: self.presence.filter(|presence| presence.disables()),
             end: self
@@ -189,18 +189,18 @@ impl Status {
 
     /// Applies the earlier of the source's expiry and an admin's.
     fn expiry_edit(&self, account: &[Attribute], state: &mut SourceState) -> Option<AttributeEdit> {
-        let wanted = self.end.as_ref()?;
+        let source_expiry = self.end.as_ref()?;
         let stored = Expiry::from_attributes(account);
         // Without stored state (after an upgrade, for example), an expiry that equals the source's
         // is attributed to the source.
-        let admin_expiry = if *state.end.as_ref().unwrap_or(wanted) == stored {
+        let admin_expiry = if *state.end.as_ref().unwrap_or(source_expiry) == stored {
             state.replaced.clone()
         } else {
             stored.clone()
         };
-        let end = wanted.min(&admin_expiry).clone();
-        if *wanted < admin_expiry {
-            state.end = Some(wanted.clone());
+        let end = source_expiry.min(&admin_expiry).clone();
+        if *source_expiry < admin_expiry {
+            state.end = Some(source_expiry.clone());
             state.replaced = admin_expiry;
         } else if state.end.is_some() {
             state.end = Some(Expiry::Never);
@@ -222,11 +222,8 @@ impl Status {
         if bar == Some(AccountBar::Disabled) {
             let holds = values(account, &schema.name(HOLDS).name).iter();
             let holds = Hold::list(true, holds.map(String::as_str));
-            let holds = holds
-                .iter()
-                .map(Hold::to_string)
-                .collect::<Vec<_>>()
-                .join(", ");
+            let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
+            let holds = holds.join(", ");
             return Some(format!(
                 "the user stays disabled ({holds}) until you run `quorid enable`"
             ));
@@ -360,17 +357,12 @@ pub(super) fn after(
     attributes
 }
 
-/// Applies edits literally.
+/// Applies edits to the attributes of an account. Unlike [`after`], it derives nothing.
 pub(super) fn edited(account: &[Attribute], edits: &[AttributeEdit]) -> Vec<Attribute> {
     let mut attributes = account.to_vec();
     for edit in edits {
         let mut values = values(&attributes, &edit.attribute).to_vec();
-        match edit.action() {
-            Action::Add => values.extend(edit.values.iter().cloned()),
-            Action::Remove => values.retain(|value| !edit.values.contains(value)),
-            Action::Replace | Action::Clear => values.clone_from(&edit.values),
-            Action::Assign | Action::Unspecified => {}
-        }
+        apply_edit(&mut values, edit);
         attributes.retain(|attribute| attribute.name != edit.attribute);
         if !values.is_empty() {
             let name = edit.attribute.clone();
@@ -378,13 +370,6 @@ pub(super) fn edited(account: &[Attribute], edits: &[AttributeEdit]) -> Vec<Attr
         }
     }
     attributes
-}
-
-fn attribute(name: &str, value: &str) -> Attribute {
-    Attribute {
-        name: name.to_owned(),
-        values: vec![value.to_owned()],
-    }
 }
 
 fn normal(syntax: AttributeSyntax, text: &str) -> Option<String> {

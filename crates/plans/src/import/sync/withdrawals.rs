@@ -143,24 +143,23 @@ impl Planner {
         let (account, after) = self.before_and_after(index, record);
         let before = &account.attributes;
         let mut edits = Vec::new();
+        // Removals of values that group rules can depend on.
         let mut rule_edits = Vec::new();
+        let mut revokes_access = false;
         for (row, lost) in lost_values(schema, before, &after) {
             let edit = AttributeEdit::remove(&row.name, lost);
             if row.number == SOURCE_PASSWORD_TIME {
-                edits.push(AttributeEdit::replace(
-                    &row.name,
-                    values(&after, &row.name).to_vec(),
-                ));
+                let time = values(&after, &row.name).to_vec();
+                edits.push(AttributeEdit::replace(&row.name, time));
             } else if !self.writer.is_optional(&row.name) {
                 continue;
             } else if MemberRule::may_name(row) {
-                rule_edits.push((edit, grants_access(row)));
+                rule_edits.push(edit);
+                revokes_access |= grants_access(row);
             } else if grants_access(row) {
                 edits.push(edit);
             }
         }
-        let revokes_access = rule_edits.iter().any(|(_, grants_access)| *grants_access);
-        let rule_edits: Vec<_> = rule_edits.into_iter().map(|(edit, _)| edit).collect();
         let reduced = status::edited(before, &rule_edits);
         let groups_left = rules.groups_left(schema, before, &reduced);
         // A rule with `not` matches a user without the value, so a removal can be a gain.
@@ -245,22 +244,17 @@ impl Plan {
         let mut results = results.buffered(import.in_flight).enumerate();
         let mut refusal = None;
         while let Some((index, result)) = results.next().await {
-            let Withdrawal {
-                name,
-                position,
-                edits,
-                ..
-            } = all[index];
-            match (result, position) {
+            let withdrawal = all[index];
+            match (result, withdrawal.position) {
                 (Ok(()), Some(position)) => {
-                    report.add_changed_fields(*position, self.writer.fields(edits))
+                    report.add_changed_fields(position, self.writer.fields(&withdrawal.edits))
                 }
                 (Ok(()), None) => {}
-                (Err(error), _) if error.rejects_one_line(true) => {
-                    refusal
-                        .get_or_insert(error.after(&format!("cannot remove values of `{name}`")));
+                (Err(error), _) if error.stops_sync() => return Err(error),
+                (Err(error), _) => {
+                    let context = format!("cannot remove values of `{}`", withdrawal.name);
+                    refusal.get_or_insert(error.after(&context));
                 }
-                (Err(error), _) => return Err(error),
             }
         }
         Ok(refusal)

@@ -32,8 +32,8 @@ pub(in crate::import) struct Writer {
     /// Whether the feature level has `source_attributes`, `source_revocations` and
     /// `source_password_time`.
     pub(super) supports_bookkeeping: bool,
-    /// Name of the source in holds and origins.
-    pub(super) mark: String,
+    /// Name of the source in a user's holds, a membership's origins and `source_attributes`.
+    pub(super) origin: String,
     /// Ids of the accounts whose status this run leaves alone, because it awaits approval.
     pub(super) held_back: HashSet<String>,
     /// Usernames of the deleted accounts by id, for messages.
@@ -43,12 +43,12 @@ pub(in crate::import) struct Writer {
 impl Writer {
     pub(super) async fn new(import: &Import, source: Source) -> Result<Self> {
         let Import { client, schema, .. } = import;
-        let mark = match source.mode {
+        let origin = match source.mode {
             Mode::Sync | Mode::Live | Mode::Realm => source.id.clone(),
             Mode::Migration => format!("migrate:{}", source.id),
         };
         Ok(Self {
-            mark,
+            origin,
             supports_bookkeeping: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample")
                 .await?,
             deleted: HashMap::new(),
@@ -56,6 +56,11 @@ impl Writer {
             schema: schema.clone(),
             source,
         })
+    }
+
+    /// The [key](Source::key) among the attributes of a record or an account.
+    pub(super) fn key(&self, attributes: &[Attribute]) -> Option<String> {
+        self.source.key(&self.schema, attributes)
     }
 
     /// Adds the source's claim to a record, and drops invalid values and what only the source
@@ -154,7 +159,7 @@ impl Writer {
                 && self.source.is_own_id(key)
             {
                 *edit = AttributeEdit::add(&external_id, [key.clone()]);
-                return self.source.key(&self.schema, &account.attributes).is_none();
+                return self.key(&account.attributes).is_none();
             }
             !self.is_status(&edit.attribute, &edit.values)
         });
@@ -167,11 +172,10 @@ impl Writer {
     /// needs this, because it skips unchanged records.
     pub(in crate::import) fn retry_next_time(&self, record: &mut ParsedAccount) {
         let name = self.schema.name(MIGRATED_STATE).name;
+        let mut attributes = record.attributes.iter_mut();
+        // The first word is a digest of the profile, and `-` matches no real one.
         if self.source.mode == Mode::Realm
-            && let Some(state) = record
-                .attributes
-                .iter_mut()
-                .find(|other| other.name == name)
+            && let Some(state) = attributes.find(|attribute| attribute.name == name)
             && let Some((_, rest)) = state.values.concat().split_once(' ')
         {
             state.values = vec![format!("- {rest}")];
@@ -187,7 +191,7 @@ impl Writer {
         let attributes = &account.attributes;
         let is_claimed = source.has_claimed(schema, attributes);
         let stored = text(schema, attributes, MIGRATED_STATE);
-        let hold = (account.kind != SERVICE).then_some(self.mark.as_str());
+        let hold = (account.kind != SERVICE).then_some(self.origin.as_str());
         // `migrated_state` belongs to whoever manages the account.
         let (reads_state, writes_state) = match source.mode {
             Mode::Realm => {

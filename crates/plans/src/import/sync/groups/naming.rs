@@ -10,10 +10,13 @@ use quorid_api::Group;
 use quorid_directory::{EXTERNAL_ID, GroupName, MANAGED_BY, MEMBER_RULE, SOURCE_ID, ValueError};
 use quorid_formats::{account::left_out, entries::LdifGroup};
 
-use super::PlannedGroup;
+use super::{PlannedGroup, attributes_of};
 use crate::{
-    import::sync::{Mode, Planner, group_key, text},
-    names::values,
+    import::{
+        report::{GROUP, Rejection},
+        sync::{Mode, Planner, text},
+    },
+    names::{name_key, values},
 };
 
 /// An entry's claim to a group name.
@@ -77,10 +80,9 @@ impl Planner {
             let current_name = claim.linked.map_or(&claim.entry.other_name, |index| {
                 &self.groups.list[index].name
             });
-            (
-                group_key(current_name) != group_key(&claim.entry.line.group_name),
-                claim.entry.key.clone(),
-            )
+            // Entries that keep their names come first, so that no other entry takes these.
+            let is_renamed = name_key(current_name) != name_key(&claim.entry.line.group_name);
+            (is_renamed, claim.entry.key.clone())
         });
         let (linked, unlinked): (Vec<_>, Vec<_>) =
             claims.into_iter().partition(|claim| claim.linked.is_some());
@@ -89,36 +91,33 @@ impl Planner {
         let mut taken = HashSet::new();
         for (claim, name) in linked.iter().zip(self.new_names(&linked, &linked_groups)) {
             let index = self.attach(claim, claim.linked, name);
-            taken.insert(group_key(&self.groups.list[index].name));
+            taken.insert(name_key(&self.groups.list[index].name));
             indexes[claim.number] = Some(index);
         }
         let mut claims_per_name = HashMap::<_, usize>::new();
         for name in unlinked.iter().filter_map(|claim| claim.names.first()) {
-            *claims_per_name.entry(group_key(name)).or_default() += 1;
+            *claims_per_name.entry(name_key(name)).or_default() += 1;
         }
         for claim in &unlinked {
             match self.choose_group(claim, &taken, &linked_groups, &claims_per_name) {
                 Ok((stored, name)) => {
-                    taken.insert(group_key(&name));
+                    taken.insert(name_key(&name));
                     indexes[claim.number] = Some(self.attach(claim, stored, Some(name)));
                 }
                 Err(why) => {
-                    let name = claim.entry.line.group_name.clone();
-                    self.groups
-                        .rejected
-                        .push((claim.entry.position, name, why.to_string()));
+                    let name = format!("{GROUP}{}", claim.entry.line.group_name);
+                    let rejection = Rejection::invalid(&name, why.to_string());
+                    self.groups.rejected.push((claim.entry.position, rejection));
                 }
             }
         }
         self.groups.index_names();
-        let first = |number: usize| {
-            first_with_key
-                .get(&entries[number].key)
-                .map_or(number, |first| *first)
-        };
-        (0..entries.len())
-            .map(|number| indexes[first(number)])
-            .collect()
+        for (number, entry) in entries.iter().enumerate() {
+            if let Some(&first) = first_with_key.get(&entry.key) {
+                indexes[number] = indexes[first];
+            }
+        }
+        indexes
     }
 
     /// The indexes of the source's groups, by the IDs of their entries.
@@ -133,10 +132,7 @@ impl Planner {
         let prefix = format!("{}:", source.id);
         let mut links = HashMap::new();
         for (index, group) in self.groups.list.iter().enumerate() {
-            let stored = group
-                .stored
-                .iter()
-                .flat_map(|stored| values(&stored.attributes, &attribute));
+            let stored = values(attributes_of(group.stored.as_ref()), &attribute).iter();
             let keys = stored.filter_map(|link| link.strip_prefix(&prefix));
             links.extend(keys.map(|key| (key.to_owned(), index)));
         }
@@ -152,7 +148,7 @@ impl Planner {
         let old_key = |claim: &Claim<'_>| {
             claim
                 .linked
-                .map(|index| group_key(&self.groups.list[index].name))
+                .map(|index| name_key(&self.groups.list[index].name))
         };
         let mut stuck = HashSet::new();
         // A group that cannot be renamed keeps its old name, which another group may have planned
@@ -164,11 +160,9 @@ impl Planner {
             let mut names = Vec::new();
             for claim in claims {
                 let is_free = |name: &&String| {
-                    let key = group_key(name);
-                    self.groups
-                        .by_key
-                        .get(&key)
-                        .is_none_or(|holder| linked_groups.contains(holder))
+                    let key = name_key(name);
+                    let holder = self.groups.by_key.get(&key);
+                    holder.is_none_or(|holder| linked_groups.contains(holder))
                         && !taken.contains(&key)
                 };
                 let name = if stuck.contains(&claim.number) {
@@ -177,7 +171,7 @@ impl Planner {
                     claim.names.iter().find(is_free)
                 };
                 match name {
-                    Some(name) => taken.insert(group_key(name)),
+                    Some(name) => taken.insert(name_key(name)),
                     None => stuck.insert(claim.number),
                 };
                 names.push(name.cloned());
@@ -200,16 +194,12 @@ impl Planner {
             return Err(NamingError::NoEntryId);
         }
         for name in &claim.names {
-            let key = group_key(name);
+            let key = name_key(name);
             if taken.contains(&key) {
                 continue;
             }
-            match self
-                .groups
-                .by_key
-                .get(&key)
-                .filter(|holder| !linked_groups.contains(holder))
-            {
+            let holder = self.groups.by_key.get(&key);
+            match holder.filter(|holder| !linked_groups.contains(holder)) {
                 None => return Ok((None, name.clone())),
                 // Several entries have this name, so it is unclear which is the existing group.
                 Some(_) if claims_per_name.get(&key).is_some_and(|count| *count > 1) => {}
@@ -256,14 +246,16 @@ impl Planner {
         entry.is_adopted =
             stored.is_some() && claim.linked.is_none() && self.writer.source.mode == Mode::Live;
         let group = &mut self.groups.list[index];
-        let wanted = &claim.entry.line.group_name;
+        let source_name = &claim.entry.line.group_name;
         match name {
             Some(name) => group.name = name,
             None => {
-                let invalid = GroupName::parse(wanted).err();
+                let invalid = GroupName::parse(source_name).err();
                 let why = invalid
                     .map_or_else(|| "another group has it".to_owned(), |why| why.to_string());
-                entry.left_out.push(left_out("group_name", wanted, why));
+                entry
+                    .left_out
+                    .push(left_out("group_name", source_name, why));
             }
         }
         group.entry = Some(entry);

@@ -6,7 +6,7 @@ use quorid_api::Attribute;
 use quorid_directory::{FeatureLevel, POSIX_NUMBER, Schema, is_posix_name};
 use quorid_formats::account::{POSIX_NUMBER_NAME, left_out};
 
-use super::{Entry, Groups, PlannedGroup};
+use super::{Entry, Groups, attributes_of};
 use crate::{
     import::{
         refusal::{belongs_to_group, remove_values},
@@ -24,34 +24,29 @@ pub(in crate::import::sync) struct Numbers {
     /// The numbers that stay with their groups, each with the reason why nobody else gets it.
     pub(in crate::import::sync) kept: HashMap<u64, String>,
     /// The numbers that groups want, and do not have yet.
-    pub(in crate::import::sync) wanted: HashSet<u64>,
+    pub(in crate::import::sync) requested: HashSet<u64>,
 }
 
 impl Groups {
     /// Finds out which numbers the groups keep, release and want.
     pub(in crate::import::sync) fn numbers(&mut self, writer: &Writer) -> Numbers {
         let mut numbers = Numbers::default();
-        for PlannedGroup {
-            name,
-            stored,
-            entry,
-            ..
-        } in &mut self.list
-        {
-            let stored = stored.as_ref().map_or(&[][..], |group| &group.attributes);
-            let mut current = key(stored);
-            if let Some(entry) = entry {
+        for group in &mut self.list {
+            let name = &group.name;
+            let stored = attributes_of(group.stored.as_ref());
+            let mut current = number_key(stored);
+            if let Some(entry) = &mut group.entry {
                 if !is_posix_name(name, FeatureLevel::SUPPORTED) {
                     entry.leave_out_number(NO_POSIX_NAME);
                 }
-                let wanted = key(&entry.attributes);
+                let requested = number_key(&entry.attributes);
                 let is_owned = writer
                     .owned(stored)
                     .unwrap_or_default()
                     .contains(&POSIX_NUMBER_NAME);
-                if wanted != current && (wanted.is_some() || is_owned) {
+                if requested != current && (requested.is_some() || is_owned) {
                     entry.releases_number = current.take().is_some();
-                    numbers.wanted.extend(wanted);
+                    numbers.requested.extend(requested);
                 }
             }
             numbers
@@ -66,20 +61,14 @@ impl Groups {
     pub(in crate::import::sync) fn assign_numbers(&mut self, mut taken: HashMap<u64, String>) {
         let mut groups: Vec<_> = self.list.iter_mut().collect();
         groups.sort_by(|a, b| a.name.cmp(&b.name));
-        for PlannedGroup {
-            name,
-            stored,
-            entry,
-            ..
-        } in groups
-        {
-            if let Some(entry) = entry
-                && let Some(number) = key(&entry.attributes)
-                && stored.as_ref().and_then(|group| key(&group.attributes)) != Some(number)
+        for group in groups {
+            if let Some(entry) = &mut group.entry
+                && let Some(number) = number_key(&entry.attributes)
+                && number_key(attributes_of(group.stored.as_ref())) != Some(number)
             {
                 match taken.get(&number) {
                     Some(why) => entry.leave_out_number(why),
-                    None => drop(taken.insert(number, belongs_to_group(name))),
+                    None => drop(taken.insert(number, belongs_to_group(&group.name))),
                 }
             }
         }
@@ -95,7 +84,8 @@ impl Entry {
     }
 }
 
-fn key(attributes: &[Attribute]) -> Option<u64> {
+/// The [`claim_key`] of the POSIX number among these attributes.
+fn number_key(attributes: &[Attribute]) -> Option<u64> {
     let row = Schema::builtin().by_number(POSIX_NUMBER)?;
     claim_key(row, values(attributes, POSIX_NUMBER_NAME).first()?)
 }

@@ -1,9 +1,9 @@
 //! Creates and updates the groups of a source, and reports them. This changes nobody's access.
 
-use std::mem::take;
+use std::mem::{replace, take};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{Attribute, AttributeEdit, Client, Group, GroupName, NewGroup, UpdateGroup};
+use quorid_api::{Attribute, AttributeEdit, Client, Group, GroupName};
 use quorid_formats::account::{POSIX_NUMBER_NAME, left_out};
 
 use super::{Entry, Groups, PlannedGroup};
@@ -14,9 +14,10 @@ use crate::{
         difference::is_stored,
         refusal::{RefusedValue, Released},
         report::{Effect, GROUP, Gain, Imported, Recorder, Rejection, Report},
-        sync::{Writer, group_key, interim_name},
+        sync::{Writer, interim_name},
     },
-    names::values,
+    names::{name_key, values},
+    requests::{group_update, new_group},
 };
 
 const NAME: &str = "group_name";
@@ -38,22 +39,21 @@ impl Groups {
             if entry.releases_number {
                 edits.push(AttributeEdit::clear(POSIX_NUMBER_NAME));
             }
-            let successor = self.by_key.get(&group_key(&stored.group_name));
+            let successor = self.by_key.get(&name_key(&stored.group_name));
             if successor.is_some_and(|successor| *successor != index) {
                 stored.group_name = interim_name(&stored.id);
                 edits.push(AttributeEdit::replace(NAME, [stored.group_name.clone()]));
             }
-            released.extend(
-                edits
-                    .iter()
-                    .map(|edit| (edit.attribute.clone(), stored.id.clone())),
-            );
+            for edit in &edits {
+                released.insert((edit.attribute.clone(), stored.id.clone()));
+            }
             if !edits.is_empty() {
-                let result = import.client.update_group(change(stored, edits)).await;
+                let change = group_update(GroupName::meant_by(&stored.id), edits);
+                let result = import.client.update_group(change).await;
                 match result.map_err(Error::from) {
                     Ok(_) => {}
                     Err(error) if error.rejects_one_line(import.rejects_denied) => {
-                        group.refuse(error)
+                        group.add_error(error)
                     }
                     Err(error) => return Err(error),
                 }
@@ -80,9 +80,9 @@ impl Groups {
         if let Some(passed_over) = self.passed_over.take() {
             report.pass_over(passed_over);
         }
-        self.rejected.sort_by_key(|(position, ..)| position.line);
-        for (position, name, why) in take(&mut self.rejected) {
-            report.rejected(position, Rejection::invalid(&format!("{GROUP}{name}"), why))?;
+        self.rejected.sort_by_key(|(position, _)| position.line);
+        for (position, rejection) in take(&mut self.rejected) {
+            report.rejected(position, rejection)?;
         }
         let mut entries: Vec<_> = (self.list.iter_mut())
             .filter_map(|group| Some((format!("{GROUP}{}", group.name), group.entry.take()?)))
@@ -90,26 +90,19 @@ impl Groups {
         entries.sort_by_key(|(_, entry)| entry.position.line);
         for (name, entry) in entries {
             for error in entry.rejections {
-                report.rejected(
-                    entry.position,
-                    Rejection {
-                        login_name: name.clone(),
-                        error,
-                    },
-                )?;
+                let login_name = name.clone();
+                report.rejected(entry.position, Rejection { login_name, error })?;
             }
             let Some(result) = entry.result else { continue };
             for message in entry.left_out {
                 report.left_out(entry.position, &name, message)?;
             }
             if entry.is_adopted {
-                report.gains(
-                    &name,
-                    Gain {
-                        is_adopted: true,
-                        ..Gain::default()
-                    },
-                )?;
+                let gain = Gain {
+                    is_adopted: true,
+                    is_enabled: false,
+                };
+                report.gains(&name, gain)?;
             }
             report.record(entry.position, result)?;
         }
@@ -137,26 +130,25 @@ impl PlannedGroup {
                 Err(error) if error.rejects_one_line(import.rejects_denied) => error,
                 Err(error) => return Err(error),
             };
-            let refused = RefusedValue::from_error(&error);
-            if refused
-                .as_ref()
-                .is_some_and(|refused| refused.is_dry_run_artifact(client, released))
-            {
+            let Some(refused) = RefusedValue::from_error(&error) else {
+                entry.rejections.push(error);
+                return Ok(());
+            };
+            if refused.is_dry_run_artifact(client, released) {
                 break edits;
             }
-            let value = match (&refused, &self.stored) {
-                (Some(refused), _) if refused.attribute != NAME => {
-                    let is_optional = writer.is_optional(&refused.attribute);
-                    is_optional
-                        .then(|| refused.remove_from(&writer.schema, &mut entry.attributes))
-                        .flatten()
+            // Drop the value, or keep the old name, and try again.
+            let mut dropped = None;
+            if refused.attribute == NAME {
+                if let Some(stored) = &self.stored
+                    && stored.group_name != self.name
+                {
+                    dropped = Some(replace(&mut self.name, stored.group_name.clone()));
                 }
-                (Some(_), Some(stored)) if stored.group_name != self.name => {
-                    Some(std::mem::replace(&mut self.name, stored.group_name.clone()))
-                }
-                (Some(_) | None, _) => None,
-            };
-            let (Some(refused), Some(value)) = (refused, value) else {
+            } else if writer.is_optional(&refused.attribute) {
+                dropped = refused.remove_from(&writer.schema, &mut entry.attributes);
+            }
+            let Some(value) = dropped else {
                 entry.rejections.push(error);
                 return Ok(());
             };
@@ -171,11 +163,8 @@ impl PlannedGroup {
             Some(_) if fields.is_empty() => Effect::Unchanged,
             Some(_) => Effect::Updated,
         };
-        entry.result = Some(Imported::new(
-            effect,
-            format!("{GROUP}{}", self.name),
-            fields,
-        ));
+        let name = format!("{GROUP}{}", self.name);
+        entry.result = Some(Imported::new(effect, name, fields));
         Ok(())
     }
 
@@ -199,11 +188,8 @@ impl Entry {
         if stored.is_none_or(|group| group.group_name != name) {
             edits.push(AttributeEdit::replace(NAME, [name.to_owned()]));
         }
-        let provided = writer.provided(
-            self.attributes
-                .iter()
-                .map(|attribute| attribute.name.as_str()),
-        );
+        let attributes = self.attributes.iter();
+        let provided = writer.provided(attributes.map(|attribute| attribute.name.as_str()));
         let owned = if self.is_complete {
             writer.owned(current).unwrap_or_default()
         } else {
@@ -216,16 +202,15 @@ impl Entry {
         };
         for attribute in self.attributes.iter().chain(&ownership) {
             if !is_stored(&writer.schema, current, referenced, attribute) {
-                edits.push(AttributeEdit::replace(
-                    &attribute.name,
-                    attribute.values.clone(),
-                ));
+                let values = attribute.values.clone();
+                edits.push(AttributeEdit::replace(&attribute.name, values));
             }
         }
-        let gone = owned.into_iter();
-        let gone =
-            gone.filter(|name| !provided.contains(name) && !values(current, name).is_empty());
-        edits.extend(gone.map(AttributeEdit::clear));
+        for name in owned {
+            if !provided.contains(&name) && !values(current, name).is_empty() {
+                edits.push(AttributeEdit::clear(name));
+            }
+        }
         edits
     }
 }
@@ -239,29 +224,16 @@ async fn send(
 ) -> Result<Option<String>> {
     if let Some(stored) = stored {
         if !edits.is_empty() {
-            client.update_group(change(stored, edits.to_vec())).await?;
+            let change = group_update(GroupName::meant_by(&stored.id), edits.to_vec());
+            client.update_group(change).await?;
         }
         return Ok(None);
     }
     let attributes = edits.iter().filter(|edit| edit.attribute != NAME);
-    let new = NewGroup {
-        group_name: name.to_owned(),
-        attributes: attributes
-            .map(|edit| Attribute {
-                name: edit.attribute.clone(),
-                values: edit.values.clone(),
-            })
-            .collect(),
-        ..NewGroup::default()
-    };
+    let attributes = attributes.map(|edit| Attribute {
+        name: edit.attribute.clone(),
+        values: edit.values.clone(),
+    });
+    let new = new_group(name, attributes.collect());
     Ok(Some(client.create_group(new).await?.id))
-}
-
-fn change(group: &Group, edits: Vec<AttributeEdit>) -> UpdateGroup {
-    UpdateGroup {
-        group: GroupName::meant_by(&group.id),
-        etag: None,
-        edits,
-        request_id: None,
-    }
 }

@@ -3,9 +3,7 @@
 use std::collections::HashSet;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorid_api::{
-    AccountName, AttributeEdit, Client, GroupName, MemberChanges, MemberName, UpdateGroup,
-};
+use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName};
 use quorid_formats::FilePosition;
 
 use super::{GroupChange, Joiner};
@@ -17,10 +15,29 @@ use crate::{
         sync::Plan,
     },
     members::change_members_as,
+    requests::group_update,
 };
 
 /// Members per request. If a request is rejected, its members are retried one by one.
 const BATCH_SIZE: usize = 800;
+
+/// A step of the membership changes, for all groups at once.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    AddUsers,
+    RemoveGroups,
+    AddGroups,
+    RemoveUsers,
+}
+
+/// Users leave last, so that one who changes groups keeps an app that both grant. Groups leave
+/// before they join, or a reversed nesting would form a cycle.
+const STEPS: [Step; 4] = [
+    Step::AddUsers,
+    Step::RemoveGroups,
+    Step::AddGroups,
+    Step::RemoveUsers,
+];
 
 /// Members who join or leave one group.
 struct Request {
@@ -34,9 +51,12 @@ struct Request {
 }
 
 impl Plan {
-    /// Adds the movers to their groups. Rejections are ignored here and reported by later steps.
+    /// Adds the users who are about to leave a dynamic group to their new groups. Rejections are
+    /// ignored here and reported by later steps.
     pub(in crate::import::sync) async fn add_movers(&self, import: &Import) -> Result {
-        let is_early = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if self.members.movers.contains(row) && self.rows[*row].is_accepted());
+        let is_mover =
+            |row: usize| self.members.movers.contains(&row) && self.rows[row].is_accepted();
+        let is_early = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if is_mover(*row));
         let changes = self.members.changes.iter();
         let requests: Vec<_> = changes
             .map(|change| self.additions(change, is_early, &import.client))
@@ -53,67 +73,35 @@ impl Plan {
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>> {
         let client = &import.client;
-        let is_account = |joiner: &Joiner| match joiner {
-            Joiner::Row(row) => !rejected.contains(&self.rows[*row].position),
-            Joiner::Account(_) => true,
-            Joiner::Group(_) => false,
-        };
-        let mut refusal = None;
-        for change in &self.members.changes {
-            let group = &self.groups.list[change.group];
-            if let (Some(mark), Some(id)) = (&change.mark, &group.id) {
-                match client
-                    .update_group(update_request(id, mark.clone()))
-                    .await
-                    .map_err(Error::from)
-                {
-                    Err(error) if !error.rejects_one_line(true) => return Err(error),
-                    result => refusal = refusal.or(result.err()),
-                }
+        let mut refusal = self.set_markers(client).await?;
+        for step in STEPS {
+            let is_nesting = matches!(step, Step::AddGroups | Step::RemoveGroups);
+            let mut requests = Vec::new();
+            for change in &self.members.changes {
+                requests.extend(self.request(step, change, rejected, client));
             }
-        }
-        let is_group = |joiner: &Joiner| matches!(joiner, Joiner::Group(inner) if self.groups.list[*inner].is_saved());
-        // Order: add users, remove groups, add groups, remove users. Users leave last, so that one
-        // who changes groups keeps an app that both grant. Groups leave before they join, or a
-        // reversed nesting would form a cycle.
-        let mut steps: [Vec<_>; 4] = Default::default();
-        for change in &self.members.changes {
-            let group = &self.groups.list[change.group];
-            if group.entry.is_some() && group.is_saved() {
-                steps[0].push(self.additions(change, is_account, client));
-                steps[2].push(self.additions(change, is_group, client));
-            }
-            steps[1].push(removals(change, false, self.deletes_missing));
-            steps[3].push(removals(change, true, self.deletes_missing));
-        }
-        for (requests, is_nesting) in steps.into_iter().zip([false, true, true, false]) {
             let results = self.send_requests(import, &requests).await?;
-            for (request, mut refused) in requests.into_iter().zip(results) {
+            for (request, errors) in requests.into_iter().zip(results) {
                 let group = &mut self.groups.list[request.group];
-                let done = request.members.iter().enumerate();
-                let mut done = done
-                    .filter(|(index, _)| refused.iter().all(|(other, _)| other != index))
-                    .peekable();
-                if let (Some(_), Some(result)) = (
-                    done.peek(),
-                    group.entry.as_mut().and_then(|entry| entry.result.as_mut()),
-                ) {
+                if errors.len() < request.members.len()
+                    && let Some(entry) = &mut group.entry
+                    && let Some(result) = &mut entry.result
+                {
                     result.adds("members");
                 }
-                if is_nesting {
-                    for (_, (_, inner)) in done {
-                        report.nests(inner, &group.name, request.is_added);
+                for (index, (_, name)) in request.members.iter().enumerate() {
+                    if is_nesting && errors.iter().all(|(failed, _)| *failed != index) {
+                        report.nests(name, &group.name, request.is_added);
                     }
                 }
-                for (index, error) in refused.drain(..) {
-                    let name = &request.members[index].1;
+                for (index, error) in errors {
+                    let (_, name) = &request.members[index];
                     if request.is_added {
-                        group.refuse(error.after(&format!("cannot add `{name}`")));
+                        group.add_error(error.after(&format!("cannot add `{name}`")));
                         continue;
                     }
-                    refusal.get_or_insert(
-                        error.after(&format!("cannot remove `{name}` from {}", group.name)),
-                    );
+                    let context = format!("cannot remove `{name}` from {}", group.name);
+                    refusal.get_or_insert(error.after(&context));
                     if !is_nesting && let Some(loss) = self.losses.get_mut(name) {
                         loss.groups.remove(&group.name);
                     }
@@ -121,6 +109,58 @@ impl Plan {
             }
         }
         Ok(refusal)
+    }
+
+    /// Sets the revocation markers of groups (see `replicas`). Returns the server's first refusal.
+    async fn set_markers(&self, client: &Client) -> Result<Option<Error>> {
+        let mut refusal = None;
+        for change in &self.members.changes {
+            let group = &self.groups.list[change.group];
+            if let (Some(edit), Some(id)) = (&change.marker_edit, &group.id) {
+                let update = group_update(GroupName::meant_by(id), vec![edit.clone()]);
+                match client.update_group(update).await.map_err(Error::from) {
+                    Err(error) if error.stops_sync() => return Err(error),
+                    result => refusal = refusal.or(result.err()),
+                }
+            }
+        }
+        Ok(refusal)
+    }
+
+    /// The request of one step for one group. `None` if the group cannot get members.
+    fn request(
+        &self,
+        step: Step,
+        change: &GroupChange,
+        rejected: &HashSet<FilePosition>,
+        client: &Client,
+    ) -> Option<Request> {
+        if matches!(step, Step::RemoveUsers | Step::RemoveGroups) {
+            return Some(self.removals(change, step));
+        }
+        let is_due = |joiner: &Joiner| match *joiner {
+            Joiner::Row(row) => {
+                step == Step::AddUsers && !rejected.contains(&self.rows[row].position)
+            }
+            Joiner::Account(_) => step == Step::AddUsers,
+            Joiner::Group(inner) => step == Step::AddGroups && self.groups.list[inner].is_saved(),
+        };
+        let group = &self.groups.list[change.group];
+        (group.entry.is_some() && group.is_saved()).then(|| self.additions(change, is_due, client))
+    }
+
+    fn removals(&self, change: &GroupChange, step: Step) -> Request {
+        let for_users = step == Step::RemoveUsers;
+        let leavers = change.leavers.iter();
+        let leavers = leavers.filter(|leaver| leaver.account.is_some() == for_users);
+        Request {
+            group: change.group,
+            is_added: false,
+            removes_all_origins: change.removes_all_origins && (for_users || self.deletes_missing),
+            members: leavers
+                .map(|leaver| (Some(leaver.member.clone()), leaver.name.clone()))
+                .collect(),
+        }
     }
 
     fn additions(
@@ -135,26 +175,20 @@ impl Plan {
             Joiner::Row(row) => {
                 let row = &self.rows[row];
                 let new = is_real_run.then(|| AccountName::Login(row.name.clone()));
-                (
-                    row.id.map(AccountName::Id).or(new).map(MemberName::Account),
-                    row.name.clone(),
-                )
+                let account = row.id.map(AccountName::Id).or(new);
+                (account.map(MemberName::Account), row.name.clone())
             }
-            Joiner::Account(id) => (
-                Some(MemberName::Account(AccountName::Id(id))),
-                id.to_string(),
-            ),
+            Joiner::Account(id) => {
+                let member = MemberName::Account(AccountName::Id(id));
+                (Some(member), id.to_string())
+            }
             Joiner::Group(inner) => {
                 let inner = &self.groups.list[inner];
-                let id = if is_real_run {
-                    inner.id.as_deref()
-                } else {
-                    None
+                let member = match &inner.id {
+                    Some(id) if is_real_run => Some(MemberName::Group(GroupName::meant_by(id))),
+                    Some(_) | None => None,
                 };
-                (
-                    id.map(|id| MemberName::Group(GroupName::meant_by(id))),
-                    inner.name.clone(),
-                )
+                (member, inner.name.clone())
             }
         });
         Request {
@@ -181,14 +215,14 @@ impl Plan {
         client: &Client,
         request: &Request,
     ) -> Result<Vec<(usize, Error)>> {
-        let mut refused = Vec::new();
+        let mut errors = Vec::new();
         let Some(group) = &self.groups.list[request.group].id else {
-            return Ok(refused);
+            return Ok(errors);
         };
         let origin = if request.removes_all_origins {
             ""
         } else {
-            self.writer.mark.as_str()
+            self.writer.origin.as_str()
         };
         let mut batches: Vec<_> = (0..request.members.len())
             .step_by(BATCH_SIZE)
@@ -199,52 +233,20 @@ impl Plan {
                 .iter()
                 .filter_map(|(name, _)| name.clone())
                 .collect();
-            let changes = if request.is_added {
-                MemberChanges {
-                    add: names,
-                    remove: Vec::new(),
-                }
+            let mut changes = MemberChanges::default();
+            if request.is_added {
+                changes.add = names;
             } else {
-                MemberChanges {
-                    add: Vec::new(),
-                    remove: names,
-                }
-            };
-            match change_members_as(client, origin, group, changes)
-                .await
-                .map_err(Error::from)
-            {
+                changes.remove = names;
+            }
+            let result = change_members_as(client, origin, group, changes).await;
+            match result.map_err(Error::from) {
                 Ok(()) => {}
-                Err(error) if !error.rejects_one_line(true) => return Err(error),
-                Err(error) if batch.len() == 1 => refused.push((batch.start, error)),
+                Err(error) if error.stops_sync() => return Err(error),
+                Err(error) if batch.len() == 1 => errors.push((batch.start, error)),
                 Err(_) => batches.extend(batch.rev().map(|index| index..index + 1)),
             }
         }
-        Ok(refused)
-    }
-}
-
-/// The request that removes either the accounts or the nested groups that leave a group.
-fn removals(change: &GroupChange, for_accounts: bool, is_mirrored: bool) -> Request {
-    let leavers = change
-        .leavers
-        .iter()
-        .filter(|leaver| leaver.account.is_some() == for_accounts);
-    Request {
-        group: change.group,
-        is_added: false,
-        removes_all_origins: change.removes_all_origins && (for_accounts || is_mirrored),
-        members: leavers
-            .map(|leaver| (Some(leaver.member.clone()), leaver.name.clone()))
-            .collect(),
-    }
-}
-
-fn update_request(group: &str, edit: AttributeEdit) -> UpdateGroup {
-    UpdateGroup {
-        group: GroupName::meant_by(group),
-        etag: None,
-        edits: vec![edit],
-        request_id: None,
+        Ok(errors)
     }
 }

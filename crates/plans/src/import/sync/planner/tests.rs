@@ -26,7 +26,7 @@ fn writer(mode: Mode) -> Writer {
         },
         supports_bookkeeping: false,
         deleted: HashMap::new(),
-        mark: id.to_owned(),
+        origin: id.to_owned(),
         held_back: HashSet::new(),
     }
 }

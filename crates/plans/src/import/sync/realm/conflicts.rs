@@ -20,12 +20,15 @@ use crate::{
 
 const EMAIL: &str = "mail";
 
-/// The holders of all usernames and email addresses, and the users who want one that is taken.
+/// Collects the users whose username or email address is taken, and resolves them after the last.
 pub(super) struct Conflicts {
+    /// Who has each username and email address, by its hash. Accounts come first, then rows in the
+    /// order of the export.
     holders: HashMap<u64, Holder>,
     unresolved: Vec<Conflict>,
-    /// The email addresses that their holders no longer have in Keycloak.
-    given_up: HashMap<u64, String>,
+    /// The stored email addresses that their accounts no longer have in Keycloak, by their hashes.
+    /// Other users can take them.
+    freed_emails: HashMap<u64, String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,13 +39,14 @@ enum Holder {
     Row(usize),
 }
 
-/// The values that a user of the export wants.
+/// The username and the email address that a user has in Keycloak.
 pub(super) struct Claim {
     subject: String,
     username: String,
     email_key: Option<u64>,
 }
 
+/// A user of the export, and the others who have their username or email address.
 struct Conflict {
     row: usize,
     claim: Claim,
@@ -50,17 +54,19 @@ struct Conflict {
     email_holder: Option<Holder>,
 }
 
-/// Why a user is imported without a value. If both are `None`, the user takes over the values of an
+/// The outcome of a conflict. If both fields are `None`, the user takes over the values of an
 /// account that the run deletes.
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct Resolution {
-    pub(super) username: Option<String>,
-    pub(super) email: Option<String>,
+    /// Why the user does not get the username.
+    pub(super) username_error: Option<String>,
+    /// Why the user does not get the email address.
+    pub(super) email_error: Option<String>,
 }
 
 impl Claim {
     /// The email addresses of an account that its line replaces or removes.
-    pub(super) fn given_up(&self, account: &Account, line: &ParsedAccount) -> Vec<String> {
+    pub(super) fn freed_emails(&self, account: &Account, line: &ParsedAccount) -> Vec<String> {
         let is_replaced = !values(&line.attributes, EMAIL).is_empty()
             || line.cleared.iter().any(|name| name == EMAIL);
         let mut addresses = values(&account.attributes, EMAIL).to_vec();
@@ -82,7 +88,7 @@ impl Conflicts {
         Self {
             holders,
             unresolved: Vec::new(),
-            given_up: HashMap::new(),
+            freed_emails: HashMap::new(),
         }
     }
 
@@ -100,18 +106,18 @@ impl Conflicts {
         row: usize,
         account: Option<usize>,
         claim: Claim,
-        given_up: Vec<String>,
+        freed_emails: Vec<String>,
     ) {
-        let given_up = given_up
-            .into_iter()
-            .map(|address| (email_key(&address), address));
-        self.given_up.extend(given_up);
+        for address in freed_emails {
+            self.freed_emails.insert(email_key(&address), address);
+        }
         let own = account.map_or(Holder::Row(row), Holder::Account);
+        // Takes a value if it is free. Otherwise returns who else has it.
         let mut other_holder =
             |key| Some(*self.holders.entry(key).or_insert(own)).filter(|holder| *holder != own);
         let name_holder = other_holder(name_key(&claim.username));
         let email_holder = claim.email_key.and_then(other_holder);
-        if name_holder.or(email_holder).is_some() {
+        if name_holder.is_some() || email_holder.is_some() {
             self.unresolved.push(Conflict {
                 row,
                 claim,
@@ -131,20 +137,22 @@ impl Conflicts {
         let mut resolutions = HashMap::new();
         let mut predecessors = HashSet::new();
         for mut conflict in self.unresolved {
+            // An address that its account no longer has goes to the first user who claims it.
             if let (Some(Holder::Account(index)), Some(key)) =
                 (conflict.email_holder, conflict.claim.email_key)
             {
-                if let Some(address) = self.given_up.remove(&key) {
+                if let Some(address) = self.freed_emails.remove(&key) {
                     withdrawals.release(planner, index, AttributeEdit::remove(EMAIL, [address]));
                     self.holders.insert(key, Holder::Row(conflict.row));
                 }
                 conflict.email_holder =
                     Some(self.holders[&key]).filter(|holder| *holder != Holder::Row(conflict.row));
             }
-            if conflict.name_holder.or(conflict.email_holder).is_none() {
+            if conflict.name_holder.is_none() && conflict.email_holder.is_none() {
                 continue;
             }
-            let mut why_taken = |holder: Option<Holder>| {
+            // `None` if the value is free, or if this run deletes its holder.
+            let mut conflict_message = |holder: Option<Holder>| {
                 if planner.deletes_missing
                     && let Some(leaver) = missing_holder(planner, holder)
                 {
@@ -157,10 +165,10 @@ impl Conflicts {
                 }))
             };
             let resolution = Resolution {
-                username: why_taken(conflict.name_holder),
-                email: why_taken(conflict.email_holder),
+                username_error: conflict_message(conflict.name_holder),
+                email_error: conflict_message(conflict.email_holder),
             };
-            if resolution.username.is_some() && planner.rows[conflict.row].account.is_none() {
+            if resolution.username_error.is_some() && planner.rows[conflict.row].account.is_none() {
                 planner.rows[conflict.row].action =
                     Action::Reject(name_taken_message(planner, &conflict));
             } else {

@@ -1,9 +1,7 @@
 //! Sends the changes of a realm's plan. The caller changes groups and apps between the two steps.
 
 use futures_util::{Stream, StreamExt as _, stream};
-use quorid_api::{
-    AccountName, AttributeEdit, Client, DeleteAccount, Error as ApiError, HistoryOf, UpdateAccount,
-};
+use quorid_api::{AccountName, AttributeEdit, Client, DeleteAccount, Error as ApiError, HistoryOf};
 use quorid_directory::{MAIL, MIGRATED_STATE};
 use quorid_formats::{
     FilePosition,
@@ -21,6 +19,7 @@ use crate::{
         report::{Effect, NO_LINE, Recorder, Report},
         sync::{Outcome, set, status::Status, text},
     },
+    requests::account_update,
     reserved,
 };
 
@@ -133,7 +132,7 @@ impl RealmPlan {
             return Err(export_changed_error());
         }
         let resolution = self.resolutions.get(&row);
-        if let Some(why) = resolution.and_then(|resolution| resolution.email.as_ref()) {
+        if let Some(why) = resolution.and_then(|resolution| resolution.email_error.as_ref()) {
             user.lose_email(why);
         }
         // A dry run cannot validate a record that waits for a deletion or a restore.
@@ -145,11 +144,11 @@ impl RealmPlan {
             let mut record = user.into_line(rules, None);
             writer.prepare(&mut record);
             writer.complete_new(&mut record);
-            let known = assumes_success.then_some(Effect::Created);
-            return Ok(Task::new(position, Ok(record), known));
+            let known_effect = assumes_success.then_some(Effect::Created);
+            return Ok(Task::new(position, Ok(record), known_effect));
         };
         let account = self.snapshot.account(index);
-        if let Some(why) = resolution.and_then(|resolution| resolution.username.as_ref()) {
+        if let Some(why) = resolution.and_then(|resolution| resolution.username_error.as_ref()) {
             user.keep_name(&account.login_name, why);
         }
         let stored = text(&writer.schema, &account.attributes, MIGRATED_STATE);
@@ -163,12 +162,12 @@ impl RealmPlan {
             record.login_name.clone_from(&account.login_name);
         }
         let status = writer.status(&record);
-        let known = if is_unchanged && writer.status_edits(&account, &status).is_empty() {
+        let known_effect = if is_unchanged && writer.status_edits(&account, &status).is_empty() {
             Some(Effect::Unchanged)
         } else {
             assumes_success.then_some(Effect::Updated)
         };
-        Ok(Task::new(position, Ok(record), known))
+        Ok(Task::new(position, Ok(record), known_effect))
     }
 
     /// The usernames and indexes of the accounts that the export no longer has, sorted. An already
@@ -198,10 +197,8 @@ impl RealmPlan {
             }
             self.restore(index, client).await?;
         }
-        let mut change = UpdateAccount {
-            edits: writer.status_edits(&account, &Status::missing()),
-            ..UpdateAccount::of(AccountName::Id(id))
-        };
+        let edits = writer.status_edits(&account, &Status::missing());
+        let mut change = account_update(AccountName::Id(id), edits);
         let state = set(&writer.schema, MIGRATED_STATE, DELETED_STATE);
         change.edits.push(state);
         let is_predecessor = self.predecessors.contains(&index);
