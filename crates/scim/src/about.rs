@@ -57,7 +57,7 @@ pub(super) fn config(base: &str) -> Json {
 
 /// Descriptions of all SCIM resource types.
 pub(super) fn types(base: &str) -> Vec<Json> {
-    let described = ScimResourceType::ALL.map(|resource_type| {
+    let types = ScimResourceType::ALL.map(|resource_type| {
         let extensions = resource_type.extensions().iter();
         let extensions = extensions.map(|schema| json!({"schema": schema, "required": false}));
         json!({
@@ -73,7 +73,7 @@ pub(super) fn types(base: &str) -> Vec<Json> {
             },
         })
     });
-    described.into()
+    types.into()
 }
 
 /// Descriptions of all SCIM schemas, including attributes that an administrator added.
@@ -84,10 +84,9 @@ pub(super) fn schemas(schema: &Schema, base: &str) -> Vec<Json> {
             let name = if id == resource_type.core() {
                 name.to_owned()
             } else {
-                format!(
-                    "{}{name}",
-                    capitalised(id.rsplit(':').nth(2).unwrap_or_default())
-                )
+                // For example, `…:enterprise:2.0:User` is named `EnterpriseUser`.
+                let extension = id.rsplit(':').nth(2).unwrap_or_default();
+                format!("{}{name}", capitalised(extension))
             };
             json!({
                 "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Schema"],
@@ -169,12 +168,8 @@ fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name:
         return complex(name, true, "readWrite", &[value, kind, primary]);
     }
     if row.syntax == AttributeSyntax::Reference {
-        return complex(
-            name,
-            is_multi_valued,
-            "readWrite",
-            &reference("readWrite", &["User"]),
-        );
+        let parts = reference("readWrite", &["User"]);
+        return complex(name, is_multi_valued, "readWrite", &parts);
     }
     let kind = match row.syntax {
         AttributeSyntax::Flag => "boolean",
@@ -209,10 +204,7 @@ fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name:
     let mut attribute = simple(name, kind, mutability);
     attribute["multiValued"] = is_multi_valued.into();
     attribute["description"] = format!("{} in the directory", row.name).into();
-    // `displayName` is not required in a SCIM request, because the server computes a missing one
-    // from other names.
-    let is_required = row.required && row.number != quorid_directory::REAL_NAME;
-    attribute["required"] = is_required.into();
+    attribute["required"] = crate::draft::is_required(row).into();
     if row.syntax == AttributeSyntax::Role {
         attribute["canonicalValues"] = Role::ALL.iter().map(|role| role.as_str()).collect();
     }

@@ -155,20 +155,20 @@ impl<'r> ScimAttributePath<'r> {
     /// Whether the values of the SCIM attribute are list entries with a type, such as `work` in
     /// `emails`.
     pub(super) fn is_typed(&self, row: &SchemaAttribute) -> bool {
-        row.values_max > 1
-            && ScimResourceType::ALL
-                .iter()
-                .any(|resource_type| resource_type.core() == self.schema)
+        row.values_max > 1 && self.is_core()
+    }
+
+    fn is_core(&self) -> bool {
+        ScimResourceType::ALL
+            .map(ScimResourceType::core)
+            .contains(&self.schema)
     }
 }
 
 /// Formats a SCIM attribute path as in requests, without the core schema.
 impl fmt::Display for ScimAttributePath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !ScimResourceType::ALL
-            .iter()
-            .any(|resource_type| resource_type.core() == self.schema)
-        {
+        if !self.is_core() {
             write!(f, "{}:", self.schema)?;
         }
         f.write_str(self.attribute)?;
@@ -177,7 +177,7 @@ impl fmt::Display for ScimAttributePath<'_> {
 }
 
 /// Attribute path in a SCIM request, such as `emails[type eq "work"].value`.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct AttributePath {
     /// URN of the SCIM schema in the path. `None` if the path has no URN, which means the core
     /// schema.
@@ -222,6 +222,7 @@ impl AttributePath {
         }
     }
 
+    /// Whether the path belongs to `schema`. A path without a URN belongs to `core`.
     fn is_of(&self, schema: &str, core: &str) -> bool {
         let own = self.schema.as_deref().unwrap_or(core);
         own.eq_ignore_ascii_case(schema)
@@ -293,17 +294,14 @@ impl<'s> SelectedScimAttribute<'s> {
                 && (name.is_empty() || same(place.attribute, &name))
                 && matches_sub
         };
-        let mut rows: Vec<_> = resource_type.rows(schema).filter(matches_path).collect();
+        let rows: Vec<_> = resource_type.rows(schema).filter(matches_path).collect();
         let selects_parent = |row: &SchemaAttribute| {
-            ScimAttributePath::for_attribute(row, resource_type)
-                .sub
-                .is_some()
-                && path.sub.is_none()
+            let place = ScimAttributePath::for_attribute(row, resource_type);
+            place.sub.is_some() && path.sub.is_none()
         };
-        match rows.as_slice() {
+        match rows[..] {
             [] => {}
             [row] if !name.is_empty() && !selects_parent(row) => {
-                let row = rows.remove(0);
                 return Some(match row.scim {
                     "active" => Self::Active(row),
                     "externalId" => Self::ExternalId(row),

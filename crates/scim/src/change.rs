@@ -102,11 +102,10 @@ fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), 
         return draft.apply(action, &filter::path(&path)?, value, true);
     }
     match (action, value) {
-        (PatchKind::Remove, _) => Err(ScimError::no_target(
-            "the remove operation requires a \
-            path"
-                .to_owned(),
-        )),
+        (PatchKind::Remove, _) => {
+            let why = "the remove operation requires a path";
+            Err(ScimError::no_target(why.to_owned()))
+        }
         (_, Some(Json::Object(resource))) => draft.apply_resource(action, resource),
         (_, _) => Err(ScimError::invalid_value(
             "without a path, the value must be an object with attributes",
@@ -129,13 +128,9 @@ impl ScimRequest {
             .changes()?
             .without_unknown_references(&reader, resource_type)?;
         let changes = changes.with_hold(&client, None);
+        let members = &changes.members.add;
         let new = CreateRequest {
-            members: selectors(
-                &reader,
-                &changes.members.add,
-                UnknownScimMemberPolicy::Rejected,
-            )
-            .await?,
+            members: selectors(&reader, members, UnknownScimMemberPolicy::Rejected).await?,
             password: match changes.password {
                 PasswordChange::Set(password) => Some(password),
                 PasswordChange::Keep | PasswordChange::Remove | PasswordChange::SetVerifier(_) => {
@@ -240,13 +235,13 @@ impl ScimRequest {
                 }
                 Err(error) => return Err(error),
             };
-            let is_too_large = resource_type == ScimResourceType::Group
+            let may_omit_body = resource_type == ScimResourceType::Group
                 && matches!(change, UpdateBody::Operations(_))
-                && !self.parameters.wanted(resource_type).names_some()
-                && reader
-                    .members_page(&id, None, RESPONSE_MEMBERS_MAX)
-                    .await?
-                    .1;
+                && !self.parameters.wanted(resource_type).names_some();
+            let is_too_large = may_omit_body && {
+                let (_, has_more) = reader.members_page(&id, None, RESPONSE_MEMBERS_MAX).await?;
+                has_more
+            };
             let response = if is_too_large {
                 super::empty()
             } else {
@@ -379,14 +374,12 @@ pub(super) fn find_resource(
 
 /// Checks the `If-Match` header of a SCIM request. Fails if the object has another version.
 fn check_if_match(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError> {
-    let if_match = headers.get(header::IF_MATCH);
-    let is_match = if_match.is_none_or(|header| {
-        let text = header.to_str().unwrap_or_default();
-        names_version(text, object.version)
-    });
-    is_match
-        .then_some(())
-        .ok_or_else(ScimError::version_mismatch)
+    match headers.get(header::IF_MATCH) {
+        Some(tags) if !names_version(tags.to_str().unwrap_or_default(), object.version) => {
+            Err(ScimError::version_mismatch())
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Creates the edit for the members of a group. `None` if the SCIM request does not change them.
@@ -416,7 +409,8 @@ async fn members_not_listed(
     group: &ObjectId,
     listed: &mut BTreeSet<ObjectId>,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
-    let (mut not_listed, mut after) = (Vec::new(), None);
+    let mut not_listed = Vec::new();
+    let mut after = None;
     loop {
         let step = reader.members_step(group, after.as_ref(), MEMBERS_PER_YIELD)?;
         for membership in &step.members {
@@ -455,9 +449,8 @@ async fn selectors(
         if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
             reader.wait_for_turn().await;
         }
-        let named = ScimResourceType::ALL.map(|resource_type| resource_type.selector(*id));
         let mut found = None;
-        for selector in named {
+        for selector in ScimResourceType::ALL.map(|resource_type| resource_type.selector(*id)) {
             if found.is_none() && reader.find(&selector)?.is_some() {
                 found = Some(selector);
             }

@@ -18,6 +18,9 @@ use super::{
     filter::{CompareOp, Condition},
 };
 
+/// Operator and value of a comparison. `None` tests whether the attribute has a value.
+type Comparison<'a> = Option<(CompareOp, &'a Json)>;
+
 /// Data for converting a SCIM filter to a filter of the directory.
 pub(super) struct ScimFilterConverter<'a> {
     pub(super) schema: &'a Schema,
@@ -29,39 +32,20 @@ pub(super) struct ScimFilterConverter<'a> {
 impl ScimFilterConverter<'_> {
     /// Creates a filter for SCIM resources of one type that meet the condition.
     pub(super) fn of_type(&self, condition: Option<&Condition>) -> Result<SearchFilter, ScimError> {
-        let condition = condition
-            .map(|condition| self.condition(condition))
-            .transpose()?;
-        let kinds = SearchFilter::Kinds(self.resource_type.kinds());
-        Ok(SearchFilter::And(
-            [kinds].into_iter().chain(condition).collect(),
-        ))
-    }
-
-    fn condition(&self, condition: &Condition) -> Result<SearchFilter, ScimError> {
-        let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
-            conditions
-                .iter()
-                .map(|condition| self.condition(condition))
-                .collect()
-        };
-        match condition {
-            Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
-            Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
-            Condition::Not(condition) => Ok(not(self.condition(condition)?)),
-            Condition::Present(path) => self.attribute_filter(path, None),
-            Condition::Compared { path, by, value } => {
-                self.attribute_filter(path, Some((*by, value)))
-            }
+        let mut filters = vec![SearchFilter::Kinds(self.resource_type.kinds())];
+        if let Some(condition) = condition {
+            filters.push(convert(condition, &|path, comparison| {
+                self.attribute_filter(path, comparison)
+            })?);
         }
+        Ok(SearchFilter::And(filters))
     }
 
-    /// Creates a filter for the attribute at a SCIM path. Without `comparison`, the filter tests
-    /// whether the attribute has a value.
+    /// Creates a filter for the attribute at a SCIM path.
     fn attribute_filter(
         &self,
         path: &AttributePath,
-        comparison: Option<(CompareOp, &Json)>,
+        comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         let target = SelectedScimAttribute::resolve(self.schema, self.resource_type, path);
         let target = target.ok_or_else(|| {
@@ -75,9 +59,8 @@ impl ScimFilterConverter<'_> {
             }
             Some((CompareOp::NotEqual, Json::Null)) => None,
             Some((CompareOp::NotEqual, value)) => {
-                return Ok(not(
-                    self.attribute_filter(path, Some((CompareOp::Equal, value)))?
-                ));
+                let equal = self.attribute_filter(path, Some((CompareOp::Equal, value)))?;
+                return Ok(not(equal));
             }
             other => other,
         };
@@ -109,9 +92,8 @@ impl ScimFilterConverter<'_> {
                     // A resource has an extension if it has one of its attributes.
                     let rows = self.resource_type.rows(self.schema);
                     let rows = rows.filter(|row| {
-                        schema.eq_ignore_ascii_case(
-                            ScimAttributePath::for_attribute(row, self.resource_type).schema,
-                        )
+                        let place = ScimAttributePath::for_attribute(row, self.resource_type);
+                        schema.eq_ignore_ascii_case(place.schema)
                     });
                     Ok(SearchFilter::Or(rows.map(present).collect()))
                 }
@@ -172,7 +154,7 @@ impl ScimFilterConverter<'_> {
         &self,
         row: &SchemaAttribute,
         path: &AttributePath,
-        comparison: Option<(CompareOp, &Json)>,
+        comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         let typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
         let in_brackets = match &path.which {
@@ -184,8 +166,12 @@ impl ScimFilterConverter<'_> {
             // `emails`: it follows from the entry's position, which filters do not consider. So the
             // condition matches every user with a value.
             Some((CompareOp::Equal, kind)) if typed && path.is_sub("type") => {
-                let has = ["work", "other"].contains(&text(kind).as_str());
-                if has { present(row) } else { match_none() }
+                let is_stored_type = ["work", "other"].contains(&text(kind).as_str());
+                if is_stored_type {
+                    present(row)
+                } else {
+                    match_none()
+                }
             }
             _ if typed && path.is_sub("primary") => present(row),
             None => present(row),
@@ -209,31 +195,18 @@ impl ScimFilterConverter<'_> {
         row: &SchemaAttribute,
         condition: &Condition,
     ) -> Result<SearchFilter, ScimError> {
-        let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
-            conditions
-                .iter()
-                .map(|condition| self.bracket_filter(row, condition))
-                .collect()
-        };
-        let as_part = |part: &AttributePath| AttributePath {
-            sub: Some(part.attribute.clone()),
-            which: None,
-            schema: None,
-            attribute: String::new(),
-        };
-        match condition {
-            Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
-            Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
-            Condition::Not(condition) => Ok(not(self.bracket_filter(row, condition)?)),
-            Condition::Present(part) => self.row(row, &as_part(part), None),
-            Condition::Compared { path, by, value } if *by == CompareOp::NotEqual => {
-                let equal = self.row(row, &as_part(path), Some((CompareOp::Equal, value)));
-                Ok(not(equal?))
+        convert(condition, &|path, comparison| {
+            let sub_attribute = AttributePath {
+                sub: Some(path.attribute.clone()),
+                ..AttributePath::default()
+            };
+            if let Some((CompareOp::NotEqual, value)) = comparison {
+                return self
+                    .row(row, &sub_attribute, Some((CompareOp::Equal, value)))
+                    .map(not);
             }
-            Condition::Compared { path, by, value } => {
-                self.row(row, &as_part(path), Some((*by, value)))
-            }
-        }
+            self.row(row, &sub_attribute, comparison)
+        })
     }
 
     /// Creates a filter for group members or for the groups of a user, from a SCIM filter such as
@@ -241,23 +214,18 @@ impl ScimFilterConverter<'_> {
     fn membership(
         &self,
         path: &AttributePath,
-        comparison: Option<(CompareOp, &Json)>,
+        comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
-        let (comparison, by_value) = match (&path.which, comparison) {
-            (Some(which), None) => match &**which {
-                Condition::Compared { path, by, value } => {
-                    let by_value = path.attribute.eq_ignore_ascii_case(VALUE);
-                    (Some((*by, value)), by_value)
-                }
-                Condition::And(_)
-                | Condition::Or(_)
-                | Condition::Not(_)
-                | Condition::Present(_) => (None, false),
-            },
+        let (comparison, by_value) = match (path.which.as_deref(), comparison) {
+            (Some(Condition::Compared { path, by, value }), None) => (
+                Some((*by, value)),
+                path.attribute.eq_ignore_ascii_case(VALUE),
+            ),
+            (Some(_), None) => return Err(self.unsupported(path)),
             (_, comparison) => (comparison, path.sub.is_none() || path.is_sub(VALUE)),
         };
         match (comparison, self.resource_type) {
-            (None, ScimResourceType::User) if path.which.is_none() => Ok(SearchFilter::InAnyGroup),
+            (None, ScimResourceType::User) => Ok(SearchFilter::InAnyGroup),
             (Some((CompareOp::Equal, value)), resource_type) if by_value => {
                 let Ok(id) = text(value).parse::<ObjectId>() else {
                     return Ok(match_none());
@@ -280,7 +248,7 @@ impl ScimFilterConverter<'_> {
     fn meta(
         &self,
         path: &AttributePath,
-        comparison: Option<(CompareOp, &Json)>,
+        comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         let Some((by, value)) = comparison else {
             return Ok(everything());
@@ -299,7 +267,8 @@ impl ScimFilterConverter<'_> {
             let why = format!("{value:?} is not a time; use the format 2026-12-31T18:00:00Z");
             ScimError::invalid_filter(why)
         })?;
-        let (first, last) = (Time(0), Time(u64::MAX));
+        let first = Time(0);
+        let last = Time(u64::MAX);
         Ok(match by {
             CompareOp::Equal => times(time..=time),
             CompareOp::GreaterOrEqual => times(time..=last),
@@ -315,6 +284,25 @@ impl ScimFilterConverter<'_> {
             | CompareOp::EndsWith => return Err(self.unsupported(path)),
         })
     }
+}
+
+/// Converts `and`, `or` and `not`. `term` converts the conditions that they combine.
+fn convert(
+    condition: &Condition,
+    term: &impl Fn(&AttributePath, Comparison<'_>) -> Result<SearchFilter, ScimError>,
+) -> Result<SearchFilter, ScimError> {
+    let convert_one = |condition| convert(condition, term);
+    Ok(match condition {
+        Condition::And(all) => {
+            SearchFilter::And(all.iter().map(convert_one).collect::<Result<_, _>>()?)
+        }
+        Condition::Or(any) => {
+            SearchFilter::Or(any.iter().map(convert_one).collect::<Result<_, _>>()?)
+        }
+        Condition::Not(condition) => not(convert(condition, term)?),
+        Condition::Present(path) => term(path, None)?,
+        Condition::Compared { path, by, value } => term(path, Some((*by, value)))?,
+    })
 }
 
 /// Whether the SCIM path of a directory attribute ends with this sub-attribute, as in
@@ -337,12 +325,11 @@ fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
         (Err(_), AttributeSyntax::PosixNumber) => given.parse().ok().map(AttributeValue::Number),
         (Err(_), _) => Some(AttributeValue::Text(given.clone())),
     };
-    let between =
-        |from: Option<AttributeValue>, to: Option<AttributeValue>| SearchFilter::Between {
-            attribute: row.number,
-            from,
-            to,
-        };
+    let between = |from, to| SearchFilter::Between {
+        attribute: row.number,
+        from,
+        to,
+    };
     let exclusive = |range: SearchFilter| match bound() {
         Some(value) => SearchFilter::And(vec![range, not(SearchFilter::equal(row.number, value))]),
         None => match_none(),

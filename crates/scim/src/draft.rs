@@ -17,7 +17,7 @@ use super::{
     attribute_paths::{
         AttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute, VALUE,
     },
-    entry::{ListEntry, is_kept, is_primary, names_type, text},
+    entry::{ListEntry, as_list, is_kept, is_primary, names_type, text},
     errors::ScimError,
     filter::{self, Condition},
     members::ScimMemberChanges,
@@ -149,25 +149,21 @@ impl<'a> ScimResourceDraft<'a> {
         let value = value.filter(|value| !value.is_null());
         let Some(target) = SelectedScimAttribute::resolve(self.schema, self.resource_type, path)
         else {
-            return if is_explicit {
-                Err(ScimError::invalid_path(format!(
-                    "{}s have no {:?}; see /Schemas for their attributes",
-                    self.resource_type.name(),
-                    path.attribute
-                )))
-            } else {
-                Ok(())
-            };
+            if !is_explicit {
+                return Ok(());
+            }
+            return Err(ScimError::invalid_path(format!(
+                "{}s have no {:?}; see /Schemas for their attributes",
+                self.resource_type.name(),
+                path.attribute
+            )));
         };
         let read_only = || {
-            if is_explicit {
-                Err(ScimError::mutability(format!(
-                    "{} is read-only",
-                    path.attribute
-                )))
-            } else {
-                Ok(())
+            if !is_explicit {
+                return Ok(());
             }
+            let why = format!("{} is read-only", path.attribute);
+            Err(ScimError::mutability(why))
         };
         match target {
             SelectedScimAttribute::NotStored => Ok(()),
@@ -188,13 +184,10 @@ impl<'a> ScimResourceDraft<'a> {
             }
             SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
             SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
-            SelectedScimAttribute::AlternativeOf(row) => {
-                if self.is_unset_or_derived(row) {
-                    self.row(action, row, &AttributePath::plain(row.scim), value)
-                } else {
-                    Ok(())
-                }
+            SelectedScimAttribute::AlternativeOf(row) if self.is_unset_or_derived(row) => {
+                self.row(action, row, &AttributePath::plain(row.scim), value)
             }
+            SelectedScimAttribute::AlternativeOf(_) => Ok(()),
             SelectedScimAttribute::Several(rows) => match (action, value) {
                 (PatchKind::Remove, _) | (_, None) => {
                     for row in rows.into_iter().filter(|row| !is_read_only(row)) {
@@ -255,26 +248,16 @@ impl<'a> ScimResourceDraft<'a> {
             })
         };
         let keeps_full_name = row.number == REAL_NAME && !self.values.contains_key(&REAL_NAME);
-        self.values_of(row).is_empty() || (keeps_full_name && self.before.is_some_and(is_derived))
+        self.values_of(row.number).is_empty()
+            || (keeps_full_name && self.before.is_some_and(is_derived))
     }
 
     /// Derives the full name of a user who has none, or whose full name was derived before.
     fn derive_full_name(&mut self) -> Result<(), ScimError> {
-        let Some(row) = self
-            .schema
-            .by_number(REAL_NAME)
-            .filter(|row| self.is_unset_or_derived(row))
-        else {
-            return Ok(());
-        };
-        let name =
-            derived_full_name(
-                |attribute| match (self.values.get(&attribute), self.before) {
-                    (Some(values), _) => values,
-                    (None, before) => before.map_or(&[], |object| object.values(attribute)),
-                },
-            );
-        if let Some(name) = name {
+        if let Some(row) = self.schema.by_number(REAL_NAME)
+            && self.is_unset_or_derived(row)
+            && let Some(name) = derived_full_name(|attribute| self.values_of(attribute))
+        {
             let value = self.parse_value(row, &name)?;
             self.values.insert(row.number, vec![value]);
         }
@@ -298,18 +281,20 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    fn values_of(&self, row: &SchemaAttribute) -> Vec<AttributeValue> {
-        match (self.values.get(&row.number), self.before) {
-            (Some(values), _) => values.clone(),
-            (None, Some(before)) => before.values(row.number).to_vec(),
-            (None, None) => Vec::new(),
+    /// Values of an attribute in the draft, which are the stored ones unless it was changed.
+    fn values_of(&self, attribute: AttributeNumber) -> &[AttributeValue] {
+        match self.values.get(&attribute) {
+            Some(values) => values,
+            None => self.stored_values(attribute),
         }
     }
 
+    fn stored_values(&self, attribute: AttributeNumber) -> &'a [AttributeValue] {
+        self.before.map_or(&[], |object| object.values(attribute))
+    }
+
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ValueError> {
-        let stored = self
-            .before
-            .map_or(&[][..], |object| object.values(row.number));
+        let stored = self.stored_values(row.number);
         row.syntax
             .parse(text)
             .or_else(|error| error.unless_among(stored, text))
@@ -370,7 +355,7 @@ impl<'a> ScimResourceDraft<'a> {
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
         let prefix = format!("{}:", self.client);
-        let mut ids = self.values_of(row);
+        let mut ids = self.values_of(row.number).to_vec();
         ids.retain(|id| !id.to_string().starts_with(&prefix));
         let id = value.map(text).filter(|id| !id.is_empty());
         if let (PatchKind::Add | PatchKind::Replace, Some(id)) = (action, id) {
@@ -395,18 +380,14 @@ impl<'a> ScimResourceDraft<'a> {
         if row.syntax == AttributeSyntax::Reference && path.sub.is_some() && !path.is_sub(VALUE) {
             return Ok(());
         }
-        let given = match value {
-            Some(Json::Array(values)) => match values.as_slice() {
-                [] => None,
-                [value] => Some(value),
-                _ => {
-                    let place = ScimAttributePath::for_attribute(row, self.resource_type);
-                    return Err(ScimError::invalid_value(format!(
-                        "{place} is single-valued"
-                    )));
-                }
-            },
-            other => other,
+        let given = match as_list(value) {
+            [] => None,
+            [value] => Some(value),
+            _ => {
+                let place = ScimAttributePath::for_attribute(row, self.resource_type);
+                let why = format!("{place} is single-valued");
+                return Err(ScimError::invalid_value(why));
+            }
         };
         let given = given.map(text).filter(|text| !text.trim().is_empty());
         match (action, given) {
@@ -427,7 +408,7 @@ impl<'a> ScimResourceDraft<'a> {
         path: &AttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
-        let mut current = self.values_of(row);
+        let mut current = self.values_of(row.number).to_vec();
         let left_out_before = self.left_out.len();
         let count_before = current.len();
         let key = |value: &AttributeValue| row.syntax.key(value);
@@ -438,11 +419,8 @@ impl<'a> ScimResourceDraft<'a> {
             // The limit on the number of attribute values is checked first, because each value is
             // then compared with all others.
             if given.len() > row.values_max || current.len() > row.values_max {
-                let (place, max) = (
-                    ScimAttributePath::for_attribute(row, self.resource_type),
-                    row.values_max,
-                );
-                let why = format!("{place} can have at most {max} values");
+                let place = ScimAttributePath::for_attribute(row, self.resource_type);
+                let why = format!("{place} can have at most {} values", row.values_max);
                 return Err(ScimError::invalid_value(why));
             }
             match (action, value) {
@@ -484,21 +462,18 @@ impl<'a> ScimResourceDraft<'a> {
         row: &SchemaAttribute,
         value: Option<&Json>,
     ) -> Result<Vec<(AttributeValue, bool)>, ScimError> {
-        let entries = match value {
-            Some(Json::Array(entries)) => entries.as_slice(),
-            Some(entry) => std::slice::from_ref(entry),
-            None => &[],
-        };
-        let typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
-        let kept = entries.iter().filter(|entry| !typed || is_kept(entry));
-        let given = kept.filter_map(|entry| {
+        let is_typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
+        let mut values = Vec::new();
+        for entry in as_list(value) {
             let text = text(entry);
-            let value = (!text.trim().is_empty()).then(|| self.parse_lenient(row, &text))?;
-            value
-                .transpose()
-                .map(|value| Ok((value?, is_primary(entry))))
-        });
-        given.collect()
+            if (!is_typed || is_kept(entry))
+                && !text.trim().is_empty()
+                && let Some(value) = self.parse_lenient(row, &text)?
+            {
+                values.push((value, is_primary(entry)));
+            }
+        }
+        Ok(values)
     }
 
     /// Changes the list values that a SCIM path with a condition selects, as in
@@ -520,11 +495,8 @@ impl<'a> ScimResourceDraft<'a> {
             };
             entry.matches(which)
         };
-        let selected: Vec<_> = current
-            .iter()
-            .enumerate()
-            .filter(|(at, value)| is_selected(value, *at == 0))
-            .map(|(at, _)| at)
+        let selected: Vec<_> = (0..current.len())
+            .filter(|&at| is_selected(&current[at], at == 0))
             .collect();
         if path.is_sub("primary") {
             let is_first = value.is_some_and(|value| text(value).eq_ignore_ascii_case("true"));
@@ -584,7 +556,7 @@ fn derived_full_name<'v>(
 
 /// Whether a SCIM request must have this attribute. The full name is not required, because the
 /// server computes a missing one.
-fn is_required(row: &SchemaAttribute) -> bool {
+pub(super) fn is_required(row: &SchemaAttribute) -> bool {
     row.required && row.number != REAL_NAME
 }
 

@@ -26,6 +26,15 @@ pub(super) fn text(value: &Json) -> String {
     }
 }
 
+/// Returns the entries of a JSON array. Any other value counts as a list with one entry.
+pub(super) fn as_list(value: Option<&Json>) -> &[Json] {
+    match value {
+        Some(Json::Array(entries)) => entries,
+        Some(entry) => std::slice::from_ref(entry),
+        None => &[],
+    }
+}
+
 /// Finds a member of a JSON object by its name, ignoring case.
 pub(super) fn part<'j>(parts: &'j serde_json::Map<String, Json>, name: &str) -> Option<&'j Json> {
     let mut parts = parts.iter();

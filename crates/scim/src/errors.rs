@@ -3,10 +3,7 @@
 
 use std::time::Duration;
 
-use axum::{
-    body::Body,
-    response::{IntoResponse, Response},
-};
+use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use quorid_directory::{Rejection, RejectionClass as Class};
 use quorid_frontend::http_status;
@@ -16,7 +13,7 @@ use quorid_service::{ServerUnavailable, ServiceError};
 use serde_json::json;
 use tonic::Code;
 
-use super::SCIM_JSON;
+use super::with_body;
 
 /// Value of the `Retry-After` header if the server is overloaded or the Raft cluster has no leader.
 const RETRY_AFTER_DEFAULT: Duration = Duration::from_secs(1);
@@ -111,7 +108,7 @@ impl ScimError {
         }
     }
 
-    fn retry_later(status: StatusCode, wait: Duration, detail: String) -> Self {
+    fn retry_later(status: StatusCode, wait: Duration, detail: impl Into<String>) -> Self {
         Self {
             retry_after: Some(wait),
             ..Self::new(status, detail)
@@ -120,11 +117,7 @@ impl ScimError {
 
     pub(super) fn too_many_requests() -> Self {
         let why = "too many requests from your address are still being processed";
-        Self::retry_later(
-            StatusCode::TOO_MANY_REQUESTS,
-            RETRY_AFTER_DEFAULT,
-            why.to_owned(),
-        )
+        Self::retry_later(StatusCode::TOO_MANY_REQUESTS, RETRY_AFTER_DEFAULT, why)
     }
 
     pub(super) fn too_late(deadline: Duration) -> Self {
@@ -158,10 +151,8 @@ impl IntoResponse for ScimError {
         if let Some(kind) = self.kind {
             error["scimType"] = kind.into();
         }
-        let mut response = Response::new(Body::from(error.to_string()));
-        *response.status_mut() = self.status;
+        let mut response = with_body(self.status, error.to_string().into());
         let headers = response.headers_mut();
-        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(SCIM_JSON));
         if self.status == StatusCode::UNAUTHORIZED {
             for scheme in [
                 "Bearer realm=\"quorid\"",
@@ -170,10 +161,7 @@ impl IntoResponse for ScimError {
                 headers.append(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
             }
         }
-        if let Some(allow) = self
-            .allow
-            .and_then(|methods| HeaderValue::from_str(&methods).ok())
-        {
+        if let Some(Ok(allow)) = self.allow.map(HeaderValue::try_from) {
             headers.insert(header::ALLOW, allow);
         }
         if let Some(wait) = self.retry_after {
@@ -216,14 +204,13 @@ impl From<ServiceError> for ScimError {
                 detail,
             ),
             ServiceError::Password(PasswordHashingError::Weak(_)) => Self::invalid_value(detail),
-            ServiceError::Password(PasswordHashingError::Busy { .. })
-            | ServiceError::TooManyWatchers { .. } => {
-                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail)
-            }
             ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => {
                 Self::new(StatusCode::GATEWAY_TIMEOUT, detail)
             }
-            ServiceError::Unavailable(_) | ServiceError::SourceUnavailable => {
+            ServiceError::Password(PasswordHashingError::Busy { .. })
+            | ServiceError::TooManyWatchers { .. }
+            | ServiceError::Unavailable(_)
+            | ServiceError::SourceUnavailable => {
                 Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail)
             }
             ServiceError::InsufficientStorage { .. } => {

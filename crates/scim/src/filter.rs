@@ -52,8 +52,7 @@ const EXAMPLE: &str = "userName eq \"ana\"";
 
 /// Parses a SCIM filter.
 pub(super) fn filter(text: &str) -> Result<Condition, ScimError> {
-    let mut reader = ScimFilterParser::new(text, ScimError::invalid_filter);
-    reader.check_length()?;
+    let mut reader = ScimFilterParser::new(text, ScimError::invalid_filter)?;
     let condition = reader.disjunction(0)?;
     reader.end("`and`, `or` or the end")?;
     Ok(condition)
@@ -61,8 +60,7 @@ pub(super) fn filter(text: &str) -> Result<Condition, ScimError> {
 
 /// Parses the path of a SCIM PATCH operation, which can contain a condition.
 pub(super) fn path(text: &str) -> Result<AttributePath, ScimError> {
-    let mut reader = ScimFilterParser::new(text, ScimError::invalid_path);
-    reader.check_length()?;
+    let mut reader = ScimFilterParser::new(text, ScimError::invalid_path)?;
     let path = reader.path(0)?;
     reader.end("the end")?;
     Ok(path)
@@ -77,25 +75,21 @@ struct ScimFilterParser<'t> {
 }
 
 impl<'t> ScimFilterParser<'t> {
-    fn new(text: &'t str, make_error: fn(String) -> ScimError) -> Self {
-        Self {
+    /// Fails if the text is too long. The limit is the same as for filters in all other interfaces.
+    fn new(text: &'t str, make_error: fn(String) -> ScimError) -> Result<Self, ScimError> {
+        if text.len() > SearchFilter::BYTES_MAX {
+            return Err(make_error(format!(
+                "the filter is {} bytes long; the maximum is {}",
+                text.len(),
+                SearchFilter::BYTES_MAX
+            )));
+        }
+        Ok(Self {
             text,
             at: 0,
             terms: 0,
             make_error,
-        }
-    }
-
-    /// Checks that the SCIM filter is not too long. The limit is the same as for filters in all
-    /// other interfaces.
-    fn check_length(&self) -> Result<(), ScimError> {
-        match self.text.len() {
-            bytes if bytes > SearchFilter::BYTES_MAX => Err((self.make_error)(format!(
-                "the filter is {bytes} bytes long; the maximum is {}",
-                SearchFilter::BYTES_MAX
-            ))),
-            _ => Ok(()),
-        }
+        })
     }
 
     fn disjunction(&mut self, depth: usize) -> Result<Condition, ScimError> {
@@ -149,8 +143,7 @@ impl<'t> ScimFilterParser<'t> {
         if self.word("pr") {
             return Ok(Condition::Present(path));
         }
-        let by = CompareOp::ALL.iter().find(|(word, _)| self.word(word));
-        let Some((_, by)) = by else {
+        let Some((_, by)) = CompareOp::ALL.into_iter().find(|(word, _)| self.word(word)) else {
             // A SCIM path with a condition in brackets, such as `emails[type eq "work"]`, needs no
             // comparison: it matches if such a value exists.
             return match path.which {
@@ -159,11 +152,7 @@ impl<'t> ScimFilterParser<'t> {
             };
         };
         let value = self.value()?;
-        Ok(Condition::Compared {
-            path,
-            by: *by,
-            value,
-        })
+        Ok(Condition::Compared { path, by, value })
     }
 
     fn path(&mut self, depth: usize) -> Result<AttributePath, ScimError> {
@@ -272,6 +261,7 @@ impl<'t> ScimFilterParser<'t> {
     }
 }
 
+/// Returns the only condition, or else combines the conditions with `several`.
 fn one_or(mut all: Vec<Condition>, several: fn(Vec<Condition>) -> Condition) -> Condition {
     match all.len() {
         1 => all.remove(0),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     AttributeValue, ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, LOGIN_NAME,
-    ObjectId, ObjectKind, REAL_NAME, Revision, Schema, Time,
+    ObjectId, REAL_NAME, Revision, Schema, Time,
 };
 use serde_json::Value as Json;
 
@@ -111,11 +111,7 @@ fn existing(resource_type: ScimResourceType) -> DirectoryObject {
     }
     DirectoryObject {
         id: ObjectId::from_bytes([1; 16]),
-        kind: resource_type
-            .kinds()
-            .first()
-            .copied()
-            .unwrap_or(ObjectKind::User),
+        kind: resource_type.kinds()[0],
         created: stamp.clone(),
         changed: stamp,
         version: Revision(7),

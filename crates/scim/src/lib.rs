@@ -277,7 +277,7 @@ async fn dispatch(
             "its connection details are missing",
         ))
     })?;
-    let scim_request = ScimRequest {
+    let request = ScimRequest {
         caller: quorid_frontend::caller_of(&parts.headers, &parts.extensions, Interface::Scim)?,
         frontend: Arc::clone(frontend),
         remote: remote.clone(),
@@ -290,48 +290,31 @@ async fn dispatch(
         || ScimError::not_found(&format!("{} {id:?}", resource_type.name().to_lowercase()));
     let object = || id.parse::<ObjectId>().map_err(|_| missing());
     match action {
-        ScimResourceOperation::Search => {
-            scim_request
-                .search(resource_type, &scim_request.parameters)
-                .await
-        }
+        ScimResourceOperation::Search => request.search(resource_type, &request.parameters).await,
         ScimResourceOperation::SearchPosted => {
-            let search = ScimSearchParameters::from_body(&scim_request.body(body).await?);
-            scim_request.search(resource_type, &search).await
+            let search = ScimSearchParameters::from_body(&request.body(body).await?);
+            request.search(resource_type, &search).await
         }
         ScimResourceOperation::Create => {
-            let resource = scim_request.body(body).await?;
-            scim_request
-                .begin_change()
-                .await?
-                .create(resource_type, resource)
-                .await
+            let resource = request.body(body).await?;
+            let request = request.begin_change().await?;
+            request.create(resource_type, resource).await
         }
-        ScimResourceOperation::Get => scim_request.get(resource_type, object()?).await,
+        ScimResourceOperation::Get => request.get(resource_type, object()?).await,
         ScimResourceOperation::Delete => {
-            scim_request
-                .begin_change()
-                .await?
-                .delete(resource_type, object()?)
-                .await
+            let request = request.begin_change().await?;
+            request.delete(resource_type, object()?).await
         }
-        ScimResourceOperation::Replace => {
+        ScimResourceOperation::Replace | ScimResourceOperation::Patch => {
             let id = object()?;
-            let change = UpdateBody::Whole(scim_request.body(body).await?);
-            scim_request
-                .begin_change()
-                .await?
-                .change(resource_type, id, &change)
-                .await
-        }
-        ScimResourceOperation::Patch => {
-            let id = object()?;
-            let change = UpdateBody::operations(scim_request.body(body).await?)?;
-            scim_request
-                .begin_change()
-                .await?
-                .change(resource_type, id, &change)
-                .await
+            let body = request.body(body).await?;
+            let change = if matches!(action, ScimResourceOperation::Patch) {
+                UpdateBody::operations(body)?
+            } else {
+                UpdateBody::Whole(body)
+            };
+            let request = request.begin_change().await?;
+            request.change(resource_type, id, &change).await
         }
     }
 }
@@ -357,29 +340,25 @@ fn about(
     base: &str,
 ) -> Result<Response, ScimError> {
     let all = match what {
-        ScimDiscoveryDocument::Config => return Ok(json(StatusCode::OK, &about::config(base))),
+        ScimDiscoveryDocument::Config => return Ok(json(&about::config(base))),
         ScimDiscoveryDocument::Types => about::types(base),
         ScimDiscoveryDocument::Schemas => {
             about::schemas(&frontend.service.objects().schema(), base)
         }
     };
     if id.is_empty() {
-        return Ok(json(StatusCode::OK, &about::list(&all)));
+        return Ok(json(&about::list(&all)));
     }
     let one = all.iter().find(|resource| resource["id"] == *id);
     let one = one.ok_or_else(|| ScimError::not_found("such endpoint"))?;
-    Ok(json(StatusCode::OK, one))
+    Ok(json(one))
 }
 
 impl ScimRequest {
     /// Authenticates the client of a SCIM write request once, for all steps of the request.
     async fn begin_change(self) -> Result<Self, ScimError> {
-        let caller = self
-            .frontend
-            .service
-            .authenticator()
-            .begin_change(&self.caller)
-            .await?;
+        let service = &self.frontend.service;
+        let caller = service.authenticator().begin_change(&self.caller).await?;
         Ok(Self { caller, ..self })
     }
 
@@ -428,15 +407,11 @@ impl ScimRequest {
         let mut response = self
             .shown(StatusCode::OK, resource_type, &reader, &object)
             .await?;
-        let etag = response.headers().get(header::ETAG);
-        let if_none_match = self.headers.get(header::IF_NONE_MATCH);
-        let is_unchanged = if_none_match
-            .zip(etag)
-            .is_some_and(|(if_none_match, etag)| {
-                let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
-                names_etag(&text(if_none_match), &text(etag))
-            });
-        if is_unchanged {
+        let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
+        if let Some(if_none_match) = self.headers.get(header::IF_NONE_MATCH)
+            && let Some(etag) = response.headers().get(header::ETAG)
+            && names_etag(&text(if_none_match), &text(etag))
+        {
             *response.status_mut() = StatusCode::NOT_MODIFIED;
             *response.body_mut() = Body::empty();
         }
@@ -545,8 +520,8 @@ impl ScimRequest {
     }
 }
 
-fn json(status: StatusCode, value: &impl Serialize) -> Response {
-    with_body(status, Body::from(body::to_json(value)))
+fn json(value: &impl Serialize) -> Response {
+    with_body(StatusCode::OK, Body::from(body::to_json(value)))
 }
 
 fn with_body(status: StatusCode, json: Body) -> Response {

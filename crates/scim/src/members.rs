@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::{
     attribute_paths::{AttributePath, VALUE},
     draft::PatchKind,
-    entry::text,
+    entry::{as_list, text},
     errors::ScimError,
     filter::{CompareOp, Condition},
 };
@@ -43,12 +43,7 @@ impl ScimMemberChanges {
             let why = "a single member cannot be replaced: remove it and add the new one";
             return Err(ScimError::invalid_path(why.to_owned()));
         }
-        let entries = match value {
-            Some(Json::Array(entries)) => entries.as_slice(),
-            Some(entry) => std::slice::from_ref(entry),
-            None => &[],
-        };
-        let mut given_ids: Vec<_> = entries.iter().map(text).collect();
+        let mut given_ids: Vec<_> = as_list(value).iter().map(text).collect();
         if let Some(which) = &path.which {
             given_ids = ids(which).ok_or_else(|| {
                 ScimError::invalid_path("use members[value eq \"…\"] with an id".to_owned())

@@ -27,13 +27,9 @@ impl ScimSearchParameters {
     /// Reads the parameters in the body of a SCIM search by POST.
     pub(super) fn from_body(search: &Map<String, Json>) -> Self {
         let parameters = search.iter().map(|(name, value)| {
-            let value = match value {
-                Json::Array(values) => values.iter().map(text).collect::<Vec<_>>().join(","),
-                Json::Null
-                | Json::Bool(_)
-                | Json::Number(_)
-                | Json::String(_)
-                | Json::Object(_) => text(value),
+            let value = match value.as_array() {
+                Some(values) => values.iter().map(text).collect::<Vec<_>>().join(","),
+                None => text(value),
             };
             (name.clone(), value)
         });
@@ -42,8 +38,8 @@ impl ScimSearchParameters {
 
     /// Value of a SCIM search parameter, ignoring the case of its name.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        let found = self
-            .0
+        let Self(parameters) = self;
+        let found = parameters
             .iter()
             .find(|(own, _)| own.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
@@ -59,14 +55,12 @@ impl ScimSearchParameters {
     }
 
     fn number(&self, name: &str) -> Result<Option<i64>, ScimError> {
-        let Some(text) = self.get(name) else {
-            return Ok(None);
+        let parse = |text: &str| {
+            text.parse().map_err(|_| {
+                ScimError::invalid_value(format!("{name} is {text:?}; it must be a whole number"))
+            })
         };
-        let number = text.parse();
-        let number = number.map_err(|_| {
-            ScimError::invalid_value(format!("{name} is {text:?}; it must be a whole number"))
-        });
-        number.map(Some)
+        self.get(name).map(parse).transpose()
     }
 }
 

@@ -109,12 +109,10 @@ impl ScimResourceBuilder<'_> {
                     });
                     Some(entries.collect())
                 }
-                _ if row.values_max > 1 => Some(
-                    values
-                        .iter()
-                        .map(|value| shown(row, value, self.base))
-                        .collect(),
-                ),
+                _ if row.values_max > 1 => {
+                    let values = values.iter().map(|value| shown(row, value, self.base));
+                    Some(values.collect())
+                }
                 _ => values.first().map(|value| shown(row, value, self.base)),
             };
             let Some(value) = value else {

@@ -122,7 +122,7 @@ pub(super) async fn search(
             }
             (found.total, found.start) = (Some(all.len()), Some(start));
             let part = all.into_iter().skip(start - 1).take(count);
-            found.ids = part.map(|(_, _, id)| id).collect();
+            found.ids = part.map(|key| key.id).collect();
         }
     }
     drop(reservation);
@@ -164,44 +164,39 @@ fn sorted_by<'s>(
         return Ok(None);
     };
     let path = AttributePath::plain(by);
-    let sorted =
-        match SelectedScimAttribute::resolve(builder.reader.schema(), builder.resource_type, &path)
-        {
-            Some(
-                SelectedScimAttribute::Row(row)
-                | SelectedScimAttribute::AlternativeOf(row)
-                | SelectedScimAttribute::Active(row)
-                | SelectedScimAttribute::ExternalId(row),
-            ) => ScimSortCriterion::Row(row),
-            Some(SelectedScimAttribute::Id) => ScimSortCriterion::Age,
-            Some(SelectedScimAttribute::Meta) if path.is_sub("created") => ScimSortCriterion::Age,
-            Some(SelectedScimAttribute::Meta) if path.is_sub("lastModified") => {
-                ScimSortCriterion::LastChange
-            }
-            Some(
-                SelectedScimAttribute::Meta
-                | SelectedScimAttribute::Schemas
-                | SelectedScimAttribute::Groups
-                | SelectedScimAttribute::Members
-                | SelectedScimAttribute::Password
-                | SelectedScimAttribute::Several(_)
-                | SelectedScimAttribute::NotStored,
-            )
-            | None => {
-                let why = format!(
-                    "{}s cannot be sorted by {by:?}",
-                    builder.resource_type.name()
-                );
-                return Err(ScimError::invalid_path(why));
-            }
-        };
+    let schema = builder.reader.schema();
+    let criterion = match SelectedScimAttribute::resolve(schema, builder.resource_type, &path) {
+        Some(
+            SelectedScimAttribute::Row(row)
+            | SelectedScimAttribute::AlternativeOf(row)
+            | SelectedScimAttribute::Active(row)
+            | SelectedScimAttribute::ExternalId(row),
+        ) => ScimSortCriterion::Row(row),
+        Some(SelectedScimAttribute::Id) => ScimSortCriterion::Age,
+        Some(SelectedScimAttribute::Meta) if path.is_sub("created") => ScimSortCriterion::Age,
+        Some(SelectedScimAttribute::Meta) if path.is_sub("lastModified") => {
+            ScimSortCriterion::LastChange
+        }
+        Some(_) | None => {
+            let name = builder.resource_type.name();
+            let why = format!("{name}s cannot be sorted by {by:?}");
+            return Err(ScimError::invalid_path(why));
+        }
+    };
     let order = parameters.get("sortOrder").unwrap_or_default();
-    Ok(Some((sorted, order.eq_ignore_ascii_case("descending"))))
+    Ok(Some((criterion, order.eq_ignore_ascii_case("descending"))))
+}
+
+/// Position of a resource in sorted search results. Resources without a value are last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey {
+    is_missing: bool,
+    value: Option<AttributeValue>,
+    id: ObjectId,
 }
 
 impl ScimSortCriterion<'_> {
-    /// Sort key of an account or group in SCIM search results. Resources without a value are last.
-    fn key(&self, object: &DirectoryObject) -> (bool, AttributeValue, ObjectId) {
+    fn key(&self, object: &DirectoryObject) -> SortKey {
         let value = match self {
             Self::Age => Some(AttributeValue::Number(0)),
             Self::LastChange => Some(AttributeValue::Number(object.version.0)),
@@ -210,11 +205,10 @@ impl ScimSortCriterion<'_> {
                 AttributeValue::Number(number) => AttributeValue::Number(*number),
             }),
         };
-        let is_missing = value.is_none();
-        (
-            is_missing,
-            value.unwrap_or(AttributeValue::Number(0)),
-            object.id,
-        )
+        SortKey {
+            is_missing: value.is_none(),
+            value,
+            id: object.id,
+        }
     }
 }

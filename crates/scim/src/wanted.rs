@@ -95,13 +95,14 @@ fn slices(all: &[Vec<String>]) -> Vec<&[String]> {
 fn filter_attributes(attributes: &mut Map<String, Json>, named: &[&[String]], keep: bool) {
     attributes.retain(|name, value| {
         let mut deeper = Vec::new();
-        for steps in named {
-            match steps.split_first() {
-                Some((first, rest)) if first.eq_ignore_ascii_case(name) => match rest {
-                    [] => return keep,
-                    rest => deeper.push(rest),
-                },
-                Some(_) | None => {}
+        for keys in named {
+            if let [first, rest @ ..] = keys
+                && first.eq_ignore_ascii_case(name)
+            {
+                if rest.is_empty() {
+                    return keep;
+                }
+                deeper.push(rest);
             }
         }
         if deeper.is_empty() {
@@ -110,10 +111,8 @@ fn filter_attributes(attributes: &mut Map<String, Json>, named: &[&[String]], ke
         match value {
             Json::Object(parts) => filter_attributes(parts, &deeper, keep),
             Json::Array(entries) => {
-                for entry in entries {
-                    if let Json::Object(parts) = entry {
-                        filter_attributes(parts, &deeper, keep);
-                    }
+                for parts in entries.iter_mut().filter_map(Json::as_object_mut) {
+                    filter_attributes(parts, &deeper, keep);
                 }
             }
             Json::Null | Json::Bool(_) | Json::Number(_) | Json::String(_) => {}
