@@ -26,7 +26,7 @@ use super::{
     read_controls::ReadControlState,
     results::{LdapError, success},
     search::{find_object, parse},
-    session::{Failure, LdapServerSession},
+    session::{Failure, LdapServerSession, Response},
     tree::{DnTarget, OrgUnit},
 };
 
@@ -41,8 +41,9 @@ impl LdapServerSession {
         &self,
         request: LdapAddRequest,
         request_controls: LdapRequestControls,
-    ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
-        let (tree, service) = (&self.ldap.settings.tree, &self.ldap.frontend.service);
+    ) -> Result<Response, Failure> {
+        let tree = &self.ldap.settings.tree;
+        let service = &self.ldap.frontend.service;
         let (unit, own, changes) = self.new_entry(request)?;
         let entry_changes =
             LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
@@ -66,7 +67,8 @@ impl LdapServerSession {
         self.join(group, &added.object).await?;
         let result = success_with_warnings(&entry_changes.left_out);
         let before = ReadControlState::new_entry(request_controls);
-        Ok((result, self.response_controls(before, &added.object).await))
+        let controls = self.response_controls(before, &added.object).await;
+        Ok(Response::new(result, controls))
     }
 
     /// Returns the organizational unit, the name and the attributes of the entry in an add request.
@@ -151,13 +153,8 @@ impl LdapServerSession {
             ObjectSelector::GroupId(group.id),
             ObjectSelector::AccountId(account.id),
         );
-        let joined = self
-            .ldap
-            .frontend
-            .service
-            .objects()
-            .modify(&self.caller()?, change)
-            .await;
+        let objects = self.ldap.frontend.service.objects();
+        let joined = objects.modify(&self.caller()?, change).await;
         joined.map(drop).map_err(|error| {
             let mut error = LdapError::from(error);
             let group = group.group_name();
@@ -173,7 +170,7 @@ impl LdapServerSession {
         &mut self,
         request: LdapModifyRequest,
         request_controls: LdapRequestControls,
-    ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
+    ) -> Result<Vec<LdapControl>, Failure> {
         let (unit, selector) = self.object(&request.dn)?;
         let schema = self.ldap.frontend.service.objects().schema();
         let changes = request.changes.into_iter().map(|modify| {
@@ -202,8 +199,7 @@ impl LdapServerSession {
                 changed => {
                     let changed = changed?;
                     self.join(group, &changed.object).await?;
-                    let controls = self.response_controls(before, &changed.object).await;
-                    return Ok((success(), controls));
+                    return Ok(self.response_controls(before, &changed.object).await);
                 }
             }
         }
@@ -218,7 +214,8 @@ impl LdapServerSession {
         changes: &[LdapAttributeModification],
         is_permissive: bool,
     ) -> Result<(ChangeRequest, Option<AttributeValue>), Failure> {
-        let (reader, tree) = (self.reading().await?, &self.ldap.settings.tree);
+        let reader = self.reading().await?;
+        let tree = &self.ldap.settings.tree;
         let object = find_object(&reader, tree, unit, selector)?;
         let mut entry_changes = LdapEntryDraft::for_existing(&reader, tree, &object, is_permissive)
             .apply_all(changes)?;
@@ -261,10 +258,8 @@ impl LdapServerSession {
         let edit = match (new.parts(), row) {
             ([part], Some(row)) if keeps_parent && part.attribute == unit.named_by() => {
                 let name = row.syntax.parse(&part.value);
-                AttributeEdit::set(
-                    row.number,
-                    name.map_err(|error| invalid(&part.attribute, &error))?,
-                )
+                let name = name.map_err(|error| invalid(&part.attribute, &error))?;
+                AttributeEdit::set(row.number, name)
             }
             _ => return Err(tree.misplaced_error().into()),
         };
@@ -303,7 +298,7 @@ impl LdapServerSession {
     pub(super) async fn change_password(
         &mut self,
         request: &LdapExtendedRequest,
-    ) -> Result<LdapResult, Failure> {
+    ) -> Result<(), Failure> {
         let without_password = || {
             let message = "this server does not generate passwords: send the new one";
             LdapError::new(LdapResultCode::UnwillingToPerform, message)
@@ -335,7 +330,7 @@ impl LdapServerSession {
             ..LdapEntryChanges::default()
         };
         self.change_object(change.into_request(selector)).await?;
-        Ok(success())
+        Ok(())
     }
 
     async fn change_object(
@@ -344,15 +339,11 @@ impl LdapServerSession {
     ) -> Result<VisibleObject, ServiceError> {
         let sets_password = matches!(change.password, PasswordChange::Set(_));
         let service = &self.ldap.frontend.service;
-        let changed = service
-            .objects()
-            .modify(&self.caller()?, change)
-            .await?
-            .value;
+        let changed = service.objects().modify(&self.caller()?, change).await?;
         if sets_password {
-            self.update_own_password(&changed.object);
+            self.update_own_password(&changed.value.object);
         }
-        Ok(changed)
+        Ok(changed.value)
     }
 
     /// Returns the organizational unit and name of the account or group to which a DN refers. The

@@ -205,18 +205,23 @@ impl LdapRequestControls {
                 return Err(LdapError::new(code, why));
             }
         }
-        let mut filters = request_controls
-            .assertion
+        let Self {
+            assertion,
+            values,
+            derefs,
+            before,
+            after,
+            ..
+        } = &request_controls;
+        let mut selections = derefs
             .iter()
-            .chain(&request_controls.values);
-        let derefs = request_controls.derefs.iter().map(|deref| &deref.wanted);
-        let mut wanted = derefs
-            .chain(&request_controls.before)
-            .chain(&request_controls.after);
-        if request_controls.values.len() > VALUES_MAX
-            || request_controls.derefs.len() > DEREFS_MAX
-            || !wanted.all(AttributeSelection::is_bounded)
-            || !filters.all(is_bounded)
+            .map(|deref| &deref.wanted)
+            .chain(before)
+            .chain(after);
+        if values.len() > VALUES_MAX
+            || derefs.len() > DEREFS_MAX
+            || !selections.all(AttributeSelection::is_bounded)
+            || !assertion.iter().chain(values).all(is_bounded)
         {
             let why = "a request control has too many conditions or attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why));
@@ -226,6 +231,7 @@ impl LdapRequestControls {
 
     /// Decodes the value of one LDAP control. `None` if the value is invalid.
     fn add(&mut self, schema: &Schema, control: &UndecodedLdapControl) -> Option<()> {
+        // The outer `None` is a control without a value, the inner one an invalid value.
         let value = control.value.as_deref().map(ber::read);
         match control.oid.as_str() {
             MANAGE_DSA_IT => {}
@@ -239,10 +245,8 @@ impl LdapRequestControls {
                 });
             }
             SORT => {
-                let keys = value??
-                    .expect_constructed()?
-                    .into_iter()
-                    .map(LdapSortKey::read);
+                let keys = value??.expect_constructed()?.into_iter();
+                let keys = keys.map(LdapSortKey::read);
                 self.order = Some(LdapSortControl {
                     keys: keys.collect::<Option<_>>()?,
                     is_critical: control.is_critical,
@@ -253,30 +257,16 @@ impl LdapRequestControls {
                 ber::undefine_binary_conditions(&mut filter);
                 self.assertion = Some(LdapFilter::try_from(filter).ok()?);
             }
-            PRE_READ => {
-                self.before = Some(AttributeSelection::new(
-                    schema,
-                    &ber::texts(value??)?,
-                    false,
-                ))
-            }
-            POST_READ => {
-                self.after = Some(AttributeSelection::new(
-                    schema,
-                    &ber::texts(value??)?,
-                    false,
-                ))
-            }
+            PRE_READ => self.before = Some(AttributeSelection::new(schema, &ber::texts(value??)?)),
+            POST_READ => self.after = Some(AttributeSelection::new(schema, &ber::texts(value??)?)),
             MATCHED_VALUES => {
                 let filters = value??.expect_constructed()?.into_iter();
                 let filters = filters.map(LdapFilter::try_from);
                 self.values = filters.collect::<Result<_, _>>().ok()?;
             }
             DEREF => {
-                let derefs = value??
-                    .expect_constructed()?
-                    .into_iter()
-                    .map(|spec| LdapDereferenceSpec::read(schema, spec));
+                let specs = value??.expect_constructed()?.into_iter();
+                let derefs = specs.map(|spec| LdapDereferenceSpec::read(schema, spec));
                 self.derefs = derefs.collect::<Option<_>>()?;
                 self.needs_derefs = control.is_critical;
             }
@@ -291,7 +281,7 @@ impl LdapDereferenceSpec {
         let [attribute, wanted] = value.expect_constructed()?.try_into().ok()?;
         Some(Self {
             attribute: ber::text(attribute)?,
-            wanted: AttributeSelection::new(schema, &ber::texts(wanted)?, false),
+            wanted: AttributeSelection::new(schema, &ber::texts(wanted)?),
         })
     }
 }
@@ -336,10 +326,8 @@ pub(super) fn entry_read(is_after: bool, entry: Tag) -> LdapControl {
 pub(super) fn deref_response(values: &[Vec<u8>]) -> LdapControl {
     let values = values.concat();
     let length = u32::try_from(values.len()).expect("they are bounded");
-    raw_response(
-        DEREF,
-        [&ber::encode_header(ber::SEQUENCE, length)[..], &values].concat(),
-    )
+    let header = ber::encode_header(ber::SEQUENCE, length);
+    raw_response(DEREF, [&header[..], &values].concat())
 }
 
 /// Creates the LDAP response control for password policy. `error` is the reason for a refused

@@ -58,7 +58,7 @@ pub(super) struct MemberList {
 }
 
 impl AttributeSelection {
-    pub(super) fn new(schema: &Schema, requested: &[String], only_types: bool) -> Self {
+    pub(super) fn new(schema: &Schema, requested: &[String]) -> Self {
         let names: Vec<_> = requested
             .iter()
             .map(|name| resolve(schema, name).to_owned())
@@ -68,7 +68,7 @@ impl AttributeSelection {
             all: requested.is_empty() || has("*"),
             operational: has("+"),
             names,
-            only_types,
+            only_types: false,
             values: Vec::new(),
             schema: schema.clone(),
         }
@@ -79,9 +79,11 @@ impl AttributeSelection {
         self.names.len() <= ATTRIBUTES_MAX
     }
 
-    /// Adds the conditions of the LDAP matched values control to the selection of attributes.
-    pub(super) fn with_values(self, values: Vec<LdapFilter>) -> Self {
-        Self { values, ..self }
+    /// Adds the options of a search: `typesOnly` and the conditions of the matched values control.
+    pub(super) fn for_search(mut self, only_types: bool, values: Vec<LdapFilter>) -> Self {
+        self.only_types = only_types;
+        self.values = values;
+        self
     }
 
     /// Whether an attribute value meets the conditions of the LDAP matched values control.
@@ -98,19 +100,18 @@ impl AttributeSelection {
         }
     }
 
-    /// Whether the client selected an attribute, by its name or with all user or all operational
-    /// attributes.
-    pub(super) fn has(&self, name: &str, operational: bool) -> bool {
-        let by_wildcard = if operational {
-            self.operational
-        } else {
-            self.all
-        };
-        by_wildcard
-            || self
-                .names
-                .iter()
-                .any(|other| other.eq_ignore_ascii_case(name))
+    /// Whether the client selected a user attribute, by its name or with `*`.
+    pub(super) fn has_user(&self, name: &str) -> bool {
+        self.all || self.has_name(name)
+    }
+
+    /// Whether the client selected an operational attribute, by its name or with `+`.
+    pub(super) fn has_operational(&self, name: &str) -> bool {
+        self.operational || self.has_name(name)
+    }
+
+    fn has_name(&self, name: &str) -> bool {
+        self.names.iter().any(|own| own.eq_ignore_ascii_case(name))
     }
 }
 
@@ -133,35 +134,31 @@ impl<'a> LdapEntryBuilder<'a> {
         }
     }
 
-    pub(super) fn user<V: Into<Vec<u8>>>(
-        &mut self,
-        name: &str,
-        values: impl FnOnce() -> Result<Vec<V>, ServiceError>,
-    ) -> Result<(), ServiceError> {
-        self.add(name, false, values)
-    }
-
-    pub(super) fn operational<V: Into<Vec<u8>>>(
-        &mut self,
-        name: &str,
-        values: impl FnOnce() -> Result<Vec<V>, ServiceError>,
-    ) -> Result<(), ServiceError> {
-        self.add(name, true, values)
-    }
-
-    pub(super) fn add<V: Into<Vec<u8>>>(
-        &mut self,
-        name: &str,
-        operational: bool,
-        values: impl FnOnce() -> Result<Vec<V>, ServiceError>,
-    ) -> Result<(), ServiceError> {
-        if !self.wanted.has(name, operational) {
-            return Ok(());
+    /// Adds a user attribute. Its values are computed only if the client selected it.
+    pub(super) fn user<V>(&mut self, name: &str, values: impl FnOnce() -> V)
+    where
+        V: IntoIterator<Item: Into<Vec<u8>>>,
+    {
+        if self.wanted.has_user(name) {
+            self.add(name, values());
         }
-        let values = values()?.into_iter().map(Into::into);
-        let mut vals: Vec<Vec<u8>> = values.collect();
+    }
+
+    /// Like [`Self::user`], for an operational attribute.
+    pub(super) fn operational<V>(&mut self, name: &str, values: impl FnOnce() -> V)
+    where
+        V: IntoIterator<Item: Into<Vec<u8>>>,
+    {
+        if self.wanted.has_operational(name) {
+            self.add(name, values());
+        }
+    }
+
+    /// Adds an attribute that the client selected, unless it has no values.
+    pub(super) fn add(&mut self, name: &str, values: impl IntoIterator<Item: Into<Vec<u8>>>) {
+        let mut vals: Vec<Vec<u8>> = values.into_iter().map(Into::into).collect();
         if vals.is_empty() {
-            return Ok(());
+            return;
         }
         if self.wanted.only_types {
             vals.clear();
@@ -173,7 +170,6 @@ impl<'a> LdapEntryBuilder<'a> {
             atype: name.to_owned(),
             vals,
         });
-        Ok(())
     }
 
     /// Adds an attribute with the members of a group to its LDAP entry. `loaded` has all members,
@@ -184,27 +180,21 @@ impl<'a> LdapEntryBuilder<'a> {
         name: &'static str,
         members: &GroupMemberCursor,
         loaded: Option<&[NamedMember]>,
-    ) -> Result<(), ServiceError> {
-        let Some(loaded) = loaded else {
-            if self.wanted.only_types {
-                self.entry.attributes.push(LdapPartialAttribute {
-                    atype: name.to_owned(),
-                    vals: Vec::new(),
-                })
-            } else {
-                self.lists.push(MemberList {
-                    name,
-                    members: members.clone(),
-                })
+    ) {
+        match loaded {
+            Some(loaded) => {
+                let values = loaded.iter().map(|member| member_value(tree, name, member));
+                self.add(name, values);
             }
-            return Ok(());
-        };
-        self.user(name, || {
-            Ok(loaded
-                .iter()
-                .map(|member| member_value(tree, name, member))
-                .collect())
-        })
+            None if self.wanted.only_types => self.entry.attributes.push(LdapPartialAttribute {
+                atype: name.to_owned(),
+                vals: Vec::new(),
+            }),
+            None => self.lists.push(MemberList {
+                name,
+                members: members.clone(),
+            }),
+        }
     }
 
     pub(super) fn finish(mut self) -> LdapSearchResultEntry {
@@ -286,33 +276,32 @@ fn build_entry(
     let dn = || tree.entry(object.kind, name);
     let mut builder = LdapEntryBuilder::new(dn(), wanted);
     builder.user("objectClass", || {
-        Ok(classes::for_object(reader.schema(), object))
-    })?;
+        classes::for_object(reader.schema(), object)
+    });
     add_stored_attributes(reader, tree, object, &mut builder)?;
     match object.kind {
         ObjectKind::Group => members(reader, tree, object, streams_unsettled, &mut builder)?,
-        ObjectKind::User | ObjectKind::Service => account(reader, object, &mut builder)?,
+        ObjectKind::User | ObjectKind::Service => account(reader, object, &mut builder),
     }
-    builder.operational("memberOf", || {
+    if wanted.has_operational("memberOf") {
         let groups = reader.groups_of(&object.id)?.into_iter();
-        Ok(groups
-            .map(|name| tree.entry(ObjectKind::Group, &name))
-            .collect())
-    })?;
-    builder.operational("entryUUID", || Ok(vec![object.id.to_string()]))?;
-    builder.operational("entryDN", || Ok(vec![dn()]))?;
-    builder.operational("entryUSN", || Ok(vec![object.version.to_string()]))?;
-    builder.operational("structuralObjectClass", || {
-        Ok(vec![structural(object.kind)])
-    })?;
-    builder.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
-    builder.operational("hasSubordinates", || Ok(vec!["FALSE"]))?;
-    for (stamp, time, by) in [
+        let dns = groups.map(|name| tree.entry(ObjectKind::Group, &name));
+        builder.add("memberOf", dns);
+    }
+    builder.operational("entryUUID", || [object.id.to_string()]);
+    builder.operational("entryDN", || [dn()]);
+    builder.operational("entryUSN", || [object.version.to_string()]);
+    builder.operational("structuralObjectClass", || [structural(object.kind)]);
+    builder.operational("subschemaSubentry", || [SCHEMA]);
+    builder.operational("hasSubordinates", || ["FALSE"]);
+    for (stamp, time_attribute, author_attribute) in [
         (&object.created, "createTimestamp", "creatorsName"),
         (&object.changed, "modifyTimestamp", "modifiersName"),
     ] {
-        builder.operational(time, || Ok(vec![values::time(stamp.time)]))?;
-        builder.operational(by, || actor(reader, tree, stamp))?;
+        builder.operational(time_attribute, || [values::time(stamp.time)]);
+        if wanted.has_operational(author_attribute) {
+            builder.add(author_attribute, actor(reader, tree, stamp)?);
+        }
     }
     let lists = std::mem::take(&mut builder.lists);
     Ok(ObjectEntry {
@@ -336,16 +325,15 @@ fn add_stored_attributes(
             if *number == POSIX_NUMBER && object.kind == ObjectKind::Group && name == "uidNumber" {
                 continue;
             }
-            let formatted = || {
-                let values = values.iter();
-                let values = values.map(|value| values::format_value(reader, tree, row, value));
-                let values = values.collect::<Result<Vec<_>, _>>()?;
-                Ok(values.into_iter().flatten().collect())
-            };
-            if row.is_read_only() {
-                builder.operational(&name, formatted)?
+            let is_selected = if row.is_read_only() {
+                builder.wanted.has_operational(&name)
             } else {
-                builder.user(&name, formatted)?
+                builder.wanted.has_user(&name)
+            };
+            if is_selected {
+                let format = |value| values::format_value(reader, tree, row, value);
+                let values: Vec<_> = values.iter().map(format).collect::<Result<_, _>>()?;
+                builder.add(&name, values.into_iter().flatten());
             }
         }
     }
@@ -354,51 +342,38 @@ fn add_stored_attributes(
 
 /// Adds the LDAP attributes that an account's object classes require but the account does not have,
 /// with computed values. Also adds the attributes that mark a locked account.
-fn account(
-    reader: &Reader,
-    object: &DirectoryObject,
-    builder: &mut LdapEntryBuilder<'_>,
-) -> Result<(), ServiceError> {
+fn account(reader: &Reader, object: &DirectoryObject, builder: &mut LdapEntryBuilder<'_>) {
     for name in ["givenName", "sn", "homeDirectory"] {
-        builder.user(name, || {
-            Ok(default_value(object, name).into_iter().collect())
-        })?;
+        builder.user(name, || default_value(object, name));
     }
-    let is_locked = !reader.lets_in(object);
-    builder.operational("nsAccountLock", || {
-        Ok(is_locked.then_some("TRUE").into_iter().collect())
-    })?;
-    builder.operational("pwdAccountLockedTime", || {
-        Ok(is_locked.then_some(LOCKED_FOR_GOOD).into_iter().collect())
-    })?;
+    if reader.lets_in(object) {
+        return;
+    }
+    builder.operational("nsAccountLock", || ["TRUE"]);
+    builder.operational("pwdAccountLockedTime", || [LOCKED_FOR_GOOD]);
     // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is
     // long past, so POSIX systems refuse the account.
-    builder.user("shadowExpire", || {
-        let posix = !object.values(POSIX_NUMBER).is_empty();
-        Ok((is_locked && posix).then_some("1").into_iter().collect())
-    })
+    if !object.values(POSIX_NUMBER).is_empty() {
+        builder.user("shadowExpire", || ["1"]);
+    }
 }
 
 /// The value that an entry shows for `givenName`, `sn` or `homeDirectory` while none is stored.
 pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<String> {
     let is_missing = |attribute| object.values(attribute).is_empty();
     let is = |other: &str| name.eq_ignore_ascii_case(other);
-    let is_account = object.kind.is_account();
-    let (attribute, rule) = match () {
+    let is_posix_account = || object.kind.is_account() && !is_missing(POSIX_NUMBER);
+    let (attribute, rule) = if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME)
+    {
         // A stored family name may have several words, so the rest of the full name is not the
         // given name then.
-        () if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME) => {
-            DEFAULT_GIVEN_NAME
-        }
-        () if is("sn") && is_missing(FAMILY_NAME) => DEFAULT_SURNAME,
-        () if is("homeDirectory")
-            && is_account
-            && is_missing(HOME)
-            && !is_missing(POSIX_NUMBER) =>
-        {
-            DEFAULT_HOME
-        }
-        () => return None,
+        DEFAULT_GIVEN_NAME
+    } else if is("sn") && is_missing(FAMILY_NAME) {
+        DEFAULT_SURNAME
+    } else if is("homeDirectory") && is_missing(HOME) && is_posix_account() {
+        DEFAULT_HOME
+    } else {
+        return None;
     };
     let value = rule.apply(object.text(attribute));
     (!value.is_empty()).then(|| value.into_owned())
@@ -417,7 +392,7 @@ fn members(
         }
         all_if_few(reader, members.clone())
     };
-    let wants = |name: &&'static str| builder.wanted.has(name, false);
+    let wants = |name: &&'static str| builder.wanted.has_user(name);
     let dn_attributes: Vec<_> = ["member", "uniqueMember"]
         .into_iter()
         .filter(wants)
@@ -427,13 +402,13 @@ fn members(
         let direct = reader.members(&group.id);
         let loaded = load_if_small(&direct)?;
         for name in dn_attributes {
-            builder.list(tree, name, &direct, loaded.as_deref())?;
+            builder.list(tree, name, &direct, loaded.as_deref());
         }
     }
     if wants_member_uid {
         let accounts = reader.accounts_in(&group.id)?;
         let loaded = load_if_small(&accounts)?;
-        builder.list(tree, "memberUid", &accounts, loaded.as_deref())?;
+        builder.list(tree, "memberUid", &accounts, loaded.as_deref());
     }
     Ok(())
 }
@@ -453,20 +428,20 @@ fn all_if_few(
     Ok(Some(all))
 }
 
+/// DN of the author of a change. `None` if the author has none that the client may see.
 fn actor(
     reader: &Reader,
     tree: &LdapTreeLayout,
     stamp: &ChangeMetadata,
-) -> Result<Vec<String>, ServiceError> {
+) -> Result<Option<String>, ServiceError> {
     if stamp.is_by_server() {
-        return Ok(vec![tree.server()]);
+        return Ok(Some(tree.server()));
     }
     if let ChangeAuthor::Admin(name) = &stamp.actor {
-        return Ok(vec![tree.admin(name.as_str())]);
+        return Ok(Some(tree.admin(name.as_str())));
     }
     let account = reader.actor(&stamp.actor)?;
-    let account = account.map(|(kind, name)| tree.entry(kind, &name));
-    Ok(account.into_iter().collect())
+    Ok(account.map(|(kind, name)| tree.entry(kind, &name)))
 }
 
 pub(super) fn structural(kind: ObjectKind) -> &'static str {

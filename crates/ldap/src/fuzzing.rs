@@ -64,8 +64,8 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
     match op {
         LdapOp::SearchRequest(asked) if is_bounded(&asked.filter) => {
             condition(tree, &asked.filter);
-            let wanted = AttributeSelection::new(Schema::builtin(), &asked.attrs, asked.typesonly);
-            let root = root::root(tree, &wanted, 1).expect("nothing is read");
+            let wanted = AttributeSelection::new(Schema::builtin(), &asked.attrs);
+            let root = root::root(tree, &wanted.for_search(asked.typesonly, Vec::new()), 1);
             root::entry_matches(&root, &asked.filter);
         }
         LdapOp::AddRequest(asked) => asked.attributes.iter().cloned().for_each(change),

@@ -1,12 +1,10 @@
 //! LDAP entries that are neither accounts nor groups: the root DSE, the base and the organizational
 //! units.
 
-use std::ops::Range;
-
 use ldap3_proto::proto::{LdapFilter, LdapSearchResultEntry, OID_PASSWORD_MODIFY, OID_WHOAMI};
 use quorid_formats::ldap::{dn::eq_normalized, usual_attribute_name};
 use quorid_runtime::build;
-use quorid_service::{Reader, ServiceError};
+use quorid_service::Reader;
 
 use super::{
     START_TLS,
@@ -27,9 +25,9 @@ pub(super) fn root(
     tree: &LdapTreeLayout,
     wanted: &AttributeSelection,
     usn: u64,
-) -> Result<LdapSearchResultEntry, ServiceError> {
+) -> LdapSearchResultEntry {
     let mut entry = LdapEntryBuilder::new(String::new(), wanted);
-    entry.user("objectClass", || Ok(vec!["top"]))?;
+    entry.user("objectClass", || ["top"]);
     for (name, values) in [
         ("namingContexts", vec![tree.base()]),
         ("subschemaSubentry", vec![SCHEMA]),
@@ -46,54 +44,50 @@ pub(super) fn root(
     ] {
         // The LDAP standard defines the attributes of the root DSE as operational, but many clients
         // only request `*`.
-        entry.add(name, wanted.has(name, true), || Ok(values))?;
+        if wanted.has_operational(name) || wanted.has_user(name) {
+            entry.add(name, values);
+        }
     }
     for name in ["lastUSN", "highestCommittedUSN"] {
-        entry.operational(name, || Ok(vec![usn.to_string()]))?;
+        entry.operational(name, || [usn.to_string()]);
     }
-    Ok(entry.finish())
+    entry.finish()
 }
 
-/// Positions of the base DN and of the organizational units that follow it.
-pub(super) const UNITS: Range<usize> = 0..1 + OrgUnit::ALL.len();
+/// The entries that contain others, in the order of search results. `None` is the base entry.
+pub(super) const CONTAINERS: &[Option<OrgUnit>] = &[
+    None,
+    Some(OrgUnit::People),
+    Some(OrgUnit::Services),
+    Some(OrgUnit::Groups),
+];
 
-/// Creates the LDAP entries at some positions of [`UNITS`].
-pub(super) fn units(
+/// Creates the LDAP entry of one of the [`CONTAINERS`].
+pub(super) fn container(
     reader: &Reader,
     tree: &LdapTreeLayout,
-    positions: Range<usize>,
+    unit: Option<OrgUnit>,
     wanted: &AttributeSelection,
-) -> Result<Vec<LdapSearchResultEntry>, ServiceError> {
-    let mut entries = Vec::new();
-    for position in positions {
-        let (dn, naming_attribute, name) = match (position.checked_sub(1), tree.base_part()) {
-            (Some(unit), _) => (
-                tree.unit(OrgUnit::ALL[unit]),
-                "ou",
-                OrgUnit::ALL[unit].name(),
-            ),
-            (None, Some(part)) => (tree.base().to_owned(), &*part.attribute, &*part.value),
-            (None, None) => continue,
-        };
-        let class = match naming_attribute {
-            "dc" => vec!["top", "domain"],
-            "o" => vec!["top", "organization"],
-            _ => vec!["top", "organizationalUnit"],
-        };
-        let mut entry = LdapEntryBuilder::new(dn.clone(), wanted);
-        let structural = class.last().copied();
-        entry.user("objectClass", || Ok(class))?;
-        entry.user(naming_attribute, || Ok(vec![name]))?;
-        entry.operational("structuralObjectClass", || {
-            Ok(structural.into_iter().collect())
-        })?;
-        entry.operational("entryDN", || Ok(vec![dn]))?;
-        entry.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
-        entry.operational("hasSubordinates", || Ok(vec!["TRUE"]))?;
-        entry.operational("entryUSN", || Ok(vec![reader.revision().to_string()]))?;
-        entries.push(entry.finish());
-    }
-    Ok(entries)
+) -> LdapSearchResultEntry {
+    let base = tree.base_part();
+    let (dn, naming_attribute, name) = match unit {
+        Some(unit) => (tree.unit(unit), "ou", unit.name()),
+        None => (tree.base().to_owned(), &*base.attribute, &*base.value),
+    };
+    let class = match naming_attribute {
+        "dc" => "domain",
+        "o" => "organization",
+        _ => "organizationalUnit",
+    };
+    let mut entry = LdapEntryBuilder::new(dn.clone(), wanted);
+    entry.user("objectClass", || ["top", class]);
+    entry.user(naming_attribute, || [name]);
+    entry.operational("structuralObjectClass", || [class]);
+    entry.operational("entryDN", || [dn]);
+    entry.operational("subschemaSubentry", || [SCHEMA]);
+    entry.operational("hasSubordinates", || ["TRUE"]);
+    entry.operational("entryUSN", || [reader.revision().to_string()]);
+    entry.finish()
 }
 
 /// Whether an LDAP entry that is neither an account nor a group matches a filter. `None` if the

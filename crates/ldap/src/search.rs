@@ -5,8 +5,8 @@ use std::time::Duration;
 use ldap3_proto::{
     control::LdapControl,
     proto::{
-        LdapCompareRequest, LdapDerefAliases, LdapFilter, LdapOp, LdapResult, LdapResultCode,
-        LdapSearchRequest, LdapSearchResultEntry, LdapSearchScope,
+        LdapCompareRequest, LdapFilter, LdapOp, LdapResult, LdapResultCode, LdapSearchRequest,
+        LdapSearchResultEntry, LdapSearchScope,
     },
 };
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, SearchFilter};
@@ -53,12 +53,9 @@ impl LdapServerSession {
         request: &LdapSearchRequest,
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let wanted = AttributeSelection::new(
-            &self.ldap.frontend.service.objects().schema(),
-            &request.attrs,
-            request.typesonly,
-        )
-        .with_values(request_controls.values);
+        let service = &self.ldap.frontend.service;
+        let wanted = AttributeSelection::new(&service.objects().schema(), &request.attrs)
+            .for_search(request.typesonly, request_controls.values);
         let tree = &self.ldap.settings.tree;
         let target = tree.entry_kind(&parse(&request.base)?);
         if !is_bounded(&request.filter) || !wanted.is_bounded() {
@@ -67,18 +64,18 @@ impl LdapServerSession {
         }
         // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers
         // these searches before it checks the login.
-        let service = &self.ldap.frontend.service;
         let metadata_entry = |wanted: &AttributeSelection| match (&target, &request.scope) {
             (DnTarget::Root, LdapSearchScope::Base) => {
-                root::root(tree, wanted, service.revision().0).map(Some)
+                Some(root::root(tree, wanted, service.revision().0))
             }
             (DnTarget::Schema, LdapSearchScope::Base | LdapSearchScope::Subtree) => {
-                subschema::schema(&service.objects().schema(), wanted, service.time()).map(Some)
+                let schema = service.objects().schema();
+                Some(subschema::schema(&schema, wanted, service.time()))
             }
-            _ => Ok(None),
+            _ => None,
         };
-        if let Some(selected) = metadata_entry(&wanted)?
-            && let Some(full_entry) = metadata_entry(&AttributeSelection::everything())?
+        if let Some(selected) = metadata_entry(&wanted)
+            && let Some(full_entry) = metadata_entry(&AttributeSelection::everything())
         {
             let is_match = |filter| root::entry_matches(&full_entry, filter) == Some(true);
             if !request_controls.assertion.as_ref().is_none_or(is_match) {
@@ -94,12 +91,16 @@ impl LdapServerSession {
         if let Some(assertion) = request_controls.assertion {
             assert(&reader, tree, &target, assertion).await?;
         }
-        let scope = scope(&reader, tree, &target, request, &wanted)?;
-        if request_controls
-            .page
-            .as_ref()
-            .is_some_and(|page| page.size == 0)
-        {
+        let scope = scope(
+            &reader,
+            tree,
+            &target,
+            &request.scope,
+            &request.filter,
+            &wanted,
+        )?;
+        let page = request_controls.page;
+        if page.as_ref().is_some_and(|page| page.size == 0) {
             // A page size of 0 ends a paged LDAP search (RFC 2696).
             return Ok(vec![next_page(Vec::new())]);
         }
@@ -121,16 +122,8 @@ impl LdapServerSession {
             deadline: LdapSearchResponder::search_deadline(request.timelimit, TIME_MAX),
         };
         match request_controls.order {
-            None => {
-                responder
-                    .send_in_id_order(scope, request_controls.page, size_limit)
-                    .await
-            }
-            Some(order) => {
-                responder
-                    .send_sorted(scope, &order, request_controls.page, size_limit)
-                    .await
-            }
+            None => responder.send_in_id_order(scope, page, size_limit).await,
+            Some(order) => responder.send_sorted(scope, &order, page, size_limit).await,
         }
     }
 
@@ -145,23 +138,21 @@ impl LdapServerSession {
         if let Some(assertion) = request_controls.assertion {
             assert(&reader, tree, &target, assertion).await?;
         }
-        let wanted =
-            AttributeSelection::new(reader.schema(), std::slice::from_ref(&request.atype), false);
-        let (found, is_large) = match &target {
+        let wanted = AttributeSelection::new(reader.schema(), std::slice::from_ref(&request.atype));
+        let mut is_large = false;
+        let found = match &target {
             DnTarget::Object(unit, selector) => {
                 let object = find_object(&reader, tree, *unit, selector)?;
                 let found = entry(&reader, tree, &object, &wanted)?;
-                (Some(found.entry), !found.lists.is_empty())
+                is_large = !found.lists.is_empty();
+                Some(found.entry)
             }
-            DnTarget::Base | DnTarget::Unit(_) => {
-                let mut units = root::units(&reader, tree, root::UNITS, &wanted)?.into_iter();
-                (units.find(|unit| same_dn(&unit.dn, &request.dn)), false)
-            }
-            DnTarget::Root => (Some(root::root(tree, &wanted, reader.revision().0)?), false),
-            DnTarget::Schema => (
-                Some(subschema::schema(reader.schema(), &wanted, reader.now())?),
-                false,
-            ),
+            DnTarget::Base | DnTarget::Unit(_) => root::CONTAINERS
+                .iter()
+                .map(|unit| root::container(&reader, tree, *unit, &wanted))
+                .find(|container| same_dn(&container.dn, &request.dn)),
+            DnTarget::Root => Some(root::root(tree, &wanted, reader.revision().0)),
+            DnTarget::Schema => Some(subschema::schema(reader.schema(), &wanted, reader.now())),
             DnTarget::Nowhere { matched } => {
                 return Err(LdapError::no_such_object(matched.clone()).into());
             }
@@ -173,11 +164,8 @@ impl LdapServerSession {
             let condition = LdapFilter::Equality(request.atype, text);
             target_matches(&reader, tree, &target, condition).await?
         } else if let Some(attribute) = found.as_ref().and_then(|entry| entry.attributes.first()) {
-            let mut values = attribute
-                .vals
-                .iter()
-                .map(|value| String::from_utf8_lossy(value));
-            values.any(|value| {
+            attribute.vals.iter().any(|value| {
+                let value = String::from_utf8_lossy(value);
                 is_equal(reader.schema(), &attribute.atype, &value, &text)
                     || (value.ends_with(tree.base()) && same_dn(&value, &text))
             })
@@ -307,7 +295,7 @@ impl LdapSearchResponder<'_> {
             }
             Err(unsortable) => Err(unsortable),
         };
-        let LdapSortError(code, attribute) = match sortable {
+        let LdapSortError { code, attribute } = match sortable {
             Ok(controls) => return Ok(controls),
             Err(unsortable) => unsortable,
         };
@@ -355,7 +343,11 @@ impl LdapSearchResponder<'_> {
             None => (Vec::new(), false),
         };
         if more && page.is_none() && count < size_limit {
-            return Ok(Err(LdapSortError(LdapResultCode::AdminLimitExceeded, None)));
+            let code = LdapResultCode::AdminLimitExceeded;
+            return Ok(Err(LdapSortError {
+                code,
+                attribute: None,
+            }));
         }
         let mut cookie = if more {
             cursors.last().map(LdapSortCursor::cookie)
@@ -408,22 +400,14 @@ async fn target_matches(
     target: &DnTarget,
     filter: LdapFilter,
 ) -> Result<bool, LdapError> {
-    let request = LdapSearchRequest {
-        base: String::new(),
-        scope: LdapSearchScope::Base,
-        aliases: LdapDerefAliases::Never,
-        sizelimit: 0,
-        timelimit: 0,
-        typesonly: false,
-        filter,
-        attrs: Vec::new(),
-    };
+    let wanted = AttributeSelection::default();
     let scope = scope(
         reader,
         tree,
         target,
-        &request,
-        &AttributeSelection::default(),
+        &LdapSearchScope::Base,
+        &filter,
+        &wanted,
     )?;
     let Some(condition) = scope.objects else {
         return Ok(!scope.others.is_empty());
@@ -479,30 +463,16 @@ pub(super) fn find_object(
     found.ok_or_else(|| LdapError::no_such_object(tree.unit(unit)))
 }
 
+/// Determines the entries that a search with the base `target` covers.
 fn scope(
     reader: &Reader,
     tree: &LdapTreeLayout,
     target: &DnTarget,
-    request: &LdapSearchRequest,
+    scope: &LdapSearchScope,
+    filter: &LdapFilter,
     wanted: &AttributeSelection,
 ) -> Result<LdapEntriesInSearchScope, LdapError> {
     use LdapSearchScope::{Base, Children, OneLevel, Subtree};
-    let others = |range: std::ops::Range<usize>| -> Result<Vec<_>, LdapError> {
-        let full_entry = root::units(
-            reader,
-            tree,
-            range.clone(),
-            &AttributeSelection::everything(),
-        )?;
-        let mut selected = Vec::new();
-        for (position, full_entry) in range.zip(full_entry) {
-            if root::entry_matches(&full_entry, &request.filter) == Some(true) {
-                selected.extend(root::units(reader, tree, position..position + 1, wanted)?);
-            }
-        }
-        Ok(selected)
-    };
-    let all = root::UNITS;
     let find = |selector: &ObjectSelector| reader.find(selector);
     let filters = LdapFilterConverter {
         schema: reader.schema(),
@@ -511,65 +481,42 @@ fn scope(
         now: reader.now(),
         kinds: ObjectKind::ALL,
     };
-    let objects = |kinds: &'static [ObjectKind]| -> Result<_, LdapError> {
-        let condition = filters.for_kinds(kinds).condition(&request.filter)?;
-        Ok(Some(SearchFilter::And(vec![
+    let objects_of = |kinds: &'static [ObjectKind]| -> Result<_, LdapError> {
+        let condition = filters.for_kinds(kinds).condition(filter)?;
+        Ok(SearchFilter::And(vec![
             SearchFilter::Kinds(kinds),
             condition,
-        ])))
+        ]))
     };
-    Ok(match (target, &request.scope) {
-        (DnTarget::Base, Base) => LdapEntriesInSearchScope {
-            others: others(0..1)?,
-            objects: None,
-        },
-        (DnTarget::Root | DnTarget::Base, OneLevel) => LdapEntriesInSearchScope {
-            others: others(1..all.end)?,
-            objects: None,
-        },
-        (DnTarget::Root | DnTarget::Base, Subtree) => LdapEntriesInSearchScope {
-            others: others(all)?,
-            objects: objects(ObjectKind::ALL)?,
-        },
-        (DnTarget::Root | DnTarget::Base, Children) => LdapEntriesInSearchScope {
-            others: others(1..all.end)?,
-            objects: objects(ObjectKind::ALL)?,
-        },
-        (DnTarget::Unit(unit), scope) => {
-            let index = OrgUnit::ALL
-                .iter()
-                .position(|other| other == unit)
-                .unwrap_or(0)
-                + 1;
-            LdapEntriesInSearchScope {
-                others: match scope {
-                    Base | Subtree => others(index..index + 1)?,
-                    OneLevel | Children => Vec::new(),
-                },
-                objects: match scope {
-                    Base => None,
-                    OneLevel | Subtree | Children => objects(unit.kinds())?,
-                },
-            }
-        }
-        (DnTarget::Object(unit, selector), scope) => {
+    let objects = match (target, scope) {
+        (DnTarget::Root | DnTarget::Base, Subtree | Children) => Some(objects_of(ObjectKind::ALL)?),
+        (DnTarget::Unit(unit), OneLevel | Subtree | Children) => Some(objects_of(unit.kinds())?),
+        (DnTarget::Object(unit, selector), _) => {
             let object = find_object(reader, tree, *unit, selector)?;
-            let condition = || filters.condition(&request.filter);
             let only = SearchFilter::Ids([object.id].into());
-            LdapEntriesInSearchScope {
-                others: Vec::new(),
-                objects: match scope {
-                    Base | Subtree => Some(SearchFilter::And(vec![only, condition()?])),
-                    OneLevel | Children => None,
-                },
+            match scope {
+                Base | Subtree => Some(SearchFilter::And(vec![only, filters.condition(filter)?])),
+                OneLevel | Children => None,
             }
         }
         (DnTarget::Nowhere { matched }, _) => {
             return Err(LdapError::no_such_object(matched.clone()));
         }
-        (DnTarget::Root | DnTarget::Schema, _) => LdapEntriesInSearchScope {
-            others: Vec::new(),
-            objects: None,
-        },
-    })
+        _ => None,
+    };
+    let is_in_scope = |container: Option<OrgUnit>| match (target, scope) {
+        (DnTarget::Base, Base) => container.is_none(),
+        (DnTarget::Root | DnTarget::Base, OneLevel | Children) => container.is_some(),
+        (DnTarget::Root | DnTarget::Base, Subtree) => true,
+        (DnTarget::Unit(unit), Base | Subtree) => container == Some(*unit),
+        _ => false,
+    };
+    let mut others = Vec::new();
+    for &unit in root::CONTAINERS.iter().filter(|unit| is_in_scope(**unit)) {
+        let full_entry = root::container(reader, tree, unit, &AttributeSelection::everything());
+        if root::entry_matches(&full_entry, filter) == Some(true) {
+            others.push(root::container(reader, tree, unit, wanted));
+        }
+    }
+    Ok(LdapEntriesInSearchScope { others, objects })
 }

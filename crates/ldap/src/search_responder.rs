@@ -3,10 +3,7 @@
 use std::time::Duration;
 
 use ldap3_lber::structures::{Integer, Tag};
-use ldap3_proto::{
-    control::LdapControl,
-    proto::{LdapMsg, LdapOp, LdapResultCode, LdapSearchResultEntry},
-};
+use ldap3_proto::proto::{LdapMsg, LdapOp, LdapResultCode, LdapSearchResultEntry};
 use quorid_directory::DirectoryObject;
 use quorid_formats::ldap::dn::Dn;
 use quorid_service::{Reader, ServiceError};
@@ -69,8 +66,8 @@ impl LdapSearchResponder<'_> {
 
     /// Sends the LDAP entry of an account or group as a search result.
     pub(super) async fn send_object(&mut self, object: &DirectoryObject) -> Result<(), Failure> {
-        let controls: Vec<_> = match self.deref_control(object)? {
-            Some(control) => control.into_iter().collect(),
+        let derefs = match self.deref_values(object)? {
+            Some(values) => values,
             None if self.needs_derefs => {
                 // After the error `unavailableCriticalExtension`, LDAP clients request the group's
                 // members and look them up one by one.
@@ -81,7 +78,7 @@ impl LdapSearchResponder<'_> {
             None => Vec::new(),
         };
         // An entry that is sent in pieces has no controls.
-        let found = if controls.is_empty() {
+        let found = if derefs.is_empty() {
             entry_to_stream(&self.reader, self.tree, object, &self.wanted)?
         } else {
             entry(&self.reader, self.tree, object, &self.wanted)?
@@ -89,11 +86,11 @@ impl LdapSearchResponder<'_> {
         if !found.lists.is_empty() {
             return self.send_in_pieces(found).await;
         }
-        if controls.is_empty() {
+        if derefs.is_empty() {
             return self.send(found.entry).await;
         }
         let entry = LdapOp::SearchResultEntry(found.entry);
-        let message = LdapMsg::new_with_ctrls(self.id, entry, controls);
+        let message = LdapMsg::new_with_ctrls(self.id, entry, vec![deref_response(&derefs)]);
         self.wire.feed(message).await
     }
 
@@ -101,16 +98,13 @@ impl LdapSearchResponder<'_> {
     /// server reads the lists twice instead of holding them in memory.
     async fn send_in_pieces(&mut self, found: ObjectEntry) -> Result<(), Failure> {
         let ObjectEntry { entry, lists } = found;
-        let short_attributes = entry
-            .attributes
-            .into_iter()
-            .map(Tag::from)
-            .map(ber::to_bytes);
-        let short_attributes: Vec<_> = short_attributes.flatten().collect();
+        let short_attributes = entry.attributes.into_iter().map(Tag::from);
+        let short_attributes: Vec<_> = short_attributes.flat_map(ber::to_bytes).collect();
         let mut sent_lists = Vec::new();
         let mut attributes_bytes = short_attributes.len();
         for list in &lists {
-            let (mut members, mut length) = (list.members.clone(), 0);
+            let mut members = list.members.clone();
+            let mut length = 0;
             while !members.have_ended() {
                 let next = list.next(&self.reader, self.tree, &self.wanted, &mut members)?;
                 length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
@@ -166,27 +160,17 @@ impl LdapSearchResponder<'_> {
         Ok(())
     }
 
-    /// Creates the LDAP dereference control for an object, with attributes of the entries to which
-    /// the object refers. The inner `None` means that the object has no references, the outer one
-    /// that it has too many.
-    fn deref_control(
-        &self,
-        object: &DirectoryObject,
-    ) -> Result<Option<Option<LdapControl>>, ServiceError> {
-        let (mut values, mut bytes) = (Vec::new(), 0);
+    /// Encodes the values of the LDAP dereference control for an object: attributes of the entries
+    /// to which it refers. `None` if it has too many references.
+    fn deref_values(&self, object: &DirectoryObject) -> Result<Option<Vec<Vec<u8>>>, ServiceError> {
+        let mut values = Vec::new();
+        let mut bytes = 0;
         for LdapDereferenceSpec { attribute, wanted } in &self.derefs {
-            let only = AttributeSelection::new(
-                self.reader.schema(),
-                std::slice::from_ref(attribute),
-                false,
-            );
+            let only =
+                AttributeSelection::new(self.reader.schema(), std::slice::from_ref(attribute));
             let own = entry(&self.reader, self.tree, object, &only)?;
-            let names = own
-                .entry
-                .attributes
-                .into_iter()
-                .flat_map(|attribute| attribute.vals);
-            let names: Vec<_> = names.collect();
+            let attributes = own.entry.attributes.into_iter();
+            let names: Vec<_> = attributes.flat_map(|attribute| attribute.vals).collect();
             if !own.lists.is_empty() || names.len() + values.len() > DEREFS_MAX {
                 return Ok(None);
             }
@@ -206,7 +190,7 @@ impl LdapSearchResponder<'_> {
                 values.push(value);
             }
         }
-        Ok(Some((!values.is_empty()).then(|| deref_response(&values))))
+        Ok(Some(values))
     }
 
     /// Returns the selected attributes of the LDAP entry with the DN `dn`, to which another entry

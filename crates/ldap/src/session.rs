@@ -87,6 +87,27 @@ pub(super) struct LdapServerSession {
     current_caller: Option<Caller>,
 }
 
+/// Response to an LDAP request, whatever its type.
+pub(super) struct Response {
+    result: LdapResult,
+    controls: Vec<LdapControl>,
+    /// Value in the response to an extended operation.
+    value: Option<Vec<u8>>,
+    /// Whether this accepts a StartTLS request.
+    starts_tls: bool,
+}
+
+impl Response {
+    pub(super) fn new(result: LdapResult, controls: Vec<LdapControl>) -> Self {
+        Self {
+            result,
+            controls,
+            value: None,
+            starts_tls: false,
+        }
+    }
+}
+
 /// Next step of an LDAP connection after a response.
 enum LdapConnectionNextStep {
     Next,
@@ -134,35 +155,26 @@ pub(super) async fn serve(
         };
         // The server finishes each LDAP request before it reads the next one, so an `Abandon`
         // request has no effect.
-        let remaining = if matches!(request.op, LdapOp::AbandonRequest(_)) {
-            abandon_budget.checked_sub(1)
+        if !matches!(request.op, LdapOp::AbandonRequest(_)) {
+            abandon_budget += 1;
+        } else if abandon_budget > 0 {
+            abandon_budget -= 1;
         } else {
-            Some(abandon_budget + 1)
-        };
-        let Some(remaining) = remaining else {
             session.remote.has_flooded();
             let why = "the connection has sent too many Abandon requests";
             wire.notice(LdapResultCode::Busy, why).await;
             return None;
-        };
-        abandon_budget = remaining;
+        }
         match session.answer(&mut wire, request).await {
             Ok(LdapConnectionNextStep::Next) => {}
-            Ok(LdapConnectionNextStep::StartTls) => {
-                return wire.into_stream();
-            }
-            Ok(LdapConnectionNextStep::End) | Err(Failure::Gone | Failure::Refused(_)) => {
-                return None;
-            }
+            Ok(LdapConnectionNextStep::StartTls) => return wire.into_stream(),
+            Ok(LdapConnectionNextStep::End) | Err(_) => return None,
         }
         if wire.has_more() {
             // An LDAP client that sends many requests at once lets other clients use the thread
             // between two requests.
-            turn(
-                &REQUESTS,
-                Some(SourceAddress::from_ip(session.remote.address.ip())),
-            )
-            .await;
+            let source = SourceAddress::from_ip(session.remote.address.ip());
+            turn(&REQUESTS, Some(source)).await;
         }
     }
 }
@@ -236,7 +248,8 @@ impl LdapServerSession {
         let wants_policy = request_controls
             .as_ref()
             .is_ok_and(|controls| controls.password_policy);
-        let (frontend, remote) = (Arc::clone(&self.ldap.frontend), self.remote.clone());
+        let frontend = Arc::clone(&self.ldap.frontend);
+        let remote = self.remote.clone();
         let envelope = RequestEnvelope {
             frontend: &frontend,
             method: MethodLabel::named(name),
@@ -255,8 +268,8 @@ impl LdapServerSession {
             }
             EnvelopeError::TimedOut => Err(Failure::Gone),
         };
-        let code = |answered: &Result<(LdapOp, _, _), Failure>| match answered {
-            Ok((response, _, _)) => counted_as(&result(response)),
+        let code = |answered: &Result<Response, Failure>| match answered {
+            Ok(response) => counted_as(&response.result.code),
             Err(Failure::Refused(refusal)) => counted_as(&refusal.code),
             Err(Failure::Gone) => Code::Cancelled,
         };
@@ -264,24 +277,32 @@ impl LdapServerSession {
         // response has been sent.
         let (answered, _permit) = envelope.run(work, on_envelope_error, code).await;
         let mut policy = None;
-        let (response, mut controls, next_step) = match answered {
-            Ok((response, controls, next_step)) => (response, controls, next_step),
+        let Response {
+            result,
+            mut controls,
+            value,
+            starts_tls,
+        } = match answered {
+            Ok(response) => response,
             Err(Failure::Refused(mut refusal)) => {
                 policy = refusal.policy;
                 let controls = refusal.unsorted.take().into_iter().collect();
-                (
-                    respond(refusal.into()),
-                    controls,
-                    LdapConnectionNextStep::Next,
-                )
+                Response::new(refusal.into(), controls)
             }
             Err(Failure::Gone) => return Err(Failure::Gone),
         };
         controls.extend(wants_policy.then(|| password_policy(policy)));
-        wire.feed(LdapMsg::new_with_ctrls(id, response, controls))
-            .await?;
+        let mut op = respond(result);
+        if let LdapOp::ExtendedResponse(extended) = &mut op {
+            extended.name = starts_tls.then(|| START_TLS.to_owned());
+            extended.value = value;
+        }
+        wire.feed(LdapMsg::new_with_ctrls(id, op, controls)).await?;
         wire.flush().await?;
-        Ok(next_step)
+        if starts_tls {
+            return Ok(LdapConnectionNextStep::StartTls);
+        }
+        Ok(LdapConnectionNextStep::Next)
     }
 
     #[allow(
@@ -294,7 +315,7 @@ impl LdapServerSession {
         id: i32,
         request: LdapOp,
         request_controls: LdapRequestControls,
-    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), Failure> {
+    ) -> Result<Response, Failure> {
         let needs_tls = !self.is_encrypted && !self.ldap.settings.without_tls;
         let is_allowed_without_tls = match &request {
             LdapOp::ExtendedRequest(request) => request.name == START_TLS,
@@ -324,89 +345,46 @@ impl LdapServerSession {
             // invalid request.
             self.current_caller = Some(service.after_read_barrier(&self.caller()?).await?);
         }
-        let done = |last, controls| Ok((last, controls, LdapConnectionNextStep::Next));
-        match request {
+        let controls = match request {
             LdapOp::BindRequest(request) => {
                 self.bind(request).await?;
                 wire.allow_long_messages(!matches!(self.identity, LdapBindIdentity::Anonymous));
-                let response = LdapBindResponse {
-                    res: success(),
-                    saslcreds: None,
-                };
-                done(LdapOp::BindResponse(response), Vec::new())
+                Vec::new()
             }
             LdapOp::SearchRequest(mut request) => {
                 factor(&mut request.filter);
-                let controls = self.search(wire, id, &request, request_controls).await?;
-                done(LdapOp::SearchResultDone(success()), controls)
+                self.search(wire, id, &request, request_controls).await?
             }
+            LdapOp::ModifyRequest(request) => self.modify(request, request_controls).await?,
+            LdapOp::ModifyDNRequest(request) => self.rename(request, request_controls).await?,
+            LdapOp::DelRequest(dn) => self.delete(&dn, request_controls).await?,
             LdapOp::CompareRequest(request) => {
                 let result = self.compare(request, request_controls).await?;
-                done(LdapOp::CompareResult(result), Vec::new())
+                return Ok(Response::new(result, Vec::new()));
             }
-            LdapOp::AddRequest(request) => {
-                let (result, controls) = self.add(request, request_controls).await?;
-                done(LdapOp::AddResponse(result), controls)
-            }
-            LdapOp::ModifyRequest(request) => {
-                let (result, controls) = self.modify(request, request_controls).await?;
-                done(LdapOp::ModifyResponse(result), controls)
-            }
-            LdapOp::ModifyDNRequest(request) => {
-                let controls = self.rename(request, request_controls).await?;
-                done(LdapOp::ModifyDNResponse(success()), controls)
-            }
-            LdapOp::DelRequest(dn) => {
-                let controls = self.delete(&dn, request_controls).await?;
-                done(LdapOp::DelResponse(success()), controls)
-            }
-            LdapOp::ExtendedRequest(request) => self.extended(request).await,
-            _ => Err(Failure::Gone),
-        }
+            LdapOp::AddRequest(request) => return self.add(request, request_controls).await,
+            LdapOp::ExtendedRequest(request) => return self.extended(request).await,
+            _ => return Err(Failure::Gone),
+        };
+        Ok(Response::new(success(), controls))
     }
 
-    async fn extended(
-        &mut self,
-        request: LdapExtendedRequest,
-    ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), Failure> {
-        let response = |res, name: Option<&str>, value| {
-            LdapOp::ExtendedResponse(LdapExtendedResponse {
-                res,
-                name: name.map(str::to_owned),
-                value,
-            })
-        };
+    async fn extended(&mut self, request: LdapExtendedRequest) -> Result<Response, Failure> {
+        let mut response = Response::new(success(), Vec::new());
         match request.name.as_str() {
             START_TLS if self.is_encrypted => {
                 let why = "this connection already uses TLS";
-                Err(LdapError::new(LdapResultCode::OperationsError, why).into())
+                return Err(LdapError::new(LdapResultCode::OperationsError, why).into());
             }
-            START_TLS => Ok((
-                response(success(), Some(START_TLS), None),
-                Vec::new(),
-                LdapConnectionNextStep::StartTls,
-            )),
-            OID_WHOAMI => {
-                let name = self.own_name().await?;
-                Ok((
-                    response(success(), None, Some(name.into())),
-                    Vec::new(),
-                    LdapConnectionNextStep::Next,
-                ))
-            }
-            OID_PASSWORD_MODIFY => {
-                let result = self.change_password(&request).await?;
-                Ok((
-                    response(result, None, None),
-                    Vec::new(),
-                    LdapConnectionNextStep::Next,
-                ))
-            }
+            START_TLS => response.starts_tls = true,
+            OID_WHOAMI => response.value = Some(self.own_name().await?.into()),
+            OID_PASSWORD_MODIFY => self.change_password(&request).await?,
             _ => {
                 let why = "the extended operation is not supported";
-                Err(LdapError::new(LdapResultCode::ProtocolError, why).into())
+                return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
             }
         }
+        Ok(response)
     }
 
     async fn bind(&mut self, request: LdapBindRequest) -> Result<(), Failure> {
@@ -528,10 +506,8 @@ impl LdapServerSession {
             LdapBindIdentity::Anonymous => String::new(),
             LdapBindIdentity::Admin(name) => format!("dn:{}", tree.admin(name.as_str())),
             LdapBindIdentity::Account(account, _) => {
-                let account = self
-                    .reading()
-                    .await?
-                    .find(&ObjectSelector::AccountId(*account))?;
+                let selector = ObjectSelector::AccountId(*account);
+                let account = self.reading().await?.find(&selector)?;
                 let account = account.map(|account| tree.entry(account.kind, account.username()));
                 account.map_or_else(String::new, |dn| format!("dn:{dn}"))
             }
@@ -573,23 +549,5 @@ impl LdapServerSession {
         } else {
             Ok(result?)
         }
-    }
-}
-
-#[allow(
-    clippy::wildcard_enum_match_arm,
-    reason = "these are all that a request ends with"
-)]
-fn result(op: &LdapOp) -> LdapResultCode {
-    match op {
-        LdapOp::BindResponse(response) => response.res.code.clone(),
-        LdapOp::ExtendedResponse(response) => response.res.code.clone(),
-        LdapOp::SearchResultDone(result)
-        | LdapOp::CompareResult(result)
-        | LdapOp::AddResponse(result)
-        | LdapOp::ModifyResponse(result)
-        | LdapOp::ModifyDNResponse(result)
-        | LdapOp::DelResponse(result) => result.code.clone(),
-        _ => LdapResultCode::Other,
     }
 }

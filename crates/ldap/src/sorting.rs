@@ -66,10 +66,13 @@ pub(super) struct LdapSortCursor {
     pub(super) id: ObjectId,
 }
 
-/// Reason why the server cannot sort LDAP search results: a result code, and the attribute that
-/// caused it.
+/// Reason why the server cannot sort LDAP search results.
 #[derive(Debug)]
-pub(super) struct LdapSortError(pub(super) LdapResultCode, pub(super) Option<String>);
+pub(super) struct LdapSortError {
+    pub(super) code: LdapResultCode,
+    /// The attribute that caused it, if one did.
+    pub(super) attribute: Option<String>,
+}
 
 impl LdapSortKey {
     pub(super) fn read(value: StructureTag) -> Option<Self> {
@@ -91,26 +94,25 @@ impl LdapSortControl {
     /// Checks that this server can sort by the requested attributes and matching rules.
     pub(super) fn check(&self, schema: &Schema) -> Result<(), LdapSortError> {
         if !(1..=KEYS_MAX).contains(&self.keys.len()) {
-            return Err(LdapSortError(LdapResultCode::UnwillingToPerform, None));
+            let code = LdapResultCode::UnwillingToPerform;
+            return Err(LdapSortError {
+                code,
+                attribute: None,
+            });
         }
-        for LdapSortKey {
-            attribute, rule, ..
-        } in &self.keys
-        {
-            let is_known = is_known(attribute)
-                || schema
-                    .by_ldap_name(usual_attribute_name(attribute))
-                    .next()
-                    .is_some();
-            let has_rule = rule
-                .as_ref()
-                .is_none_or(|rule| RULES.iter().any(|known| known.eq_ignore_ascii_case(rule)));
-            let code = match (is_known, has_rule) {
-                (true, true) => continue,
-                (false, _) => LdapResultCode::NoSuchAttribute,
-                (true, false) => LdapResultCode::InappropriateMatching,
+        for key in &self.keys {
+            let name = usual_attribute_name(&key.attribute);
+            let is_known = is_known(&key.attribute) || schema.by_ldap_name(name).next().is_some();
+            let is_supported = |rule: &str| RULES.iter().any(|own| own.eq_ignore_ascii_case(rule));
+            let code = if !is_known {
+                LdapResultCode::NoSuchAttribute
+            } else if key.rule.as_deref().is_none_or(is_supported) {
+                continue;
+            } else {
+                LdapResultCode::InappropriateMatching
             };
-            return Err(LdapSortError(code, Some(attribute.clone())));
+            let attribute = Some(key.attribute.clone());
+            return Err(LdapSortError { code, attribute });
         }
         Ok(())
     }
@@ -136,7 +138,8 @@ impl LdapSortControl {
 }
 
 impl LdapSortCursor {
-    /// Encodes the sort position as the cookie for the next page of search results.
+    /// Encodes the sort position as the cookie for the next page of search results: the id, then
+    /// each text after a byte with its length. The length 255 stands for a missing text.
     pub(super) fn cookie(&self) -> Vec<u8> {
         let mut cookie = self.id.as_bytes().to_vec();
         for text in &self.texts {
@@ -152,26 +155,19 @@ impl LdapSortCursor {
     pub(super) fn of_cookie(cookie: &[u8]) -> Option<Self> {
         let (id, mut rest) = cookie.split_first_chunk::<16>()?;
         let mut texts = Vec::new();
-        while let Some((length, after)) = rest.split_first() {
-            (texts, rest) = match *length {
-                u8::MAX => (with(texts, None), after),
-                length => {
-                    let (text, after) = after.split_at_checked(length.into())?;
-                    let text = std::str::from_utf8(text).ok()?;
-                    (with(texts, Some(text.to_owned())), after)
-                }
-            };
+        while let Some(&length) = rest.split_off_first() {
+            if length == u8::MAX {
+                texts.push(None);
+            } else {
+                let text = rest.split_off(..usize::from(length))?;
+                texts.push(Some(str::from_utf8(text).ok()?.to_owned()));
+            }
         }
         Some(Self {
             texts,
             id: ObjectId::from_bytes(*id),
         })
     }
-}
-
-fn with<T>(mut all: Vec<T>, one: T) -> Vec<T> {
-    all.push(one);
-    all
 }
 
 impl LdapSearchResponder<'_> {
@@ -185,8 +181,9 @@ impl LdapSearchResponder<'_> {
         count: usize,
     ) -> Result<(Vec<LdapSortCursor>, bool), Failure> {
         let wanted: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
-        let wanted = AttributeSelection::new(self.reader.schema(), &wanted, false);
-        let (mut cursors, mut more) = (Vec::new(), false);
+        let wanted = AttributeSelection::new(self.reader.schema(), &wanted);
+        let mut cursors = Vec::new();
+        let mut more = false;
         let mut search = self.reader.search(filter, None).await?;
         loop {
             let has_ended = search.has_ended();

@@ -6,7 +6,6 @@ use std::sync::LazyLock;
 use ldap3_proto::proto::LdapSearchResultEntry;
 use quorid_directory::{ObjectKind, Schema, Time};
 use quorid_formats::ldap::{ATTRIBUTES, LdapValueFormat, oid_and_name, usual_attribute_name};
-use quorid_service::ServiceError;
 
 use super::{
     entry::{AttributeSelection, LdapEntryBuilder, structural},
@@ -45,33 +44,29 @@ pub(super) fn schema(
     schema: &Schema,
     wanted: &AttributeSelection,
     now: Time,
-) -> Result<LdapSearchResultEntry, ServiceError> {
+) -> LdapSearchResultEntry {
     let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), wanted);
-    entry.user("objectClass", || Ok(vec!["top", "subentry", "subschema"]))?;
-    entry.user("cn", || Ok(vec!["Subschema"]))?;
+    entry.user("objectClass", || ["top", "subentry", "subschema"]);
+    entry.user("cn", || ["Subschema"]);
     // The directory does not store when an attribute was last added. Reporting the current time
     // makes clients that cache the schema read it again.
-    entry.operational("modifyTimestamp", || Ok(vec![values::time(now)]))?;
+    entry.operational("modifyTimestamp", || [values::time(now)]);
     entry.operational("ldapSyntaxes", || {
-        let described = SYNTAXES.map(|(oid, name)| format!("( {oid} DESC '{name}' )"));
-        Ok(described.into())
-    })?;
+        SYNTAXES.map(|(oid, name)| format!("( {oid} DESC '{name}' )"))
+    });
     entry.operational("matchingRules", || {
-        let described = MATCHING_RULES
-            .map(|(oid, name, syntax)| format!("( {oid} NAME '{name}' SYNTAX {syntax} )"));
-        Ok(described.into())
-    })?;
+        MATCHING_RULES.map(|(oid, name, syntax)| format!("( {oid} NAME '{name}' SYNTAX {syntax} )"))
+    });
     entry.operational("objectClasses", || {
-        Ok(CLASSES
+        CLASSES
             .iter()
             .map(|class| with_custom_attributes(class, schema))
-            .collect())
-    })?;
+    });
     entry.operational("attributeTypes", || {
         let known = ATTRIBUTES.iter().map(|attribute| (*attribute).to_owned());
-        Ok(known.chain(custom_attributes(schema)).collect())
-    })?;
-    Ok(entry.finish())
+        known.chain(custom_attributes(schema))
+    });
+    entry.finish()
 }
 
 /// Adds the attributes that no LDAP standard defines to the description of a structural class, so

@@ -104,8 +104,11 @@ impl LdapTreeLayout {
     }
 
     /// First component of the LDAP tree's base DN.
-    pub(super) fn base_part(&self) -> Option<&RelativeDistinguishedName> {
-        self.base.parts().first()
+    pub(super) fn base_part(&self) -> &RelativeDistinguishedName {
+        self.base
+            .parts()
+            .first()
+            .expect("`below` rejects an empty base")
     }
 
     pub(super) fn unit(&self, unit: OrgUnit) -> String {
