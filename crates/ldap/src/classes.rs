@@ -101,11 +101,11 @@ pub(super) fn check_changes(
         ));
     }
     let is_still_derived = |class: &&&str| has(&classes_after, class) && !has(&wanted, class);
-    match dropped
-        .iter()
-        .find(is_still_derived)
-        .or(wanted.is_empty().then_some(&"top"))
-    {
+    if wanted.is_empty() {
+        // Every entry has this class, so not all classes can be removed.
+        dropped.push("top");
+    }
+    match dropped.iter().find(is_still_derived) {
         Some(class) => violation(format!(
             "the class {class} is derived from the entry's kind and attributes; to remove a POSIX \
              class or {SSH_KEYS}, also delete the corresponding attribute (uidNumber, gidNumber or \

@@ -171,15 +171,13 @@ impl LdapMessageStream {
         LdapRequestDecoder: Encoder<M, Error = io::Error>,
     {
         let fed = timeout(SEND_TIMEOUT, self.io.feed(message)).await;
-        fed.map_or(Err(Failure::Gone), |fed| fed.map_err(|_| Failure::Gone))
+        fed.ok().and_then(Result::ok).ok_or(Failure::Gone)
     }
 
     pub(super) async fn flush(&mut self) -> Result<(), Failure> {
         let flush = SinkExt::<LdapMsg>::flush(&mut self.io);
         let flushed = timeout(SEND_TIMEOUT, flush).await;
-        flushed.map_or(Err(Failure::Gone), |flushed| {
-            flushed.map_err(|_| Failure::Gone)
-        })
+        flushed.ok().and_then(Result::ok).ok_or(Failure::Gone)
     }
 
     /// Sends an LDAP Notice of Disconnection with a result code and the reason.
@@ -252,18 +250,15 @@ impl Decoder for LdapRequestDecoder {
             let is_new = !bytes.is_empty() && !std::mem::replace(&mut self.has_begun, true);
             return Ok(is_new.then_some(LdapDecodeProgress::Begun));
         };
-        (self.has_begun, self.has_room) = (false, false);
+        self.has_begun = false;
+        self.has_room = false;
         let mut message = bytes.split_to(size);
         let request = ber::read(&message).and_then(request);
         // The raw LDAP message is wiped, because it may contain a password and its buffer lives as
         // long as the connection.
         message.zeroize();
-        let request = request.ok_or_else(|| {
-            io::Error::other(
-                "the message is not an LDAP \
-            request",
-            )
-        })?;
+        let why = "the message is not an LDAP request";
+        let request = request.ok_or_else(|| io::Error::other(why))?;
         Ok(Some(LdapDecodeProgress::Whole(Box::new(request))))
     }
 }
@@ -290,12 +285,8 @@ fn size(bytes: &[u8]) -> io::Result<Option<usize>> {
     let [tag, rest @ ..] = bytes else {
         return Ok(None);
     };
-    let malformed = || {
-        io::Error::other(
-            "an LDAP message must be a BER sequence that begins with \
-        its length",
-        )
-    };
+    let why = "an LDAP message must be a BER sequence that begins with its length";
+    let malformed = || io::Error::other(why);
     if *tag != ber::SEQUENCE {
         return Err(malformed());
     }

@@ -76,12 +76,6 @@ impl LdapFilterConverter<'_> {
     }
 
     pub(super) fn condition(&self, filter: &LdapFilter) -> Result<SearchFilter, ServiceError> {
-        let all = |filters: &[LdapFilter]| -> Result<Vec<SearchFilter>, ServiceError> {
-            filters
-                .iter()
-                .map(|filter| self.condition(filter))
-                .collect()
-        };
         Ok(match filter {
             LdapFilter::And(filters) => {
                 // In LDAP, `cn` is the group name of a group, but the full name of a user. A
@@ -96,7 +90,10 @@ impl LdapFilterConverter<'_> {
                 let filters = filters.iter().map(|filter| narrowed.condition(filter));
                 SearchFilter::And(filters.collect::<Result<_, _>>()?)
             }
-            LdapFilter::Or(filters) => SearchFilter::Or(all(filters)?),
+            LdapFilter::Or(filters) => {
+                let filters = filters.iter().map(|filter| self.condition(filter));
+                SearchFilter::Or(filters.collect::<Result<_, _>>()?)
+            }
             LdapFilter::Not(filter) => SearchFilter::Not(Box::new(self.condition(filter)?)),
             LdapFilter::Present(name) => self.present(name),
             LdapFilter::Substring(name, parts) => self.substring_filter(name, parts),
@@ -120,35 +117,32 @@ impl LdapFilterConverter<'_> {
         name: &str,
         condition: impl Fn(&SchemaAttribute) -> SearchFilter,
     ) -> SearchFilter {
-        let rows = self.schema.by_ldap_name(resolve(self.schema, name));
-        let mut conditions: Vec<_> = rows
+        let name = resolve(self.schema, name);
+        let rows = || self.schema.by_ldap_name(name);
+        let mut conditions: Vec<_> = rows()
             .filter(|row| row.kinds.iter().any(|kind| self.kinds.contains(kind)))
             .map(|row| match row.number {
-                POSIX_NUMBER if resolve(self.schema, name).eq_ignore_ascii_case("uidNumber") => {
-                    SearchFilter::And(vec![
-                        condition(row),
-                        SearchFilter::Kinds(ObjectKind::ACCOUNTS),
-                    ])
+                POSIX_NUMBER if name.eq_ignore_ascii_case("uidNumber") => {
+                    let accounts = SearchFilter::Kinds(ObjectKind::ACCOUNTS);
+                    SearchFilter::And(vec![condition(row), accounts])
                 }
                 _ => condition(row),
             })
             .collect();
         match conditions.len() {
-            0 if self
-                .schema
-                .by_ldap_name(resolve(self.schema, name))
-                .next()
-                .is_some() =>
-            {
-                match_none()
-            }
-            0 if WITHOUT_VALUES.contains(&&*resolve(self.schema, name).to_ascii_lowercase()) => {
-                match_none()
-            }
+            0 if rows().next().is_some() => match_none(),
+            0 if WITHOUT_VALUES.contains(&name.to_ascii_lowercase().as_str()) => match_none(),
             0 => SearchFilter::Undefined,
             1 => conditions.remove(0),
             _ => SearchFilter::Or(conditions),
         }
+    }
+
+    /// Filter that matches objects with a stored value of an LDAP attribute.
+    fn has_stored(&self, name: &str) -> SearchFilter {
+        self.any(name, |row| SearchFilter::Present {
+            attribute: row.number,
+        })
     }
 
     fn present(&self, name: &str) -> SearchFilter {
@@ -167,25 +161,18 @@ impl LdapFilterConverter<'_> {
             // LDAP entries have `sn` and `homeDirectory` even if none is stored, because the server
             // computes the values then.
             "sn" => SearchFilter::Kinds(ObjectKind::USERS),
-            "homedirectory" => SearchFilter::Or(vec![
-                self.any(name, |row| SearchFilter::Present {
-                    attribute: row.number,
-                }),
-                self.present("uidNumber"),
-            ]),
+            "homedirectory" => {
+                SearchFilter::Or(vec![self.has_stored(name), self.present("uidNumber")])
+            }
             "givenname" => {
-                let stored = self.any(name, |row| SearchFilter::Present {
-                    attribute: row.number,
-                });
-                self.or_computed(name, stored, || WildcardTextPattern::new("", &[], ""))
+                let any_text = || WildcardTextPattern::new("", &[], "");
+                self.or_computed(name, self.has_stored(name), any_text)
             }
             "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => self.locked_accounts(),
             "shadowexpire" => {
                 SearchFilter::And(vec![self.locked_accounts(), self.present("uidNumber")])
             }
-            _ => self.any(name, |row| SearchFilter::Present {
-                attribute: row.number,
-            }),
+            _ => self.has_stored(name),
         }
     }
 
@@ -224,16 +211,10 @@ impl LdapFilterConverter<'_> {
                 "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
                 _ => return stored,
             };
-        let has_stored = self.any(name, |row| SearchFilter::Present {
-            attribute: row.number,
-        });
         let like = like().derived_by(rule);
         let matches_source = SearchFilter::Like { attribute, like };
-        let computed = SearchFilter::And(vec![
-            applies_to,
-            SearchFilter::Not(Box::new(has_stored)),
-            matches_source,
-        ]);
+        let has_none_stored = SearchFilter::Not(Box::new(self.has_stored(name)));
+        let computed = SearchFilter::And(vec![applies_to, has_none_stored, matches_source]);
         SearchFilter::Or(vec![stored, computed])
     }
 
@@ -264,40 +245,37 @@ impl LdapFilterConverter<'_> {
                 Err(_) => SearchFilter::Undefined,
             },
             ("objectclass", Comparison::Equal) => self.class_filter(value),
-            ("entryuuid", Comparison::Equal) => match value.parse::<ObjectId>() {
-                Ok(id) => match_id(id),
-                Err(_) => SearchFilter::Undefined,
-            },
+            ("entryuuid", Comparison::Equal) => {
+                value.parse().map_or(SearchFilter::Undefined, match_id)
+            }
             ("entrydn", Comparison::Equal) => self
                 .object(value)?
                 .map_or(match_none(), |object| match_id(object.id)),
             ("memberof", Comparison::Equal) => self.member_of(value)?,
-            ("pwdaccountlockedtime", Comparison::Equal) => match value {
-                LOCKED_FOR_GOOD => self.locked_accounts(),
-                _ => match_none(),
-            },
-            ("nsaccountlock" | "logindisabled", Comparison::Equal) => {
-                if value.eq_ignore_ascii_case("TRUE") {
-                    self.locked_accounts()
-                } else {
-                    match_none()
-                }
+            ("pwdaccountlockedtime", Comparison::Equal) if value == LOCKED_FOR_GOOD => {
+                self.locked_accounts()
             }
+            ("nsaccountlock" | "logindisabled", Comparison::Equal)
+                if value.eq_ignore_ascii_case("TRUE") =>
+            {
+                self.locked_accounts()
+            }
+            ("shadowexpire", Comparison::Equal) if value == "1" => self.present(name),
+            (
+                "pwdaccountlockedtime" | "nsaccountlock" | "logindisabled" | "shadowexpire",
+                Comparison::Equal,
+            ) => match_none(),
             ("member" | "uniquemember", Comparison::Equal) => self.has_member(value, false)?,
             ("memberuid", Comparison::Equal) => {
-                let named = Username::parse(value).ok().map(ObjectSelector::Username);
-                let found = named.map(|named| (self.find)(&named)).transpose()?;
-                found
-                    .flatten()
-                    .map_or(match_none(), |account| SearchFilter::HasMember {
-                        member: account.id,
-                        at_any_depth: true,
-                    })
+                let Ok(username) = Username::parse(value) else {
+                    return Ok(match_none());
+                };
+                let account = (self.find)(&ObjectSelector::Username(username))?;
+                account.map_or(match_none(), |account| SearchFilter::HasMember {
+                    member: account.id,
+                    at_any_depth: true,
+                })
             }
-            ("shadowexpire", Comparison::Equal) => match value {
-                "1" => self.present(name),
-                _ => match_none(),
-            },
             (_, Comparison::Equal) => {
                 let stored = self.any(name, |row| self.equality_filter(row, value));
                 self.or_computed(name, stored, || WildcardTextPattern::ldap_equality(value))
@@ -379,14 +357,8 @@ impl LdapFilterConverter<'_> {
 
     /// Filter that matches the accounts or groups with an LDAP object class.
     fn class_filter(&self, class: &str) -> SearchFilter {
-        let having = |kinds, names: &[&str]| {
-            let has = names.iter().map(|name| self.present(name));
-            SearchFilter::And(
-                [SearchFilter::Kinds(kinds)]
-                    .into_iter()
-                    .chain(has)
-                    .collect(),
-            )
+        let having = |kinds, name: &str| {
+            SearchFilter::And(vec![SearchFilter::Kinds(kinds), self.present(name)])
         };
         match class.to_ascii_lowercase().as_str() {
             "top" => SearchFilter::And(Vec::new()),
@@ -394,10 +366,10 @@ impl LdapFilterConverter<'_> {
                 SearchFilter::Kinds(ObjectKind::USERS)
             }
             "account" => SearchFilter::Kinds(&[ObjectKind::Service]),
-            "posixaccount" | "shadowaccount" => having(ObjectKind::ACCOUNTS, &["uidNumber"]),
-            "ldappublickey" => having(ObjectKind::ACCOUNTS, &["sshPublicKey"]),
+            "posixaccount" | "shadowaccount" => having(ObjectKind::ACCOUNTS, "uidNumber"),
+            "ldappublickey" => having(ObjectKind::ACCOUNTS, "sshPublicKey"),
             "groupofnames" | "groupofuniquenames" => SearchFilter::Kinds(ObjectKind::GROUPS),
-            "posixgroup" => having(ObjectKind::GROUPS, &["gidNumber"]),
+            "posixgroup" => having(ObjectKind::GROUPS, "gidNumber"),
             _ => match_none(),
         }
     }
@@ -411,10 +383,8 @@ impl LdapFilterConverter<'_> {
             return Ok(SearchFilter::Undefined);
         };
         let rule = rule.unwrap_or_default().to_ascii_lowercase();
-        match (
-            resolve(self.schema, name).to_ascii_lowercase().as_str(),
-            rule.as_str(),
-        ) {
+        let attribute = resolve(self.schema, name).to_ascii_lowercase();
+        match (attribute.as_str(), rule.as_str()) {
             ("member" | "uniquemember", IN_CHAIN) => self.has_member(value, true),
             ("memberof", IN_CHAIN) => self.member_of(value),
             // All comparisons of this server ignore case, so each of these LDAP matching rules is

@@ -70,11 +70,9 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
         }
         LdapOp::AddRequest(asked) => asked.attributes.iter().cloned().for_each(change),
         LdapOp::ModifyRequest(asked) => {
-            let attributes = asked
-                .changes
-                .iter()
-                .map(|change| change.modification.clone());
-            attributes.for_each(change);
+            for modify in &asked.changes {
+                change(modify.modification.clone());
+            }
         }
         LdapOp::ExtendedRequest(asked) => drop(LdapPasswordModifyRequest::try_from(asked)),
         _ => {}

@@ -45,11 +45,10 @@ pub(super) fn named_members(
     change: &LdapAttributeModification,
 ) -> Result<Vec<ObjectSelector>, LdapError> {
     let mut members = Vec::new();
-    for value in change
-        .values
-        .iter()
-        .filter(|value| !value.trim().is_empty())
-    {
+    for value in &change.values {
+        if value.trim().is_empty() {
+            continue;
+        }
         if change.name == MEMBER_UID {
             let name = Username::parse(value).map_err(|error| invalid("memberUid", &error))?;
             members.push(ObjectSelector::Username(name));
@@ -57,10 +56,16 @@ pub(super) fn named_members(
         }
         let dn = parse(value)?;
         let entry = tree.entry_kind(&dn);
+        let is_placeholder_name = |name: &str| {
+            PLACEHOLDERS
+                .iter()
+                .any(|own| own.eq_ignore_ascii_case(name))
+        };
         let is_placeholder = matches!(entry, DnTarget::Nowhere { .. })
-            && matches!(dn.parts(), [only] if only.attribute == "cn" && PLACEHOLDERS.iter().any(|placeholder| only.value.eq_ignore_ascii_case(placeholder)));
+            && matches!(dn.parts(), [rdn] if rdn.attribute == "cn" && is_placeholder_name(&rdn.value));
         if !is_placeholder {
-            members.push(tree.object(entry)?.1);
+            let (_, member) = tree.object(entry)?;
+            members.push(member);
         }
     }
     Ok(members)
@@ -113,13 +118,10 @@ impl<'a> LdapMembersDraft<'a> {
         // Only a request with `member` or `uniqueMember` can remove a nested group.
         let keeps_groups = changes.iter().all(|change| change.name == MEMBER_UID);
         for change in changes {
-            let members = named_members(tree, change)?
-                .into_iter()
-                .map(|member| self.as_stored(member));
-            let (name, members) = (
-                change.name.as_str(),
-                members.collect::<Result<Vec<_>, _>>()?,
-            );
+            let name = change.name.as_str();
+            let members = named_members(tree, change)?.into_iter();
+            let members = members.map(|member| self.as_stored(member));
+            let members = members.collect::<Result<Vec<_>, _>>()?;
             let is_added = match change.action {
                 LdapModificationKind::Add => true,
                 LdapModificationKind::Delete if !change.values.is_empty() => false,
@@ -135,12 +137,12 @@ impl<'a> LdapMembersDraft<'a> {
                 }
             }
         }
-        let (add, remove): (Vec<_>, Vec<_>) = self
-            .direct
-            .into_iter()
-            .partition(|(_, is_member)| *is_member);
-        let [add, remove] =
-            [add, remove].map(|all| all.into_iter().map(|(member, _)| member).collect());
+        let mut add = Vec::new();
+        let mut remove = Vec::new();
+        for (member, is_member) in self.direct {
+            let list = if is_member { &mut add } else { &mut remove };
+            list.push(member);
+        }
         Ok(GroupMemberEdits { add, remove })
     }
 
@@ -238,12 +240,9 @@ impl<'a> LdapMembersDraft<'a> {
             }
             self.reader.wait_for_turn().await;
         }
-        self.direct.extend(
-            missing
-                .into_iter()
-                .chain(direct)
-                .map(|member| (member, true)),
-        );
+        for member in missing.into_iter().chain(direct) {
+            self.direct.insert(member, true);
+        }
         Ok(())
     }
 

@@ -237,11 +237,8 @@ impl<'a> LdapEntryDraft<'a> {
     /// Takes an attribute out of the draft in order to change it. On first use, it has the stored
     /// values.
     fn take(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
-        if let Some(at) = self
-            .attributes
-            .iter()
-            .position(|attribute| attribute.name == name)
-        {
+        let has_name = |attribute: &DraftAttribute<'_>| attribute.name == name;
+        if let Some(at) = self.attributes.iter().position(has_name) {
             return Ok(self.attributes.remove(at));
         }
         let mut rows = self.reader.schema().by_ldap_name(name);
@@ -279,10 +276,7 @@ impl<'a> LdapEntryDraft<'a> {
         }
         match (self.reader.resolve_reference(&value)?, self.before) {
             (Some(id), _) => Ok(id),
-            (None, None) => Err(invalid(
-                &name,
-                &format_args!("there is no account `{value}`"),
-            )),
+            (None, None) => Err(invalid(&name, &format!("there is no account `{value}`"))),
             (None, Some(_)) => Ok(value),
         }
     }
@@ -290,12 +284,10 @@ impl<'a> LdapEntryDraft<'a> {
     /// Checks the rules for the whole entry, and computes the edits.
     fn finish(mut self) -> Result<LdapEntryChanges, LdapError> {
         self.check_name()?;
-        if let Some(attribute) = self
-            .attributes
-            .iter()
-            .find(|attribute| attribute.values.len() > attribute.row.values_max)
-        {
-            return Err(too_many(&attribute.name, attribute.row));
+        for attribute in &self.attributes {
+            if attribute.values.len() > attribute.row.values_max {
+                return Err(too_many(&attribute.name, attribute.row));
+            }
         }
         let is_group_number = |attribute: &DraftAttribute<'_>| {
             self.kind.is_account() && attribute.name == "gidnumber"
@@ -319,30 +311,24 @@ impl<'a> LdapEntryDraft<'a> {
         let had_number = !self.stored_values(POSIX_NUMBER).is_empty();
         let assigns_number =
             !had_number && number.is_empty() && classes::asks_for_number(self.kind, &self.classes);
-        match group_number {
-            Some(mut gid_number) if gid_number != number => {
-                let gets_number = !had_number && (!number.is_empty() || assigns_number);
-                if !gets_number || gid_number.is_empty() {
-                    let why = "an account's gidNumber always equals its uidNumber; add the account \
-                        to the group instead";
-                    return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
-                }
-                self.changes.primary_group = gid_number.pop();
+        if let Some(mut gid_number) = group_number
+            && gid_number != number
+        {
+            let gets_number = !had_number && (!number.is_empty() || assigns_number);
+            if !gets_number || gid_number.is_empty() {
+                let why = "an account's gidNumber always equals its uidNumber; add the account \
+                           to the group instead";
+                return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
             }
-            Some(_) | None => {}
+            self.changes.primary_group = gid_number.pop();
         }
         if let Some(before) = self.before
             && !self.classes.is_empty()
         {
             let mut after = before.clone();
             after.attributes.extend(values.clone());
-            classes::check_changes(
-                self.reader.schema(),
-                before,
-                &after,
-                &self.classes,
-                self.is_permissive,
-            )?;
+            let schema = self.reader.schema();
+            classes::check_changes(schema, before, &after, &self.classes, self.is_permissive)?;
         }
         let edits = values.into_iter().map(|(attribute, values)| AttributeEdit {
             attribute,
@@ -407,10 +393,9 @@ impl<'a> LdapEntryDraft<'a> {
             }
             Some(_) | None => return,
         };
-        let row = self.reader.schema().by_number(attribute);
-        if let Some(value) = row
-            .zip(text)
-            .and_then(|(row, text)| row.syntax.parse(&text).ok())
+        if let Some(row) = self.reader.schema().by_number(attribute)
+            && let Some(text) = text
+            && let Ok(value) = row.syntax.parse(&text)
         {
             values.insert(attribute, vec![value]);
         }

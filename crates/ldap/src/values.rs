@@ -49,15 +49,11 @@ pub(super) fn parse_value(
 }
 
 fn account_named(tree: &LdapTreeLayout, dn: &str) -> Option<String> {
-    match tree.entry_kind(&Dn::parse(dn).ok()?) {
-        DnTarget::Object(_, ObjectSelector::Username(name)) => Some(name.to_string()),
-        DnTarget::Object(..)
-        | DnTarget::Root
-        | DnTarget::Schema
-        | DnTarget::Base
-        | DnTarget::Unit(_)
-        | DnTarget::Nowhere { .. } => None,
-    }
+    let DnTarget::Object(_, ObjectSelector::Username(name)) = tree.entry_kind(&Dn::parse(dn).ok()?)
+    else {
+        return None;
+    };
+    Some(name.to_string())
 }
 
 /// Formats a time as a stored attribute value, such as `2026-12-31T18:00:00Z`.
