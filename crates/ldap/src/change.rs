@@ -20,8 +20,8 @@ use super::{
     controls::LdapRequestControls,
     member_changes::{LdapMembersDraft, named_members},
     modifications::{
-        LdapAttributeModification, LdapEntryChanges, LdapEntryDraft, LdapModificationKind, added,
-        invalid, password,
+        LdapAttributeModification, LdapEntryChanges, LdapEntryDraft, LdapModificationKind, invalid,
+        parse_attribute, password,
     },
     read_controls::ReadControlState,
     results::{LdapError, success},
@@ -63,11 +63,11 @@ impl LdapServerSession {
             }
         }
         let group = self.primary_group(entry_changes.primary_group).await?;
-        let added = service.objects().create(&self.caller()?, new).await?.value;
-        self.join(group, &added.object).await?;
+        let created = service.objects().create(&self.caller()?, new).await?.value;
+        self.join(group, &created.object).await?;
         let result = success_with_warnings(&entry_changes.left_out);
         let before = ReadControlState::new_entry(request_controls);
-        let controls = self.response_controls(before, &added.object).await;
+        let controls = self.response_controls(before, &created.object).await;
         Ok(Response::new(result, controls))
     }
 
@@ -94,7 +94,7 @@ impl LdapServerSession {
         let changes = request
             .attributes
             .into_iter()
-            .map(|attribute| added(&schema, attribute));
+            .map(|attribute| parse_attribute(&schema, attribute));
         let (names, mut changes): (Vec<_>, Vec<_>) = changes
             .collect::<Result<Vec<_>, _>>()?
             .into_iter()
@@ -175,7 +175,7 @@ impl LdapServerSession {
         let schema = self.ldap.frontend.service.objects().schema();
         let changes = request.changes.into_iter().map(|modify| {
             let action = modify.operation.try_into()?;
-            added(&schema, modify.modification)
+            parse_attribute(&schema, modify.modification)
                 .map(|change| LdapAttributeModification { action, ..change })
         });
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
@@ -253,10 +253,10 @@ impl LdapServerSession {
         let new = parse(&request.newrdn)?;
         let schema = self.ldap.frontend.service.objects().schema();
         let row = schema
-            .by_ldap_name(unit.named_by())
+            .by_ldap_name(unit.naming_attribute())
             .find(|row| row.kinds.contains(&unit.kind()));
         let edit = match (new.parts(), row) {
-            ([part], Some(row)) if keeps_parent && part.attribute == unit.named_by() => {
+            ([part], Some(row)) if keeps_parent && part.attribute == unit.naming_attribute() => {
                 let name = row.syntax.parse(&part.value);
                 let name = name.map_err(|error| invalid(&part.attribute, &error))?;
                 AttributeEdit::set(row.number, name)

@@ -65,33 +65,33 @@ pub(super) fn check_changes(
     let classes_after = for_object(schema, after);
     let possible = for_kind(before.kind, true, true);
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
-    let mut wanted = classes_before.clone();
+    let mut requested = classes_before.clone();
     let mut dropped = Vec::new();
     for LdapAttributeModification { action, values, .. } in changes {
         let values: Vec<_> = values.iter().map(String::as_str).collect();
         match action {
             LdapModificationKind::Add => {
-                if !is_permissive && values.iter().any(|value| has(&wanted, value)) {
+                if !is_permissive && values.iter().any(|value| has(&requested, value)) {
                     return Err(LdapError::value_exists("objectClass"));
                 }
-                wanted.extend(values);
+                requested.extend(values);
             }
             LdapModificationKind::Delete if !values.is_empty() => {
-                if !is_permissive && !values.iter().all(|value| has(&wanted, value)) {
+                if !is_permissive && !values.iter().all(|value| has(&requested, value)) {
                     return Err(LdapError::no_such_value("objectClass"));
                 }
-                wanted.retain(|class| !has(&values, class));
+                requested.retain(|class| !has(&values, class));
                 dropped.extend(values);
             }
             LdapModificationKind::Delete | LdapModificationKind::Replace => {
                 // Clients list only the classes that they know. Only omitting one of these two
                 // means that attributes are to be removed.
                 dropped.extend([posix(before.kind)[0], SSH_KEYS]);
-                wanted = values;
+                requested = values;
             }
         }
     }
-    if let Some(class) = wanted
+    if let Some(class) = requested
         .iter()
         .find(|class| !has(&possible, class) && !eq_normalized(class, "extensibleObject"))
     {
@@ -100,8 +100,8 @@ pub(super) fn check_changes(
             "this entry cannot have the class {class}; allowed classes: {possible}"
         ));
     }
-    let is_still_derived = |class: &&&str| has(&classes_after, class) && !has(&wanted, class);
-    if wanted.is_empty() {
+    let is_still_derived = |class: &&&str| has(&classes_after, class) && !has(&requested, class);
+    if requested.is_empty() {
         // Every entry has this class, so not all classes can be removed.
         dropped.push("top");
     }

@@ -112,7 +112,7 @@ impl LdapMessageStream {
         let mut deadline = Instant::now() + self.idle_timeout;
         loop {
             match timeout_at(deadline, self.io.next()).await.ok()?? {
-                Ok(LdapDecodeProgress::Begun) => deadline = Instant::now() + RECEIVE_TIMEOUT,
+                Ok(LdapDecodeProgress::Started) => deadline = Instant::now() + RECEIVE_TIMEOUT,
                 Ok(LdapDecodeProgress::Long) => {
                     self.reserve_memory().await;
                     self.io.codec_mut().has_room = true;
@@ -171,13 +171,16 @@ impl LdapMessageStream {
         LdapRequestDecoder: Encoder<M, Error = io::Error>,
     {
         let fed = timeout(SEND_TIMEOUT, self.io.feed(message)).await;
-        fed.ok().and_then(Result::ok).ok_or(Failure::Gone)
+        fed.ok().and_then(Result::ok).ok_or(Failure::Disconnected)
     }
 
     pub(super) async fn flush(&mut self) -> Result<(), Failure> {
         let flush = SinkExt::<LdapMsg>::flush(&mut self.io);
         let flushed = timeout(SEND_TIMEOUT, flush).await;
-        flushed.ok().and_then(Result::ok).ok_or(Failure::Gone)
+        flushed
+            .ok()
+            .and_then(Result::ok)
+            .ok_or(Failure::Disconnected)
     }
 
     /// Sends an LDAP Notice of Disconnection with a result code and the reason.
@@ -206,7 +209,7 @@ fn shrink_if_empty(buffer: &mut BytesMut) {
 #[derive(Debug)]
 pub(super) enum LdapDecodeProgress {
     /// The first bytes of an LDAP message have arrived.
-    Begun,
+    Started,
     /// A long LDAP message has begun. The server must reserve memory before it reads the rest.
     Long,
     Whole(Box<LdapRequest>),
@@ -217,7 +220,7 @@ pub(super) enum LdapDecodeProgress {
 pub(super) struct LdapRequestDecoder {
     bytes_max: usize,
     /// Whether the decoder has already reported the start of the current LDAP message.
-    has_begun: bool,
+    has_started: bool,
     /// Whether memory is reserved for the current LDAP message.
     has_room: bool,
 }
@@ -227,7 +230,7 @@ impl LdapRequestDecoder {
     pub(super) fn up_to(bytes_max: usize) -> Self {
         Self {
             bytes_max,
-            has_begun: false,
+            has_started: false,
             has_room: false,
         }
     }
@@ -247,10 +250,10 @@ impl Decoder for LdapRequestDecoder {
             return Ok(Some(LdapDecodeProgress::Long));
         }
         let Some(size) = size.filter(|size| *size <= bytes.len()) else {
-            let is_new = !bytes.is_empty() && !std::mem::replace(&mut self.has_begun, true);
-            return Ok(is_new.then_some(LdapDecodeProgress::Begun));
+            let is_new = !bytes.is_empty() && !std::mem::replace(&mut self.has_started, true);
+            return Ok(is_new.then_some(LdapDecodeProgress::Started));
         };
-        self.has_begun = false;
+        self.has_started = false;
         self.has_room = false;
         let mut message = bytes.split_to(size);
         let request = ber::read(&message).and_then(request);
@@ -381,7 +384,7 @@ mod tests {
                 let expected = match end {
                     // The decoder reports the start of an LDAP message only once, at the first
                     // byte.
-                    1 => matches!(decoded, Some(LdapDecodeProgress::Begun)),
+                    1 => matches!(decoded, Some(LdapDecodeProgress::Started)),
                     end if end == message.len() => {
                         matches!(decoded, Some(LdapDecodeProgress::Whole(_)))
                     }
@@ -443,7 +446,7 @@ mod tests {
         requests.has_room = true;
         let incoming = decoded(&mut requests, &message).expect("taken");
         assert!(
-            matches!(incoming, Some(LdapDecodeProgress::Begun)),
+            matches!(incoming, Some(LdapDecodeProgress::Started)),
             "{incoming:?}"
         );
     }

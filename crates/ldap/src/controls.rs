@@ -110,7 +110,7 @@ pub(super) struct LdapPagedResultsControl {
 #[derive(Debug)]
 pub(super) struct LdapDereferenceSpec {
     pub(super) attribute: String,
-    pub(super) wanted: AttributeSelection,
+    pub(super) selection: AttributeSelection,
 }
 
 /// Error codes of the LDAP password policy control. Codes that would help an attacker, such as
@@ -215,7 +215,7 @@ impl LdapRequestControls {
         } = &request_controls;
         let mut selections = derefs
             .iter()
-            .map(|deref| &deref.wanted)
+            .map(|deref| &deref.selection)
             .chain(before)
             .chain(after);
         if values.len() > VALUES_MAX
@@ -278,10 +278,10 @@ impl LdapRequestControls {
 
 impl LdapDereferenceSpec {
     fn read(schema: &Schema, value: StructureTag) -> Option<Self> {
-        let [attribute, wanted] = value.expect_constructed()?.try_into().ok()?;
+        let [attribute, selection] = value.expect_constructed()?.try_into().ok()?;
         Some(Self {
             attribute: ber::text(attribute)?,
-            wanted: AttributeSelection::new(schema, &ber::texts(wanted)?),
+            selection: AttributeSelection::new(schema, &ber::texts(selection)?),
         })
     }
 }

@@ -117,15 +117,15 @@ impl AttributeSelection {
 
 /// Builder for an LDAP entry. It adds only the attributes that the client selected.
 pub(super) struct LdapEntryBuilder<'a> {
-    wanted: &'a AttributeSelection,
+    selection: &'a AttributeSelection,
     entry: LdapSearchResultEntry,
     lists: Vec<MemberList>,
 }
 
 impl<'a> LdapEntryBuilder<'a> {
-    pub(super) fn new(dn: String, wanted: &'a AttributeSelection) -> Self {
+    pub(super) fn new(dn: String, selection: &'a AttributeSelection) -> Self {
         Self {
-            wanted,
+            selection,
             entry: LdapSearchResultEntry {
                 dn,
                 attributes: Vec::new(),
@@ -139,7 +139,7 @@ impl<'a> LdapEntryBuilder<'a> {
     where
         V: IntoIterator<Item: Into<Vec<u8>>>,
     {
-        if self.wanted.has_user(name) {
+        if self.selection.has_user(name) {
             self.add(name, values());
         }
     }
@@ -149,7 +149,7 @@ impl<'a> LdapEntryBuilder<'a> {
     where
         V: IntoIterator<Item: Into<Vec<u8>>>,
     {
-        if self.wanted.has_operational(name) {
+        if self.selection.has_operational(name) {
             self.add(name, values());
         }
     }
@@ -160,11 +160,11 @@ impl<'a> LdapEntryBuilder<'a> {
         if vals.is_empty() {
             return;
         }
-        if self.wanted.only_types {
+        if self.selection.only_types {
             vals.clear();
-        } else if !self.wanted.values.is_empty() {
+        } else if !self.selection.values.is_empty() {
             let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
-            vals.retain(|value| self.wanted.shows(name, &text(value)));
+            vals.retain(|value| self.selection.shows(name, &text(value)));
         }
         self.entry.attributes.push(LdapPartialAttribute {
             atype: name.to_owned(),
@@ -186,7 +186,7 @@ impl<'a> LdapEntryBuilder<'a> {
                 let values = loaded.iter().map(|member| member_value(tree, name, member));
                 self.add(name, values);
             }
-            None if self.wanted.only_types => self.entry.attributes.push(LdapPartialAttribute {
+            None if self.selection.only_types => self.entry.attributes.push(LdapPartialAttribute {
                 atype: name.to_owned(),
                 vals: Vec::new(),
             }),
@@ -198,7 +198,7 @@ impl<'a> LdapEntryBuilder<'a> {
     }
 
     pub(super) fn finish(mut self) -> LdapSearchResultEntry {
-        if !self.wanted.only_types {
+        if !self.selection.only_types {
             // Attributes whose values were all filtered out by the LDAP matched values control are
             // removed last. Removed earlier, they would count as missing and get a computed value.
             self.entry
@@ -228,14 +228,14 @@ impl MemberList {
         &self,
         reader: &Reader,
         tree: &LdapTreeLayout,
-        wanted: &AttributeSelection,
+        selection: &AttributeSelection,
         members: &mut GroupMemberCursor,
     ) -> Result<Vec<String>, ServiceError> {
         let next = reader.next_members(members, MEMBERS_PER_STEP)?.into_iter();
         let mut next: Vec<_> = next
             .map(|member| member_value(tree, self.name, &member))
             .collect();
-        next.retain(|value| wanted.shows(self.name, value));
+        next.retain(|value| selection.shows(self.name, value));
         Ok(next)
     }
 }
@@ -245,9 +245,9 @@ pub(super) fn entry(
     reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    wanted: &AttributeSelection,
+    selection: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
-    build_entry(reader, tree, object, wanted, false)
+    build_entry(reader, tree, object, selection, false)
 }
 
 /// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in
@@ -256,17 +256,17 @@ pub(super) fn entry_to_stream(
     reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    wanted: &AttributeSelection,
+    selection: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
     // A search for attribute names alone must know at once whether the group has members.
-    build_entry(reader, tree, object, wanted, !wanted.only_types)
+    build_entry(reader, tree, object, selection, !selection.only_types)
 }
 
 fn build_entry(
     reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    wanted: &AttributeSelection,
+    selection: &AttributeSelection,
     streams_unsettled: bool,
 ) -> Result<ObjectEntry, ServiceError> {
     let name = match object.kind {
@@ -274,7 +274,7 @@ fn build_entry(
         ObjectKind::Group => object.group_name(),
     };
     let dn = || tree.entry(object.kind, name);
-    let mut builder = LdapEntryBuilder::new(dn(), wanted);
+    let mut builder = LdapEntryBuilder::new(dn(), selection);
     builder.user("objectClass", || {
         classes::for_object(reader.schema(), object)
     });
@@ -283,7 +283,7 @@ fn build_entry(
         ObjectKind::Group => members(reader, tree, object, streams_unsettled, &mut builder)?,
         ObjectKind::User | ObjectKind::Service => account(reader, object, &mut builder),
     }
-    if wanted.has_operational("memberOf") {
+    if selection.has_operational("memberOf") {
         let groups = reader.groups_of(&object.id)?.into_iter();
         let dns = groups.map(|name| tree.entry(ObjectKind::Group, &name));
         builder.add("memberOf", dns);
@@ -299,7 +299,7 @@ fn build_entry(
         (&object.changed, "modifyTimestamp", "modifiersName"),
     ] {
         builder.operational(time_attribute, || [values::time(stamp.time)]);
-        if wanted.has_operational(author_attribute) {
+        if selection.has_operational(author_attribute) {
             builder.add(author_attribute, actor(reader, tree, stamp)?);
         }
     }
@@ -326,9 +326,9 @@ fn add_stored_attributes(
                 continue;
             }
             let is_selected = if row.is_read_only() {
-                builder.wanted.has_operational(&name)
+                builder.selection.has_operational(&name)
             } else {
-                builder.wanted.has_user(&name)
+                builder.selection.has_user(&name)
             };
             if is_selected {
                 let format = |value| values::format_value(reader, tree, row, value);
@@ -392,7 +392,7 @@ fn members(
         }
         all_if_few(reader, members.clone())
     };
-    let wants = |name: &&'static str| builder.wanted.has_user(name);
+    let wants = |name: &&'static str| builder.selection.has_user(name);
     let dn_attributes: Vec<_> = ["member", "uniqueMember"]
         .into_iter()
         .filter(wants)

@@ -25,7 +25,7 @@ use super::{
     filter::LdapFilterConverter,
     filter_limits::is_bounded,
     matched::shows,
-    modifications::{added, hash},
+    modifications::{hash, parse_attribute},
     root,
     sorting::LdapSortCursor,
     tree::LdapTreeLayout,
@@ -39,7 +39,7 @@ pub fn check(data: &[u8]) {
     while let Ok(Some(LdapDecodeProgress::Whole(request))) =
         LdapRequestDecoder::up_to(data.len()).decode(&mut bytes)
     {
-        look_at(&tree, &request.op);
+        check_request(&tree, &request.op);
         if let Ok(request_controls) =
             LdapRequestControls::new(Schema::builtin(), &request.op, &request.controls)
         {
@@ -48,7 +48,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
+fn check_request(tree: &LdapTreeLayout, op: &LdapOp) {
     for name in names(op) {
         if let Ok(dn) = Dn::parse(name) {
             let text = dn.to_string();
@@ -62,19 +62,23 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
         reason = "the others are looked at by their names"
     )]
     match op {
-        LdapOp::SearchRequest(asked) if is_bounded(&asked.filter) => {
-            condition(tree, &asked.filter);
-            let wanted = AttributeSelection::new(Schema::builtin(), &asked.attrs);
-            let root = root::root(tree, &wanted.for_search(asked.typesonly, Vec::new()), 1);
-            root::entry_matches(&root, &asked.filter);
+        LdapOp::SearchRequest(request) if is_bounded(&request.filter) => {
+            condition(tree, &request.filter);
+            let selection = AttributeSelection::new(Schema::builtin(), &request.attrs);
+            let root = root::root(
+                tree,
+                &selection.for_search(request.typesonly, Vec::new()),
+                1,
+            );
+            root::entry_matches(&root, &request.filter);
         }
-        LdapOp::AddRequest(asked) => asked.attributes.iter().cloned().for_each(change),
-        LdapOp::ModifyRequest(asked) => {
-            for modify in &asked.changes {
+        LdapOp::AddRequest(request) => request.attributes.iter().cloned().for_each(change),
+        LdapOp::ModifyRequest(request) => {
+            for modify in &request.changes {
                 change(modify.modification.clone());
             }
         }
-        LdapOp::ExtendedRequest(asked) => drop(LdapPasswordModifyRequest::try_from(asked)),
+        LdapOp::ExtendedRequest(request) => drop(LdapPasswordModifyRequest::try_from(request)),
         _ => {}
     }
 }
@@ -90,9 +94,9 @@ fn exercise_controls(tree: &LdapTreeLayout, request_controls: &LdapRequestContro
         "ana@example.org",
     );
     if let Some(page) = &request_controls.page
-        && let Some(spot) = LdapSortCursor::of_cookie(&page.cookie)
+        && let Some(cursor) = LdapSortCursor::from_cookie(&page.cookie)
     {
-        assert_eq!(spot.cookie(), page.cookie);
+        assert_eq!(cursor.cookie(), page.cookie);
     }
     if let Some(order) = &request_controls.order {
         drop(order.check(Schema::builtin()));
@@ -111,7 +115,7 @@ fn condition(tree: &LdapTreeLayout, filter: &LdapFilter) -> SearchFilter {
 }
 
 fn change(attribute: LdapPartialAttribute) {
-    if let Ok(change) = added(Schema::builtin(), attribute) {
+    if let Ok(change) = parse_attribute(Schema::builtin(), attribute) {
         for text in &change.values {
             drop(hash(text));
             parse_time(text);
@@ -122,13 +126,13 @@ fn change(attribute: LdapPartialAttribute) {
 fn names(op: &LdapOp) -> Vec<&str> {
     #[allow(clippy::wildcard_enum_match_arm, reason = "the others name nothing")]
     match op {
-        LdapOp::BindRequest(asked) => vec![&asked.dn],
-        LdapOp::SearchRequest(asked) => vec![&asked.base],
-        LdapOp::AddRequest(asked) => vec![&asked.dn],
-        LdapOp::ModifyRequest(asked) => vec![&asked.dn],
-        LdapOp::ModifyDNRequest(asked) => vec![&asked.dn, &asked.newrdn],
+        LdapOp::BindRequest(request) => vec![&request.dn],
+        LdapOp::SearchRequest(request) => vec![&request.base],
+        LdapOp::AddRequest(request) => vec![&request.dn],
+        LdapOp::ModifyRequest(request) => vec![&request.dn],
+        LdapOp::ModifyDNRequest(request) => vec![&request.dn, &request.newrdn],
         LdapOp::DelRequest(dn) => vec![dn],
-        LdapOp::CompareRequest(asked) => vec![&asked.dn],
+        LdapOp::CompareRequest(request) => vec![&request.dn],
         _ => Vec::new(),
     }
 }
@@ -279,12 +283,12 @@ pub fn seeds() -> Vec<Vec<u8>> {
             criticality: true,
             value,
         };
-        let beside = |op| (op, vec![control.clone()]);
-        [search(staff.clone()), LdapOp::DelRequest(ANA.to_owned())].map(beside)
+        let with_control = |op| (op, vec![control.clone()]);
+        [search(staff.clone()), LdapOp::DelRequest(ANA.to_owned())].map(with_control)
     });
-    let alone = requests().into_iter().chain(searches.map(search));
-    let alone = alone.map(|op| (op, Vec::new()));
-    alone.chain(controls).map(encode).collect()
+    let plain = requests().into_iter().chain(searches.map(search));
+    let plain = plain.map(|op| (op, Vec::new()));
+    plain.chain(controls).map(encode).collect()
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ pub struct LdapListenerSettings {
 }
 
 /// Server state and settings that all LDAP connections share.
-struct SharedLdapServerState {
+struct SharedState {
     frontend: Arc<Frontend>,
     settings: LdapListenerSettings,
 }
@@ -62,7 +62,7 @@ struct SharedLdapServerState {
 /// Creates the protocol handler for an LDAP port, which accepts both TLS from the first byte and
 /// StartTLS.
 pub fn protocol(frontend: Arc<Frontend>, settings: LdapListenerSettings) -> PortProtocolConfig {
-    let ldap = Arc::new(SharedLdapServerState { frontend, settings });
+    let ldap = Arc::new(SharedState { frontend, settings });
     PortProtocolConfig {
         handler: Box::new(move |stream, remote, phase| {
             Box::pin(session::serve(Arc::clone(&ldap), stream, remote, phase))

@@ -93,7 +93,7 @@ pub(super) struct LdapMembersDraft<'a> {
 struct Membership {
     is_direct: bool,
     /// Name of a nested group that contains it.
-    through: Option<String>,
+    nested_group: Option<String>,
 }
 
 impl<'a> LdapMembersDraft<'a> {
@@ -166,17 +166,18 @@ impl<'a> LdapMembersDraft<'a> {
         keeps_groups: bool,
     ) -> Result<(), LdapError> {
         let stored = self.membership(&member)?;
-        let through = if name == MEMBER_UID {
-            stored.through
+        let nested_group = if name == MEMBER_UID {
+            stored.nested_group
         } else {
             None
         };
-        let was_present = !self.replaced.contains(name) && (stored.is_direct || through.is_some());
+        let was_present =
+            !self.replaced.contains(name) && (stored.is_direct || nested_group.is_some());
         let is_present = self
             .changed_values
             .insert((name, member.clone()), is_added)
             .unwrap_or(was_present);
-        match (is_added, through) {
+        match (is_added, nested_group) {
             (true, _) if is_present && !self.is_permissive => {
                 return Err(LdapError::value_exists(name));
             }
@@ -232,7 +233,7 @@ impl<'a> LdapMembersDraft<'a> {
                 };
                 if is_member_uid
                     && keeps_groups
-                    && let Some(group) = self.membership(&member)?.through
+                    && let Some(group) = self.membership(&member)?.nested_group
                 {
                     return Err(nested_member_error(&member, &group));
                 }
@@ -255,7 +256,7 @@ impl<'a> LdapMembersDraft<'a> {
             if parent.id == self.group {
                 membership.is_direct = parent.is_direct;
             } else if parent.is_direct && self.is_nested(parent.id)? {
-                membership.through = Some(parent.name);
+                membership.nested_group = Some(parent.name);
             }
         }
         Ok(membership)

@@ -162,11 +162,11 @@ impl<'a> LdapEntryDraft<'a> {
         } = change;
         let mut attribute = self.take(name)?;
         let row = attribute.row;
-        let mut given = Vec::new();
+        let mut requested = Vec::new();
         // Keycloak sends a space for an attribute that has no value.
         for text in texts.iter().filter(|text| !text.trim().is_empty()) {
             match self.parse(row, text) {
-                Ok(value) => given.push(value),
+                Ok(value) => requested.push(value),
                 Err(why)
                     if self.before.is_none() && row.is_descriptive() && why.code == INVALID =>
                 {
@@ -175,7 +175,7 @@ impl<'a> LdapEntryDraft<'a> {
                 Err(why) => return Err(why),
             }
         }
-        let is_blank = given.is_empty() && !texts.is_empty();
+        let is_blank = requested.is_empty() && !texts.is_empty();
         let position = |values: &[AttributeValue], value: &AttributeValue| {
             let same = |other: &AttributeValue| {
                 other.to_string().to_lowercase() == value.to_string().to_lowercase()
@@ -185,25 +185,27 @@ impl<'a> LdapEntryDraft<'a> {
                 .iter()
                 .position(|other| other == value || (!is_exact && same(other)))
         };
-        if given.len() > row.values_max
+        if requested.len() > row.values_max
             && self.before.is_none()
             && (row.is_descriptive() || row.required)
         {
-            given.truncate(row.values_max);
+            requested.truncate(row.values_max);
             self.changes
                 .left_out
                 .push(format!("further values of {name}"));
         }
         // The limit is checked first, because each value is then compared with all others.
-        if given.len().max(attribute.values.len()) > VALUES_MAX {
+        if requested.len().max(attribute.values.len()) > VALUES_MAX {
             return Err(too_many(name, row));
         }
         self.changes.depends_on_version |= *action != LdapModificationKind::Replace;
         match action {
             LdapModificationKind::Replace if is_blank && row.required => {}
-            LdapModificationKind::Replace => (attribute.values, attribute.default) = (given, None),
+            LdapModificationKind::Replace => {
+                (attribute.values, attribute.default) = (requested, None)
+            }
             LdapModificationKind::Add => {
-                for value in given {
+                for value in requested {
                     match position(&attribute.values, &value) {
                         None => attribute.values.push(value),
                         Some(_) if self.is_permissive => {}
@@ -219,7 +221,7 @@ impl<'a> LdapEntryDraft<'a> {
                 attribute.values.clear();
             }
             LdapModificationKind::Delete => {
-                for value in given {
+                for value in requested {
                     match position(&attribute.values, &value) {
                         Some(at) => drop(attribute.values.remove(at)),
                         None if position(attribute.default.take().as_slice(), &value).is_some() => {
@@ -348,7 +350,7 @@ impl<'a> LdapEntryDraft<'a> {
 
     /// Rejects modifications that remove the value in the entry's DN (RFC 4511, 4.6).
     fn check_name(&self) -> Result<(), LdapError> {
-        let naming_attribute = OrgUnit::for_kind(self.kind).named_by();
+        let naming_attribute = OrgUnit::for_kind(self.kind).naming_attribute();
         let Some(DraftAttribute { row, values, .. }) = self
             .attributes
             .iter()
@@ -425,8 +427,8 @@ impl LdapEntryChanges {
     /// Converts a change of the LDAP attribute `userPassword`. Clients send either the new password
     /// alone, or the removal of the old password and then the new one.
     fn add_password_change(&mut self, change: &LdapAttributeModification) -> Result<(), LdapError> {
-        let given = change.values.first();
-        match (change.action, given) {
+        let requested = change.values.first();
+        match (change.action, requested) {
             (LdapModificationKind::Delete, Some(old)) => {
                 self.current_password = Some(password(old)?)
             }
@@ -462,7 +464,7 @@ pub(super) fn invalid(name: &str, why: &impl std::fmt::Display) -> LdapError {
 
 /// Converts an attribute of an LDAP add request to a modification with text values. Fails if a
 /// value is not UTF-8.
-pub(super) fn added(
+pub(super) fn parse_attribute(
     schema: &Schema,
     attribute: LdapPartialAttribute,
 ) -> Result<LdapAttributeModification, LdapError> {

@@ -47,8 +47,9 @@ impl LdapServerSession {
         selector: &ObjectSelector,
         request_controls: &LdapRequestControls,
     ) -> Result<ReadControlState, Failure> {
-        let wanted = [&request_controls.before, &request_controls.after];
-        if request_controls.assertion.is_none() && wanted.iter().all(|control| control.is_none()) {
+        let selection = [&request_controls.before, &request_controls.after];
+        if request_controls.assertion.is_none() && selection.iter().all(|control| control.is_none())
+        {
             return Ok(ReadControlState::default());
         }
         let reader = self.reading().await?;
@@ -59,11 +60,11 @@ impl LdapServerSession {
             assert(&reader, tree, &target, condition.clone()).await?;
         }
         let mut controls = Vec::new();
-        for (is_after, wanted) in [false, true].into_iter().zip(wanted) {
-            let Some(wanted) = wanted else { continue };
+        for (is_after, selection) in [false, true].into_iter().zip(selection) {
+            let Some(selection) = selection else { continue };
             // The server also tries the post-read control before the change, because an error after
             // the change could no longer stop the change.
-            let control = self.entry_control(&reader, &object, wanted, is_after)?;
+            let control = self.entry_control(&reader, &object, selection, is_after)?;
             let control = control.ok_or_else(|| {
                 let why =
                     "the group has too many members for a pre-read or post-read control: use a search instead";
@@ -86,9 +87,9 @@ impl LdapServerSession {
         object: &DirectoryObject,
     ) -> Vec<LdapControl> {
         let mut controls = before.controls;
-        if let Some(wanted) = before.after
+        if let Some(selection) = before.after
             && let Ok(reader) = self.reading().await
-            && let Ok(control) = self.entry_control(&reader, object, &wanted, true)
+            && let Ok(control) = self.entry_control(&reader, object, &selection, true)
         {
             controls.extend(control);
         }
@@ -101,10 +102,10 @@ impl LdapServerSession {
         &self,
         reader: &Reader,
         object: &DirectoryObject,
-        wanted: &AttributeSelection,
+        selection: &AttributeSelection,
         is_after: bool,
     ) -> Result<Option<LdapControl>, Failure> {
-        let found = entry(reader, &self.ldap.settings.tree, object, wanted)?;
+        let found = entry(reader, &self.ldap.settings.tree, object, selection)?;
         let entry = LdapOp::SearchResultEntry(found.entry).into();
         let is_complete = found.lists.is_empty();
         Ok(is_complete.then(|| entry_read(is_after, entry)))

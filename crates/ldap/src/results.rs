@@ -216,7 +216,7 @@ fn rejected(rejection: &Rejection) -> LdapResultCode {
     clippy::wildcard_enum_match_arm,
     reason = "all that is left says what is wrong with the request"
 )]
-pub(super) fn counted_as(code: &LdapResultCode) -> Code {
+pub(super) fn status_code(code: &LdapResultCode) -> Code {
     match code {
         LdapResultCode::Success | LdapResultCode::CompareTrue | LdapResultCode::CompareFalse => {
             Code::Ok

@@ -23,10 +23,10 @@ const FEATURES: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.3", "1.3.6.1.4.1.4203.1.5.1"]
 /// of the directory, by which the LDAP client sssd detects new changes.
 pub(super) fn root(
     tree: &LdapTreeLayout,
-    wanted: &AttributeSelection,
+    selection: &AttributeSelection,
     usn: u64,
 ) -> LdapSearchResultEntry {
-    let mut entry = LdapEntryBuilder::new(String::new(), wanted);
+    let mut entry = LdapEntryBuilder::new(String::new(), selection);
     entry.user("objectClass", || ["top"]);
     for (name, values) in [
         ("namingContexts", vec![tree.base()]),
@@ -44,7 +44,7 @@ pub(super) fn root(
     ] {
         // The LDAP standard defines the attributes of the root DSE as operational, but many clients
         // only request `*`.
-        if wanted.has_operational(name) || wanted.has_user(name) {
+        if selection.has_operational(name) || selection.has_user(name) {
             entry.add(name, values);
         }
     }
@@ -67,7 +67,7 @@ pub(super) fn container(
     reader: &Reader,
     tree: &LdapTreeLayout,
     unit: Option<OrgUnit>,
-    wanted: &AttributeSelection,
+    selection: &AttributeSelection,
 ) -> LdapSearchResultEntry {
     let base = tree.base_part();
     let (dn, naming_attribute, name) = match unit {
@@ -79,7 +79,7 @@ pub(super) fn container(
         "o" => "organization",
         _ => "organizationalUnit",
     };
-    let mut entry = LdapEntryBuilder::new(dn.clone(), wanted);
+    let mut entry = LdapEntryBuilder::new(dn.clone(), selection);
     entry.user("objectClass", || ["top", class]);
     entry.user(naming_attribute, || [name]);
     entry.operational("structuralObjectClass", || [class]);

@@ -36,7 +36,7 @@ const TIME_MAX: Duration = Duration::from_secs(60);
 const ENTRIES_MAX: usize = 100_000;
 
 /// Entries that an LDAP search covers.
-struct LdapEntriesInSearchScope {
+struct EntriesInScope {
     /// Matching LDAP entries that are neither accounts nor groups, such as the base and the
     /// organizational units.
     others: Vec<LdapSearchResultEntry>,
@@ -54,27 +54,27 @@ impl LdapServerSession {
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
         let service = &self.ldap.frontend.service;
-        let wanted = AttributeSelection::new(&service.objects().schema(), &request.attrs)
+        let selection = AttributeSelection::new(&service.objects().schema(), &request.attrs)
             .for_search(request.typesonly, request_controls.values);
         let tree = &self.ldap.settings.tree;
         let target = tree.entry_kind(&parse(&request.base)?);
-        if !is_bounded(&request.filter) || !wanted.is_bounded() {
+        if !is_bounded(&request.filter) || !selection.is_bounded() {
             let why = "the search has too many conditions, or asks for too many attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why).into());
         }
         // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers
         // these searches before it checks the login.
-        let metadata_entry = |wanted: &AttributeSelection| match (&target, &request.scope) {
+        let metadata_entry = |selection: &AttributeSelection| match (&target, &request.scope) {
             (DnTarget::Root, LdapSearchScope::Base) => {
-                Some(root::root(tree, wanted, service.revision().0))
+                Some(root::root(tree, selection, service.revision().0))
             }
             (DnTarget::Schema, LdapSearchScope::Base | LdapSearchScope::Subtree) => {
                 let schema = service.objects().schema();
-                Some(subschema::schema(&schema, wanted, service.time()))
+                Some(subschema::schema(&schema, selection, service.time()))
             }
             _ => None,
         };
-        if let Some(selected) = metadata_entry(&wanted)
+        if let Some(selected) = metadata_entry(&selection)
             && let Some(full_entry) = metadata_entry(&AttributeSelection::everything())
         {
             let is_match = |filter| root::entry_matches(&full_entry, filter) == Some(true);
@@ -97,7 +97,7 @@ impl LdapServerSession {
             &target,
             &request.scope,
             &request.filter,
-            &wanted,
+            &selection,
         )?;
         let page = request_controls.page;
         if page.as_ref().is_some_and(|page| page.size == 0) {
@@ -116,7 +116,7 @@ impl LdapServerSession {
             id,
             reader,
             tree,
-            wanted,
+            selection,
             derefs: request_controls.derefs,
             needs_derefs: request_controls.needs_derefs,
             deadline: LdapSearchResponder::search_deadline(request.timelimit, TIME_MAX),
@@ -138,21 +138,22 @@ impl LdapServerSession {
         if let Some(assertion) = request_controls.assertion {
             assert(&reader, tree, &target, assertion).await?;
         }
-        let wanted = AttributeSelection::new(reader.schema(), std::slice::from_ref(&request.atype));
+        let selection =
+            AttributeSelection::new(reader.schema(), std::slice::from_ref(&request.atype));
         let mut is_large = false;
         let found = match &target {
             DnTarget::Object(unit, selector) => {
                 let object = find_object(&reader, tree, *unit, selector)?;
-                let found = entry(&reader, tree, &object, &wanted)?;
+                let found = entry(&reader, tree, &object, &selection)?;
                 is_large = !found.lists.is_empty();
                 Some(found.entry)
             }
             DnTarget::Base | DnTarget::Unit(_) => root::CONTAINERS
                 .iter()
-                .map(|unit| root::container(&reader, tree, *unit, &wanted))
+                .map(|unit| root::container(&reader, tree, *unit, &selection))
                 .find(|container| same_dn(&container.dn, &request.dn)),
-            DnTarget::Root => Some(root::root(tree, &wanted, reader.revision().0)),
-            DnTarget::Schema => Some(subschema::schema(reader.schema(), &wanted, reader.now())),
+            DnTarget::Root => Some(root::root(tree, &selection, reader.revision().0)),
+            DnTarget::Schema => Some(subschema::schema(reader.schema(), &selection, reader.now())),
             DnTarget::Nowhere { matched } => {
                 return Err(LdapError::no_such_object(matched.clone()).into());
             }
@@ -187,7 +188,7 @@ impl LdapSearchResponder<'_> {
     /// memory than sorting.
     async fn send_in_id_order(
         mut self,
-        scope: LdapEntriesInSearchScope,
+        scope: EntriesInScope,
         page: Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
@@ -283,7 +284,7 @@ impl LdapSearchResponder<'_> {
     /// are sent in the order of their ids.
     async fn send_sorted(
         mut self,
-        mut scope: LdapEntriesInSearchScope,
+        mut scope: EntriesInScope,
         order: &LdapSortControl,
         page: Option<LdapPagedResultsControl>,
         size_limit: usize,
@@ -317,7 +318,7 @@ impl LdapSearchResponder<'_> {
 
     async fn try_send_sorted(
         &mut self,
-        scope: &mut LdapEntriesInSearchScope,
+        scope: &mut EntriesInScope,
         order: &LdapSortControl,
         page: &Option<LdapPagedResultsControl>,
         size_limit: usize,
@@ -333,23 +334,23 @@ impl LdapSearchResponder<'_> {
             }
             Some(cookie) => (
                 0,
-                Some(LdapSortCursor::of_cookie(cookie).ok_or_else(invalid_cookie_error)?),
+                Some(LdapSortCursor::from_cookie(cookie).ok_or_else(invalid_cookie_error)?),
             ),
         };
         self.wire.reserve_memory().await;
         let count = limit.min(SORTED_MAX);
-        let (cursors, more) = match scope.objects.clone() {
+        let (cursors, has_more) = match scope.objects.clone() {
             Some(filter) => self.first(filter, order, after.as_ref(), count).await?,
             None => (Vec::new(), false),
         };
-        if more && page.is_none() && count < size_limit {
+        if has_more && page.is_none() && count < size_limit {
             let code = LdapResultCode::AdminLimitExceeded;
             return Ok(Err(LdapSortError {
                 code,
                 attribute: None,
             }));
         }
-        let mut cookie = if more {
+        let mut cookie = if has_more {
             cursors.last().map(LdapSortCursor::cookie)
         } else {
             None
@@ -364,7 +365,7 @@ impl LdapSearchResponder<'_> {
                 self.send_object(&object).await?;
             }
         }
-        if !more {
+        if !has_more {
             // The LDAP entries of the base and the organizational units have no sort attributes, so
             // they follow all other entries.
             let others = std::mem::take(&mut scope.others);
@@ -400,14 +401,14 @@ async fn target_matches(
     target: &DnTarget,
     filter: LdapFilter,
 ) -> Result<bool, LdapError> {
-    let wanted = AttributeSelection::default();
+    let selection = AttributeSelection::default();
     let scope = scope(
         reader,
         tree,
         target,
         &LdapSearchScope::Base,
         &filter,
-        &wanted,
+        &selection,
     )?;
     let Some(condition) = scope.objects else {
         return Ok(!scope.others.is_empty());
@@ -470,8 +471,8 @@ fn scope(
     target: &DnTarget,
     scope: &LdapSearchScope,
     filter: &LdapFilter,
-    wanted: &AttributeSelection,
-) -> Result<LdapEntriesInSearchScope, LdapError> {
+    selection: &AttributeSelection,
+) -> Result<EntriesInScope, LdapError> {
     use LdapSearchScope::{Base, Children, OneLevel, Subtree};
     let find = |selector: &ObjectSelector| reader.find(selector);
     let filters = LdapFilterConverter {
@@ -515,8 +516,8 @@ fn scope(
     for &unit in root::CONTAINERS.iter().filter(|unit| is_in_scope(**unit)) {
         let full_entry = root::container(reader, tree, unit, &AttributeSelection::everything());
         if root::entry_matches(&full_entry, filter) == Some(true) {
-            others.push(root::container(reader, tree, unit, wanted));
+            others.push(root::container(reader, tree, unit, selection));
         }
     }
-    Ok(LdapEntriesInSearchScope { others, objects })
+    Ok(EntriesInScope { others, objects })
 }

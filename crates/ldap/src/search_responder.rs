@@ -30,7 +30,7 @@ pub(super) struct LdapSearchResponder<'a> {
     pub(super) id: i32,
     pub(super) reader: Reader,
     pub(super) tree: &'a LdapTreeLayout,
-    pub(super) wanted: AttributeSelection,
+    pub(super) selection: AttributeSelection,
     pub(super) derefs: Vec<LdapDereferenceSpec>,
     pub(super) needs_derefs: bool,
     pub(super) deadline: Instant,
@@ -50,7 +50,7 @@ impl LdapSearchResponder<'_> {
     /// Fails if the client has disconnected or the LDAP search has exceeded its time limit.
     pub(super) fn check_deadline(&self) -> Result<(), Failure> {
         if self.wire.has_hung_up() {
-            return Err(Failure::Gone);
+            return Err(Failure::Disconnected);
         }
         if Instant::now() > self.deadline {
             let why =
@@ -79,9 +79,9 @@ impl LdapSearchResponder<'_> {
         };
         // An entry that is sent in pieces has no controls.
         let found = if derefs.is_empty() {
-            entry_to_stream(&self.reader, self.tree, object, &self.wanted)?
+            entry_to_stream(&self.reader, self.tree, object, &self.selection)?
         } else {
-            entry(&self.reader, self.tree, object, &self.wanted)?
+            entry(&self.reader, self.tree, object, &self.selection)?
         };
         if !found.lists.is_empty() {
             return self.send_in_pieces(found).await;
@@ -106,7 +106,7 @@ impl LdapSearchResponder<'_> {
             let mut members = list.members.clone();
             let mut length = 0;
             while !members.have_ended() {
-                let next = list.next(&self.reader, self.tree, &self.wanted, &mut members)?;
+                let next = list.next(&self.reader, self.tree, &self.selection, &mut members)?;
                 length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
                 self.check_deadline()?;
                 self.reader.wait_for_turn().await;
@@ -144,10 +144,10 @@ impl LdapSearchResponder<'_> {
             self.wire.feed(prefix.concat()).await?;
             let mut members = list.members.clone();
             while !members.have_ended() {
-                let next = list.next(&self.reader, self.tree, &self.wanted, &mut members);
+                let next = list.next(&self.reader, self.tree, &self.selection, &mut members);
                 // The first part of the LDAP entry has already been sent, so an error can only
                 // close the connection.
-                let next = next.map_err(|_| Failure::Gone)?;
+                let next = next.map_err(|_| Failure::Disconnected)?;
                 let mut piece = Vec::new();
                 for value in next {
                     piece.extend(head(OCTETS, value.len())?);
@@ -165,7 +165,11 @@ impl LdapSearchResponder<'_> {
     fn deref_values(&self, object: &DirectoryObject) -> Result<Option<Vec<Vec<u8>>>, ServiceError> {
         let mut values = Vec::new();
         let mut bytes = 0;
-        for LdapDereferenceSpec { attribute, wanted } in &self.derefs {
+        for LdapDereferenceSpec {
+            attribute,
+            selection,
+        } in &self.derefs
+        {
             let only =
                 AttributeSelection::new(self.reader.schema(), std::slice::from_ref(attribute));
             let own = entry(&self.reader, self.tree, object, &only)?;
@@ -175,7 +179,7 @@ impl LdapSearchResponder<'_> {
                 return Ok(None);
             }
             for name in names {
-                let Some(attributes) = self.attributes_of(&name, wanted)? else {
+                let Some(attributes) = self.attributes_of(&name, selection)? else {
                     continue;
                 };
                 let mut parts = vec![ber::octets(attribute.as_str()), ber::octets(name)];
@@ -198,7 +202,7 @@ impl LdapSearchResponder<'_> {
     fn attributes_of(
         &self,
         dn: &[u8],
-        wanted: &AttributeSelection,
+        selection: &AttributeSelection,
     ) -> Result<Option<Vec<Tag>>, ServiceError> {
         let dn = std::str::from_utf8(dn)
             .ok()
@@ -209,7 +213,7 @@ impl LdapSearchResponder<'_> {
         let Some(object) = self.reader.find(&selector)? else {
             return Ok(None);
         };
-        let found = entry(&self.reader, self.tree, &object, wanted)?;
+        let found = entry(&self.reader, self.tree, &object, selection)?;
         let attributes = found.entry.attributes.into_iter().map(Tag::from);
         Ok(Some(attributes.collect()))
     }

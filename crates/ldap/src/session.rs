@@ -32,11 +32,11 @@ use tonic::Code;
 use tracing::debug;
 
 use super::{
-    START_TLS, SharedLdapServerState,
+    START_TLS, SharedState,
     connection::{LdapMessageStream, LdapRequest},
     controls::{LdapRequestControls, password_policy},
     filter_limits::factor,
-    results::{LdapError, counted_as, success},
+    results::{LdapError, status_code, success},
     search::parse,
 };
 
@@ -52,7 +52,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) enum Failure {
     Refused(LdapError),
     /// The LDAP client has disconnected or does not read the response.
-    Gone,
+    Disconnected,
 }
 
 impl From<LdapError> for Failure {
@@ -78,7 +78,7 @@ enum LdapBindIdentity {
 
 /// LDAP connection with its authenticated identity.
 pub(super) struct LdapServerSession {
-    pub(super) ldap: Arc<SharedLdapServerState>,
+    pub(super) ldap: Arc<SharedState>,
     remote: Remote,
     is_encrypted: bool,
     identity: LdapBindIdentity,
@@ -109,7 +109,7 @@ impl Response {
 }
 
 /// Next step of an LDAP connection after a response.
-enum LdapConnectionNextStep {
+enum NextStep {
     Next,
     End,
     StartTls,
@@ -118,7 +118,7 @@ enum LdapConnectionNextStep {
 /// Processes the requests of an LDAP connection. Returns the connection if the client requested
 /// StartTLS, or `None` when the connection ends.
 pub(super) async fn serve(
-    ldap: Arc<SharedLdapServerState>,
+    ldap: Arc<SharedState>,
     stream: MaybeTlsStream,
     remote: Remote,
     mut phase: watch::Receiver<ShutdownPhase>,
@@ -166,9 +166,9 @@ pub(super) async fn serve(
             return None;
         }
         match session.answer(&mut wire, request).await {
-            Ok(LdapConnectionNextStep::Next) => {}
-            Ok(LdapConnectionNextStep::StartTls) => return wire.into_stream(),
-            Ok(LdapConnectionNextStep::End) | Err(_) => return None,
+            Ok(NextStep::Next) => {}
+            Ok(NextStep::StartTls) => return wire.into_stream(),
+            Ok(NextStep::End) | Err(_) => return None,
         }
         if wire.has_more() {
             // An LDAP client that sends many requests at once lets other clients use the thread
@@ -228,12 +228,12 @@ impl LdapServerSession {
         &mut self,
         wire: &mut LdapMessageStream,
         request: LdapRequest,
-    ) -> Result<LdapConnectionNextStep, Failure> {
+    ) -> Result<NextStep, Failure> {
         let Some((name, respond)) = describe_request(&request.op) else {
             return Ok(if matches!(request.op, LdapOp::AbandonRequest(_)) {
-                LdapConnectionNextStep::Next
+                NextStep::Next
             } else {
-                LdapConnectionNextStep::End
+                NextStep::End
             });
         };
         if matches!(request.op, LdapOp::BindRequest(_)) {
@@ -266,30 +266,30 @@ impl LdapServerSession {
             EnvelopeError::Overloaded(refusal) => {
                 Err(LdapError::new(LdapResultCode::Busy, refusal.to_string()).into())
             }
-            EnvelopeError::TimedOut => Err(Failure::Gone),
+            EnvelopeError::TimedOut => Err(Failure::Disconnected),
         };
-        let code = |answered: &Result<Response, Failure>| match answered {
-            Ok(response) => counted_as(&response.result.code),
-            Err(Failure::Refused(refusal)) => counted_as(&refusal.code),
-            Err(Failure::Gone) => Code::Cancelled,
+        let code = |outcome: &Result<Response, Failure>| match outcome {
+            Ok(response) => status_code(&response.result.code),
+            Err(Failure::Refused(refusal)) => status_code(&refusal.code),
+            Err(Failure::Disconnected) => Code::Cancelled,
         };
         // `_permit` counts the LDAP request towards the client's concurrency limit until the
         // response has been sent.
-        let (answered, _permit) = envelope.run(work, on_envelope_error, code).await;
+        let (outcome, _permit) = envelope.run(work, on_envelope_error, code).await;
         let mut policy = None;
         let Response {
             result,
             mut controls,
             value,
             starts_tls,
-        } = match answered {
+        } = match outcome {
             Ok(response) => response,
             Err(Failure::Refused(mut refusal)) => {
                 policy = refusal.policy;
                 let controls = refusal.unsorted.take().into_iter().collect();
                 Response::new(refusal.into(), controls)
             }
-            Err(Failure::Gone) => return Err(Failure::Gone),
+            Err(Failure::Disconnected) => return Err(Failure::Disconnected),
         };
         controls.extend(wants_policy.then(|| password_policy(policy)));
         let mut op = respond(result);
@@ -300,9 +300,9 @@ impl LdapServerSession {
         wire.feed(LdapMsg::new_with_ctrls(id, op, controls)).await?;
         wire.flush().await?;
         if starts_tls {
-            return Ok(LdapConnectionNextStep::StartTls);
+            return Ok(NextStep::StartTls);
         }
-        Ok(LdapConnectionNextStep::Next)
+        Ok(NextStep::Next)
     }
 
     #[allow(
@@ -364,7 +364,7 @@ impl LdapServerSession {
             }
             LdapOp::AddRequest(request) => return self.add(request, request_controls).await,
             LdapOp::ExtendedRequest(request) => return self.extended(request).await,
-            _ => return Err(Failure::Gone),
+            _ => return Err(Failure::Disconnected),
         };
         Ok(Response::new(success(), controls))
     }

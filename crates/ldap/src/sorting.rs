@@ -152,7 +152,7 @@ impl LdapSortCursor {
 
     /// Decodes a sort position from the cookie of a page of search results. `None` if the cookie is
     /// invalid.
-    pub(super) fn of_cookie(cookie: &[u8]) -> Option<Self> {
+    pub(super) fn from_cookie(cookie: &[u8]) -> Option<Self> {
         let (id, mut rest) = cookie.split_first_chunk::<16>()?;
         let mut texts = Vec::new();
         while let Some(&length) = rest.split_off_first() {
@@ -180,23 +180,23 @@ impl LdapSearchResponder<'_> {
         after: Option<&LdapSortCursor>,
         count: usize,
     ) -> Result<(Vec<LdapSortCursor>, bool), Failure> {
-        let wanted: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
-        let wanted = AttributeSelection::new(self.reader.schema(), &wanted);
+        let selection: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
+        let selection = AttributeSelection::new(self.reader.schema(), &selection);
         let mut cursors = Vec::new();
-        let mut more = false;
+        let mut has_more = false;
         let mut search = self.reader.search(filter, None).await?;
         loop {
             let has_ended = search.has_ended();
             if has_ended || cursors.len() >= 2 * count + SPARE {
                 cursors.sort_unstable_by(|one, other| order.compare(one, other));
-                more |= cursors.len() > count;
+                has_more |= cursors.len() > count;
                 cursors.truncate(count);
             }
             if has_ended {
-                return Ok((cursors, more));
+                return Ok((cursors, has_more));
             }
             for object in self.reader.next(&mut search, usize::MAX).await? {
-                let cursor = self.cursor_of(order, &wanted, &object)?;
+                let cursor = self.cursor_of(order, &selection, &object)?;
                 if after.is_none_or(|after| order.compare(&cursor, after).is_gt()) {
                     cursors.push(cursor);
                 }
@@ -208,13 +208,13 @@ impl LdapSearchResponder<'_> {
     fn cursor_of(
         &self,
         order: &LdapSortControl,
-        wanted: &AttributeSelection,
+        selection: &AttributeSelection,
         object: &DirectoryObject,
     ) -> Result<LdapSortCursor, ServiceError> {
-        let shown = entry(&self.reader, self.tree, object, wanted)?.entry;
+        let ldap_entry = entry(&self.reader, self.tree, object, selection)?.entry;
         let text = |key: &LdapSortKey| {
             let name = resolve(self.reader.schema(), &key.attribute);
-            let mut own = shown.attributes.iter();
+            let mut own = ldap_entry.attributes.iter();
             let own = own.find(|attribute| attribute.atype.eq_ignore_ascii_case(name))?;
             let texts = own.vals.iter().map(|value| sortable(name, value));
             texts.min()
@@ -288,9 +288,9 @@ mod tests {
             &[Some("lima"), None, Some(""), Some(&long)],
         ] {
             let cursor = cursor(texts, 7);
-            assert_eq!(LdapSortCursor::of_cookie(&cursor.cookie()), Some(cursor));
+            assert_eq!(LdapSortCursor::from_cookie(&cursor.cookie()), Some(cursor));
         }
-        assert_eq!(LdapSortCursor::of_cookie(&[7; 15]), None);
-        assert_eq!(LdapSortCursor::of_cookie(&[7; 18]), None);
+        assert_eq!(LdapSortCursor::from_cookie(&[7; 15]), None);
+        assert_eq!(LdapSortCursor::from_cookie(&[7; 18]), None);
     }
 }

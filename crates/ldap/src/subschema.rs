@@ -42,10 +42,10 @@ pub(super) fn is_known(name: &str) -> bool {
 /// 4512, 4.2).
 pub(super) fn schema(
     schema: &Schema,
-    wanted: &AttributeSelection,
+    selection: &AttributeSelection,
     now: Time,
 ) -> LdapSearchResultEntry {
-    let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), wanted);
+    let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), selection);
     entry.user("objectClass", || ["top", "subentry", "subschema"]);
     entry.user("cn", || ["Subschema"]);
     // The directory does not store when an attribute was last added. Reporting the current time

@@ -79,7 +79,7 @@ impl OrgUnit {
 
     /// Name of the attribute in the first component of the DNs in an organizational unit, such as
     /// `uid` for people.
-    pub(super) fn named_by(self) -> &'static str {
+    pub(super) fn naming_attribute(self) -> &'static str {
         match self {
             Self::People | Self::Services => "uid",
             Self::Groups => "cn",
@@ -120,7 +120,7 @@ impl LdapTreeLayout {
         let unit = OrgUnit::for_kind(kind);
         let name = EscapedDnValue(name).text();
         [
-            unit.named_by(),
+            unit.naming_attribute(),
             "=",
             &name,
             ",ou=",
@@ -164,10 +164,12 @@ impl LdapTreeLayout {
         };
         match above {
             [] => DnTarget::Unit(unit),
-            [part] if part.attribute == unit.named_by() => match selector(unit, &part.value) {
-                Some(selector) => DnTarget::Object(unit, selector),
-                None => nowhere(self.unit(unit)),
-            },
+            [part] if part.attribute == unit.naming_attribute() => {
+                match selector(unit, &part.value) {
+                    Some(selector) => DnTarget::Object(unit, selector),
+                    None => nowhere(self.unit(unit)),
+                }
+            }
             _ => nowhere(self.unit(unit)),
         }
     }

@@ -186,7 +186,7 @@ pub(super) struct AttributePath {
     /// the schema.
     pub(super) attribute: String,
     /// Condition in the brackets of a SCIM path, which selects entries of a list.
-    pub(super) which: Option<Box<Condition>>,
+    pub(super) condition: Option<Box<Condition>>,
     pub(super) sub: Option<String>,
 }
 
@@ -217,7 +217,7 @@ impl AttributePath {
         Self {
             schema: schema.map(str::to_owned),
             attribute: attribute.to_owned(),
-            which: None,
+            condition: None,
             sub,
         }
     }
@@ -237,7 +237,7 @@ impl AttributePath {
 
 /// Attribute that the path in a SCIM request selects.
 #[derive(Debug)]
-pub(super) enum SelectedScimAttribute<'s> {
+pub(super) enum SelectedAttribute<'s> {
     Id,
     /// Common SCIM attribute `schemas`, which is read-only.
     Schemas,
@@ -263,7 +263,7 @@ pub(super) enum SelectedScimAttribute<'s> {
     NotStored,
 }
 
-impl<'s> SelectedScimAttribute<'s> {
+impl<'s> SelectedAttribute<'s> {
     /// Resolves a SCIM attribute path. `None` if the attribute is unknown.
     pub(super) fn resolve(
         schema: &'s Schema,
@@ -352,15 +352,15 @@ mod tests {
                     "{path} twice"
                 );
                 for text in [path.clone(), path.to_uppercase()] {
-                    let found = match SelectedScimAttribute::resolve(
+                    let found = match SelectedAttribute::resolve(
                         schema,
                         resource_type,
                         &AttributePath::plain(&text),
                     ) {
                         Some(
-                            SelectedScimAttribute::Row(row)
-                            | SelectedScimAttribute::Active(row)
-                            | SelectedScimAttribute::ExternalId(row),
+                            SelectedAttribute::Row(row)
+                            | SelectedAttribute::Active(row)
+                            | SelectedAttribute::ExternalId(row),
                         ) => row,
                         other => panic!("{text}: {other:?}"),
                     };

@@ -24,7 +24,7 @@ use super::{
     errors::ScimError,
     filter,
     members::ScimMemberChanges,
-    resource::{names_version, type_of},
+    resource::{has_version, type_of},
 };
 
 /// Number of attempts at a SCIM change if other changes of the same resource intervene. Each failed
@@ -130,7 +130,7 @@ impl ScimRequest {
         let changes = changes.with_hold(&client, None);
         let members = &changes.members.add;
         let new = CreateRequest {
-            members: selectors(&reader, members, UnknownScimMemberPolicy::Rejected).await?,
+            members: selectors(&reader, members, UnknownMembers::Rejected).await?,
             password: match changes.password {
                 PasswordChange::Set(password) => Some(password),
                 PasswordChange::Keep | PasswordChange::Remove | PasswordChange::SetVerifier(_) => {
@@ -166,7 +166,7 @@ impl ScimRequest {
         };
         let created = &created.value.object;
         let response = self
-            .shown(StatusCode::CREATED, resource_type, &reader, created)
+            .respond(StatusCode::CREATED, resource_type, &reader, created)
             .await?;
         Ok(with_warnings(response, created, &left_out))
     }
@@ -237,7 +237,7 @@ impl ScimRequest {
             };
             let may_omit_body = resource_type == ScimResourceType::Group
                 && matches!(change, UpdateBody::Operations(_))
-                && !self.parameters.wanted(resource_type).names_some();
+                && !self.parameters.selection(resource_type).lists_attributes();
             let is_too_large = may_omit_body && {
                 let (_, has_more) = reader.members_page(&id, None, RESPONSE_MEMBERS_MAX).await?;
                 has_more
@@ -245,7 +245,7 @@ impl ScimRequest {
             let response = if is_too_large {
                 super::empty()
             } else {
-                self.shown(StatusCode::OK, resource_type, &reader, &object)
+                self.respond(StatusCode::OK, resource_type, &reader, &object)
                     .await?
             };
             let mut response = with_warnings(response, &object, &left_out);
@@ -375,7 +375,7 @@ pub(super) fn find_resource(
 /// Checks the `If-Match` header of a SCIM request. Fails if the object has another version.
 fn check_if_match(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError> {
     match headers.get(header::IF_MATCH) {
-        Some(tags) if !names_version(tags.to_str().unwrap_or_default(), object.version) => {
+        Some(tags) if !has_version(tags.to_str().unwrap_or_default(), object.version) => {
             Err(ScimError::version_mismatch())
         }
         _ => Ok(()),
@@ -388,16 +388,16 @@ async fn members(
     group: &DirectoryObject,
     changes: &ScimMemberChanges,
 ) -> Result<Option<GroupMemberEdits>, ScimError> {
-    if changes.are_kept() {
+    if changes.is_empty() {
         return Ok(None);
     }
     let mut add = changes.add.clone();
     let remove = if changes.replace {
         members_not_listed(reader, &group.id, &mut add).await?
     } else {
-        selectors(reader, &changes.remove, UnknownScimMemberPolicy::Ignored).await?
+        selectors(reader, &changes.remove, UnknownMembers::Ignored).await?
     };
-    let add = selectors(reader, &add, UnknownScimMemberPolicy::Rejected).await?;
+    let add = selectors(reader, &add, UnknownMembers::Rejected).await?;
     let is_same = add.is_empty() && remove.is_empty();
     Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
 }
@@ -432,7 +432,7 @@ async fn members_not_listed(
 
 /// Whether a SCIM member id that belongs to no user or group is an error or is ignored.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum UnknownScimMemberPolicy {
+enum UnknownMembers {
     Rejected,
     Ignored,
 }
@@ -442,7 +442,7 @@ enum UnknownScimMemberPolicy {
 async fn selectors(
     reader: &Reader,
     ids: &BTreeSet<ObjectId>,
-    missing: UnknownScimMemberPolicy,
+    missing: UnknownMembers,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
     let mut selectors = Vec::with_capacity(ids.len());
     for (index, id) in ids.iter().enumerate() {
@@ -455,7 +455,7 @@ async fn selectors(
                 found = Some(selector);
             }
         }
-        if found.is_none() && missing == UnknownScimMemberPolicy::Rejected {
+        if found.is_none() && missing == UnknownMembers::Rejected {
             let why = format!("members: there is no user or group {id}");
             return Err(ScimError::invalid_value(why));
         }

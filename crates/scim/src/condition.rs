@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 
 use super::{
     attribute_paths::{
-        AttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute, VALUE,
+        AttributePath, ScimAttributePath, ScimResourceType, SelectedAttribute, VALUE,
     },
     entry::text,
     errors::ScimError,
@@ -47,7 +47,7 @@ impl ScimFilterConverter<'_> {
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
-        let target = SelectedScimAttribute::resolve(self.schema, self.resource_type, path);
+        let target = SelectedAttribute::resolve(self.schema, self.resource_type, path);
         let target = target.ok_or_else(|| {
             let name = &path.attribute;
             ScimError::invalid_filter(format!("{}s have no {name:?}", self.resource_type.name()))
@@ -66,15 +66,15 @@ impl ScimFilterConverter<'_> {
         };
         let unsupported = || Err(self.unsupported(path));
         match target {
-            SelectedScimAttribute::Row(row) | SelectedScimAttribute::AlternativeOf(row) => {
+            SelectedAttribute::Row(row) | SelectedAttribute::AlternativeOf(row) => {
                 self.row(row, path, comparison)
             }
-            SelectedScimAttribute::Several(rows) => match comparison {
+            SelectedAttribute::Several(rows) => match comparison {
                 None => Ok(SearchFilter::Or(rows.into_iter().map(present).collect())),
                 Some(_) => unsupported(),
             },
-            SelectedScimAttribute::NotStored => Ok(match_none()),
-            SelectedScimAttribute::Id => match comparison {
+            SelectedAttribute::NotStored => Ok(match_none()),
+            SelectedAttribute::Id => match comparison {
                 None => Ok(everything()),
                 Some((CompareOp::Equal, value)) => {
                     let id = text(value).parse::<ObjectId>();
@@ -82,7 +82,7 @@ impl ScimFilterConverter<'_> {
                 }
                 Some(_) => unsupported(),
             },
-            SelectedScimAttribute::Schemas => match comparison {
+            SelectedAttribute::Schemas => match comparison {
                 None => Ok(everything()),
                 Some((CompareOp::Equal, value)) => {
                     let schema = text(value);
@@ -99,8 +99,8 @@ impl ScimFilterConverter<'_> {
                 }
                 Some(_) => unsupported(),
             },
-            SelectedScimAttribute::Meta => self.meta(path, comparison),
-            SelectedScimAttribute::Active(row) => {
+            SelectedAttribute::Meta => self.meta(path, comparison),
+            SelectedAttribute::Active(row) => {
                 let disabled =
                     SearchFilter::equal(row.number, AttributeValue::Text("true".to_owned()));
                 match comparison {
@@ -115,13 +115,13 @@ impl ScimFilterConverter<'_> {
                     Some(_) => unsupported(),
                 }
             }
-            SelectedScimAttribute::ExternalId(row) => {
+            SelectedAttribute::ExternalId(row) => {
                 let prefix = format!("{}:", self.client);
-                let Some((by, value)) = comparison else {
+                let Some((op, value)) = comparison else {
                     return Ok(substring_filter(row, &prefix, "", ""));
                 };
                 let value = text(value);
-                Ok(match by {
+                Ok(match op {
                     CompareOp::Equal => {
                         SearchFilter::equal(row.number, AttributeValue::Text(prefix + &value))
                     }
@@ -135,10 +135,10 @@ impl ScimFilterConverter<'_> {
                     | CompareOp::LessOrEqual => return unsupported(),
                 })
             }
-            SelectedScimAttribute::Members | SelectedScimAttribute::Groups => {
+            SelectedAttribute::Members | SelectedAttribute::Groups => {
                 self.membership(path, comparison)
             }
-            SelectedScimAttribute::Password => unsupported(),
+            SelectedAttribute::Password => unsupported(),
         }
     }
 
@@ -157,9 +157,9 @@ impl ScimFilterConverter<'_> {
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         let typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
-        let in_brackets = match &path.which {
+        let in_brackets = match &path.condition {
             None => None,
-            Some(which) => Some(self.bracket_filter(row, which)?),
+            Some(condition) => Some(self.bracket_filter(row, condition)?),
         };
         let comparison = match comparison {
             // The directory does not store the type of a SCIM list entry, such as `work` in
@@ -175,11 +175,11 @@ impl ScimFilterConverter<'_> {
             }
             _ if typed && path.is_sub("primary") => present(row),
             None => present(row),
-            Some((by, value)) => match path.sub.as_deref() {
+            Some((op, value)) => match path.sub.as_deref() {
                 Some(sub) if !sub.eq_ignore_ascii_case(VALUE) && !has_sub_attribute(row, sub) => {
                     return Err(self.unsupported(path));
                 }
-                _ => compare(row, by, value),
+                _ => compare(row, op, value),
             },
         };
         Ok(match in_brackets {
@@ -216,9 +216,9 @@ impl ScimFilterConverter<'_> {
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
-        let (comparison, by_value) = match (path.which.as_deref(), comparison) {
-            (Some(Condition::Compared { path, by, value }), None) => (
-                Some((*by, value)),
+        let (comparison, by_value) = match (path.condition.as_deref(), comparison) {
+            (Some(Condition::Compared { path, op, value }), None) => (
+                Some((*op, value)),
                 path.attribute.eq_ignore_ascii_case(VALUE),
             ),
             (Some(_), None) => return Err(self.unsupported(path)),
@@ -250,11 +250,11 @@ impl ScimFilterConverter<'_> {
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
-        let Some((by, value)) = comparison else {
+        let Some((op, value)) = comparison else {
             return Ok(everything());
         };
         let value = text(value);
-        if path.is_sub("resourceType") && by == CompareOp::Equal {
+        if path.is_sub("resourceType") && op == CompareOp::Equal {
             let is_own = value.eq_ignore_ascii_case(self.resource_type.name());
             return Ok(if is_own { everything() } else { match_none() });
         }
@@ -269,7 +269,7 @@ impl ScimFilterConverter<'_> {
         })?;
         let first = Time(0);
         let last = Time(u64::MAX);
-        Ok(match by {
+        Ok(match op {
             CompareOp::Equal => times(time..=time),
             CompareOp::GreaterOrEqual => times(time..=last),
             CompareOp::Greater => times(Time(time.0.saturating_add(1))..=last),
@@ -301,7 +301,7 @@ fn convert(
         }
         Condition::Not(condition) => not(convert(condition, term)?),
         Condition::Present(path) => term(path, None)?,
-        Condition::Compared { path, by, value } => term(path, Some((*by, value)))?,
+        Condition::Compared { path, op, value } => term(path, Some((*op, value)))?,
     })
 }
 
@@ -312,18 +312,18 @@ fn has_sub_attribute(row: &SchemaAttribute, sub: &str) -> bool {
     own.is_some_and(|(_, own)| own.eq_ignore_ascii_case(sub)) || sub == "formatted"
 }
 
-fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
-    let given = text(value);
+fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
+    let operand = text(value);
     let parsed = row
         .syntax
-        .parse(&given)
-        .or_else(|error| error.unless_searched(&given));
+        .parse(&operand)
+        .or_else(|error| error.unless_searched(&operand));
     // The SCIM operators `gt` and `lt` accept a bound that is not itself a valid value of the
     // attribute.
     let bound = || match (&parsed, row.syntax) {
         (Ok(value), _) => Some(value.clone()),
-        (Err(_), AttributeSyntax::PosixNumber) => given.parse().ok().map(AttributeValue::Number),
-        (Err(_), _) => Some(AttributeValue::Text(given.clone())),
+        (Err(_), AttributeSyntax::PosixNumber) => operand.parse().ok().map(AttributeValue::Number),
+        (Err(_), _) => Some(AttributeValue::Text(operand.clone())),
     };
     let between = |from, to| SearchFilter::Between {
         attribute: row.number,
@@ -334,15 +334,15 @@ fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
         Some(value) => SearchFilter::And(vec![range, not(SearchFilter::equal(row.number, value))]),
         None => match_none(),
     };
-    match by {
+    match op {
         CompareOp::Equal => match &parsed {
             Ok(value) => SearchFilter::equal(row.number, value.clone()),
             Err(_) => match_none(),
         },
         CompareOp::NotEqual => not(compare(row, CompareOp::Equal, value)),
-        CompareOp::StartsWith => substring_filter(row, &given, "", ""),
-        CompareOp::Contains => substring_filter(row, "", &given, ""),
-        CompareOp::EndsWith => substring_filter(row, "", "", &given),
+        CompareOp::StartsWith => substring_filter(row, &operand, "", ""),
+        CompareOp::Contains => substring_filter(row, "", &operand, ""),
+        CompareOp::EndsWith => substring_filter(row, "", "", &operand),
         CompareOp::GreaterOrEqual => between(bound(), None),
         CompareOp::LessOrEqual => between(None, bound()),
         CompareOp::Greater => exclusive(between(bound(), None)),

@@ -15,9 +15,9 @@ use zeroize::Zeroizing;
 use super::{
     active::is_read_only,
     attribute_paths::{
-        AttributePath, ScimAttributePath, ScimResourceType, SelectedScimAttribute, VALUE,
+        AttributePath, ScimAttributePath, ScimResourceType, SelectedAttribute, VALUE,
     },
-    entry::{ListEntry, as_list, is_kept, is_primary, names_type, text},
+    entry::{ListEntry, as_list, is_primary, is_stored, tests_type, text},
     errors::ScimError,
     filter::{self, Condition},
     members::ScimMemberChanges,
@@ -75,9 +75,9 @@ impl ScimDraftChanges {
             if let Some([value]) = edit.map(|edit| edit.action.values())
                 && reader.resolve_reference(value)?.is_none()
             {
-                let place = ScimAttributePath::for_attribute(row, resource_type);
+                let scim_path = ScimAttributePath::for_attribute(row, resource_type);
                 self.left_out
-                    .push(format!("{place}: no account has that username or id"));
+                    .push(format!("{scim_path}: no account has that username or id"));
                 self.edits.retain(|edit| edit.attribute != row.number);
             }
         }
@@ -129,8 +129,8 @@ impl<'a> ScimResourceDraft<'a> {
         };
         match self.resource_type.rows(self.schema).find(is_missing) {
             Some(row) => {
-                let place = ScimAttributePath::for_attribute(row, self.resource_type);
-                Err(ScimError::invalid_value(format!("{place} is missing")))
+                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                Err(ScimError::invalid_value(format!("{scim_path} is missing")))
             }
             None => Ok(()),
         }
@@ -147,8 +147,7 @@ impl<'a> ScimResourceDraft<'a> {
         is_explicit: bool,
     ) -> Result<(), ScimError> {
         let value = value.filter(|value| !value.is_null());
-        let Some(target) = SelectedScimAttribute::resolve(self.schema, self.resource_type, path)
-        else {
+        let Some(target) = SelectedAttribute::resolve(self.schema, self.resource_type, path) else {
             if !is_explicit {
                 return Ok(());
             }
@@ -166,15 +165,15 @@ impl<'a> ScimResourceDraft<'a> {
             Err(ScimError::mutability(why))
         };
         match target {
-            SelectedScimAttribute::NotStored => Ok(()),
-            SelectedScimAttribute::Id
-            | SelectedScimAttribute::Schemas
-            | SelectedScimAttribute::Meta
-            | SelectedScimAttribute::Groups => read_only(),
-            SelectedScimAttribute::Row(row) if is_read_only(row) => read_only(),
-            SelectedScimAttribute::Members => self.members.change(action, path, value),
-            SelectedScimAttribute::Password => self.password(action, value),
-            SelectedScimAttribute::Active(row) => {
+            SelectedAttribute::NotStored => Ok(()),
+            SelectedAttribute::Id
+            | SelectedAttribute::Schemas
+            | SelectedAttribute::Meta
+            | SelectedAttribute::Groups => read_only(),
+            SelectedAttribute::Row(row) if is_read_only(row) => read_only(),
+            SelectedAttribute::Members => self.members.change(action, path, value),
+            SelectedAttribute::Password => self.password(action, value),
+            SelectedAttribute::Active(row) => {
                 let value = match (action, value) {
                     (PatchKind::Remove, _) | (_, None) => Vec::new(),
                     (_, Some(value)) => self.disabled(row, value)?,
@@ -182,13 +181,13 @@ impl<'a> ScimResourceDraft<'a> {
                 self.values.insert(row.number, value);
                 Ok(())
             }
-            SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
-            SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
-            SelectedScimAttribute::AlternativeOf(row) if self.is_unset_or_derived(row) => {
+            SelectedAttribute::ExternalId(row) => self.external_id(action, row, value),
+            SelectedAttribute::Row(row) => self.row(action, row, path, value),
+            SelectedAttribute::AlternativeOf(row) if self.is_unset_or_derived(row) => {
                 self.row(action, row, &AttributePath::plain(row.scim), value)
             }
-            SelectedScimAttribute::AlternativeOf(_) => Ok(()),
-            SelectedScimAttribute::Several(rows) => match (action, value) {
+            SelectedAttribute::AlternativeOf(_) => Ok(()),
+            SelectedAttribute::Several(rows) => match (action, value) {
                 (PatchKind::Remove, _) | (_, None) => {
                     for row in rows.into_iter().filter(|row| !is_read_only(row)) {
                         self.clear(action, row)?;
@@ -196,7 +195,7 @@ impl<'a> ScimResourceDraft<'a> {
                     Ok(())
                 }
                 (_, Some(Json::Object(parts))) => parts.iter().try_for_each(|(name, value)| {
-                    self.apply(action, &part_of(path, name), Some(value), false)
+                    self.apply(action, &sub_path(path, name), Some(value), false)
                 }),
                 (_, Some(_)) => Err(ScimError::invalid_value(format!(
                     "{} has sub-attributes: send an object",
@@ -273,8 +272,8 @@ impl<'a> ScimResourceDraft<'a> {
     ) -> Result<Option<AttributeValue>, ScimError> {
         match self.parse(row, text) {
             Err(error) if row.is_descriptive() => {
-                let place = ScimAttributePath::for_attribute(row, self.resource_type);
-                self.left_out.push(format!("{place}: {error}"));
+                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                self.left_out.push(format!("{scim_path}: {error}"));
                 Ok(None)
             }
             Ok(_) | Err(_) => self.parse_value(row, text).map(Some),
@@ -302,15 +301,15 @@ impl<'a> ScimResourceDraft<'a> {
 
     fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
         self.parse(row, text).map_err(|error| {
-            let place = ScimAttributePath::for_attribute(row, self.resource_type);
-            ScimError::invalid_value(format!("{place}: {error}"))
+            let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+            ScimError::invalid_value(format!("{scim_path}: {error}"))
         })
     }
 
     fn clear(&mut self, action: PatchKind, row: &SchemaAttribute) -> Result<(), ScimError> {
         if is_required(row) {
-            let place = ScimAttributePath::for_attribute(row, self.resource_type);
-            let why = format!("{place} is required: it can be replaced, but not removed");
+            let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+            let why = format!("{scim_path} is required: it can be replaced, but not removed");
             return Err(match action {
                 PatchKind::Remove => ScimError::mutability(why),
                 PatchKind::Add | PatchKind::Replace => ScimError::invalid_value(why),
@@ -380,20 +379,20 @@ impl<'a> ScimResourceDraft<'a> {
         if row.syntax == AttributeSyntax::Reference && path.sub.is_some() && !path.is_sub(VALUE) {
             return Ok(());
         }
-        let given = match as_list(value) {
+        let requested = match as_list(value) {
             [] => None,
             [value] => Some(value),
             _ => {
-                let place = ScimAttributePath::for_attribute(row, self.resource_type);
-                let why = format!("{place} is single-valued");
+                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                let why = format!("{scim_path} is single-valued");
                 return Err(ScimError::invalid_value(why));
             }
         };
-        let given = given.map(text).filter(|text| !text.trim().is_empty());
-        match (action, given) {
+        let requested = requested.map(text).filter(|text| !text.trim().is_empty());
+        match (action, requested) {
             (PatchKind::Remove, _) | (_, None) => self.clear(action, row),
-            (_, Some(given)) => {
-                let value = self.parse_lenient(row, &given)?;
+            (_, Some(requested)) => {
+                let value = self.parse_lenient(row, &requested)?;
                 self.values
                     .extend(value.map(|value| (row.number, vec![value])));
                 Ok(())
@@ -412,27 +411,28 @@ impl<'a> ScimResourceDraft<'a> {
         let left_out_before = self.left_out.len();
         let count_before = current.len();
         let key = |value: &AttributeValue| row.syntax.key(value);
-        if let Some(which) = &path.which {
-            self.entries(action, row, path, which, value, &mut current)?;
+        if let Some(condition) = &path.condition {
+            self.entries(action, row, path, condition, value, &mut current)?;
         } else {
-            let given = self.parse_list(row, value)?;
+            let requested = self.parse_list(row, value)?;
             // The limit on the number of attribute values is checked first, because each value is
             // then compared with all others.
-            if given.len() > row.values_max || current.len() > row.values_max {
-                let place = ScimAttributePath::for_attribute(row, self.resource_type);
-                let why = format!("{place} can have at most {} values", row.values_max);
+            if requested.len() > row.values_max || current.len() > row.values_max {
+                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                let why = format!("{scim_path} can have at most {} values", row.values_max);
                 return Err(ScimError::invalid_value(why));
             }
             match (action, value) {
                 (PatchKind::Remove, None) | (PatchKind::Replace, _) => current.clear(),
                 (PatchKind::Remove, Some(_)) => {
-                    current
-                        .retain(|value| !given.iter().any(|(other, _)| key(other) == key(value)));
+                    current.retain(|value| {
+                        !requested.iter().any(|(other, _)| key(other) == key(value))
+                    });
                 }
                 (PatchKind::Add, _) => {}
             }
             if action != PatchKind::Remove {
-                for (value, is_first) in given {
+                for (value, is_first) in requested {
                     let existing = current.iter().position(|other| key(other) == key(&value));
                     match (existing, is_first) {
                         (Some(at), true) => current[..=at].rotate_right(1),
@@ -447,7 +447,7 @@ impl<'a> ScimResourceDraft<'a> {
         // values replace the whole list or the values are SSH keys.
         let keeps_old = self.left_out.len() > left_out_before
             && current.len() < count_before
-            && (current.is_empty() || path.which.is_some())
+            && (current.is_empty() || path.condition.is_some())
             && row.syntax != AttributeSyntax::SshKey;
         if !keeps_old {
             self.values.insert(row.number, current);
@@ -466,7 +466,7 @@ impl<'a> ScimResourceDraft<'a> {
         let mut values = Vec::new();
         for entry in as_list(value) {
             let text = text(entry);
-            if (!is_typed || is_kept(entry))
+            if (!is_typed || is_stored(entry))
                 && !text.trim().is_empty()
                 && let Some(value) = self.parse_lenient(row, &text)?
             {
@@ -483,7 +483,7 @@ impl<'a> ScimResourceDraft<'a> {
         action: PatchKind,
         row: &SchemaAttribute,
         path: &AttributePath,
-        which: &Condition,
+        condition: &Condition,
         value: Option<&Json>,
         current: &mut Vec<AttributeValue>,
     ) -> Result<(), ScimError> {
@@ -493,7 +493,7 @@ impl<'a> ScimResourceDraft<'a> {
                 value: &value,
                 is_first,
             };
-            entry.matches(which)
+            entry.matches(condition)
         };
         let selected: Vec<_> = (0..current.len())
             .filter(|&at| is_selected(&current[at], at == 0))
@@ -517,10 +517,10 @@ impl<'a> ScimResourceDraft<'a> {
         if let (Some(new), None) = (&new, selected.first()) {
             if is_selected(new, current.is_empty()) {
                 current.push(new.clone());
-            } else if !names_type(which) {
-                let place = ScimAttributePath::for_attribute(row, self.resource_type);
+            } else if !tests_type(condition) {
+                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
                 return Err(ScimError::no_target(format!(
-                    "no entry of {place} matches the path"
+                    "no entry of {scim_path} matches the path"
                 )));
             }
             // The condition in the SCIM path asks for an entry type that the directory does not
@@ -561,7 +561,7 @@ pub(super) fn is_required(row: &SchemaAttribute) -> bool {
 }
 
 /// Creates the path of a SCIM sub-attribute, such as `name.givenName`.
-fn part_of(path: &AttributePath, name: &str) -> AttributePath {
+fn sub_path(path: &AttributePath, name: &str) -> AttributePath {
     let mut part = AttributePath::plain(name);
     if part.schema.is_none() {
         part.schema.clone_from(&path.schema);

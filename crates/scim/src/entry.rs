@@ -44,7 +44,7 @@ pub(super) fn part<'j>(parts: &'j serde_json::Map<String, Json>, name: &str) -> 
 
 /// Converts an attribute value to JSON for SCIM. `base` is the URL of the SCIM service, for
 /// references to users.
-pub(super) fn shown(row: &SchemaAttribute, value: &AttributeValue, base: &str) -> Json {
+pub(super) fn to_json(row: &SchemaAttribute, value: &AttributeValue, base: &str) -> Json {
     match (row.syntax, value) {
         (_, AttributeValue::Number(number)) => Json::from(*number),
         (AttributeSyntax::Flag, AttributeValue::Text(text)) => Json::from(is_true(text)),
@@ -72,7 +72,7 @@ impl ListEntry<'_> {
         }
     }
 
-    pub(super) fn shown(&self) -> Json {
+    pub(super) fn to_json(&self) -> Json {
         let mut entry = json!({VALUE: self.value, "type": self.kind()});
         if self.is_first {
             entry["primary"] = true.into();
@@ -87,12 +87,12 @@ impl ListEntry<'_> {
             Condition::Or(any) => any.iter().any(|condition| self.matches(condition)),
             Condition::Not(condition) => !self.matches(condition),
             Condition::Present(path) => self.sub_attribute(&path.attribute).is_some(),
-            Condition::Compared { path, by, value } => {
+            Condition::Compared { path, op, value } => {
                 let Some(actual) = self.sub_attribute(&path.attribute) else {
-                    return *by == CompareOp::NotEqual;
+                    return *op == CompareOp::NotEqual;
                 };
                 let (actual, value) = (actual.to_lowercase(), text(value).to_lowercase());
-                match by {
+                match op {
                     CompareOp::Equal => actual == value,
                     CompareOp::NotEqual => actual != value,
                     CompareOp::Contains => actual.contains(&value),
@@ -120,7 +120,7 @@ impl ListEntry<'_> {
 /// Whether the directory stores an entry of a SCIM list such as `emails`. Entries of other types
 /// than `work` and `other`, such as private addresses, are ignored unless they are marked as
 /// primary.
-pub(super) fn is_kept(entry: &Json) -> bool {
+pub(super) fn is_stored(entry: &Json) -> bool {
     let Json::Object(parts) = entry else {
         return true;
     };
@@ -140,10 +140,10 @@ pub(super) fn is_primary(entry: &Json) -> bool {
 }
 
 /// Whether a condition concerns the type of list entries, as in `emails[type eq "work"]`.
-pub(super) fn names_type(condition: &Condition) -> bool {
+pub(super) fn tests_type(condition: &Condition) -> bool {
     match condition {
-        Condition::And(all) | Condition::Or(all) => all.iter().any(names_type),
-        Condition::Not(condition) => names_type(condition),
+        Condition::And(all) | Condition::Or(all) => all.iter().any(tests_type),
+        Condition::Not(condition) => tests_type(condition),
         Condition::Present(path) | Condition::Compared { path, .. } => {
             path.attribute.eq_ignore_ascii_case("type")
         }

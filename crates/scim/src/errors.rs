@@ -120,7 +120,7 @@ impl ScimError {
         Self::retry_later(StatusCode::TOO_MANY_REQUESTS, RETRY_AFTER_DEFAULT, why)
     }
 
-    pub(super) fn too_late(deadline: Duration) -> Self {
+    pub(super) fn timed_out(deadline: Duration) -> Self {
         let why = format!(
             "no response within {} s; the change may still be applied, so check the resource \
              before you retry",

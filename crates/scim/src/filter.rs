@@ -15,7 +15,7 @@ pub(super) enum Condition {
     Present(AttributePath),
     Compared {
         path: AttributePath,
-        by: CompareOp,
+        op: CompareOp,
         value: Json,
     },
 }
@@ -143,16 +143,16 @@ impl<'t> ScimFilterParser<'t> {
         if self.word("pr") {
             return Ok(Condition::Present(path));
         }
-        let Some((_, by)) = CompareOp::ALL.into_iter().find(|(word, _)| self.word(word)) else {
+        let Some((_, op)) = CompareOp::ALL.into_iter().find(|(word, _)| self.word(word)) else {
             // A SCIM path with a condition in brackets, such as `emails[type eq "work"]`, needs no
             // comparison: it matches if such a value exists.
-            return match path.which {
+            return match path.condition {
                 Some(_) => Ok(Condition::Present(path)),
                 None => Err(self.unexpected("eq, ne, co, sw, ew, gt, ge, lt, le or pr")),
             };
         };
         let value = self.value()?;
-        Ok(Condition::Compared { path, by, value })
+        Ok(Condition::Compared { path, op, value })
     }
 
     fn path(&mut self, depth: usize) -> Result<AttributePath, ScimError> {
@@ -164,7 +164,7 @@ impl<'t> ScimFilterParser<'t> {
         let mut path = AttributePath::plain(name);
         if self.rest().starts_with('[') {
             self.at += 1;
-            path.which = Some(Box::new(self.disjunction(depth + 1)?));
+            path.condition = Some(Box::new(self.disjunction(depth + 1)?));
             if !self.consume_char(']') {
                 return Err(self.unexpected("`]`, `and` or `or`"));
             }
@@ -278,7 +278,7 @@ mod tests {
     fn equal(path: AttributePath, value: Json) -> Condition {
         Condition::Compared {
             path,
-            by: CompareOp::Equal,
+            op: CompareOp::Equal,
             value,
         }
     }
@@ -287,7 +287,7 @@ mod tests {
     fn filters_of_identity_providers_are_parsed() {
         let kind = equal(AttributePath::plain("type"), json!("work"));
         let email = AttributePath {
-            which: Some(Box::new(kind)),
+            condition: Some(Box::new(kind)),
             sub: Some("value".to_owned()),
             ..AttributePath::plain("emails")
         };

@@ -14,7 +14,7 @@ use super::{
     condition::ScimFilterConverter,
     draft::{PatchKind, ScimResourceDraft},
     filter::filter,
-    query::{ScimSearchParameters, part_of},
+    query::{ScimSearchParameters, requested_page},
 };
 
 /// Fuzz check for SCIM: parses a request and applies it to the draft of a resource. All resulting
@@ -28,21 +28,24 @@ pub fn check(data: &[u8]) {
     };
     let resource_type = ScimResourceType::ALL[usize::from(kind & 1)];
     if kind & 2 == 0 {
-        searched(resource_type, text);
+        check_search(resource_type, text);
     } else if let Ok(Json::Object(body)) = serde_json::from_str(text) {
         let change = match kind & 4 {
             0 => UpdateBody::operations(body),
             _ => Ok(UpdateBody::Whole(body)),
         };
         if let Ok(change) = change {
-            changed(resource_type, &change);
+            check_change(resource_type, &change);
         }
     }
 }
 
-fn searched(resource_type: ScimResourceType, text: &str) {
-    let parameters = ScimSearchParameters::of_address(text);
-    drop((parameters.wanted(resource_type), part_of(&parameters)));
+fn check_search(resource_type: ScimResourceType, text: &str) {
+    let parameters = ScimSearchParameters::from_query(text);
+    drop((
+        parameters.selection(resource_type),
+        requested_page(&parameters),
+    ));
     let conditions = ScimFilterConverter {
         schema: Schema::builtin(),
         resource_type,
@@ -57,7 +60,7 @@ fn searched(resource_type: ScimResourceType, text: &str) {
     }
 }
 
-fn changed(resource_type: ScimResourceType, change: &UpdateBody) {
+fn check_change(resource_type: ScimResourceType, change: &UpdateBody) {
     let schema = Schema::builtin();
     let before = existing(resource_type);
     for before in [None, Some(&before)] {

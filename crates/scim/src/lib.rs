@@ -55,7 +55,7 @@ use self::{
     change::{UpdateBody, find_resource},
     errors::{ScimError, code},
     query::ScimSearchParameters,
-    resource::{ScimResourceBuilder, names_etag},
+    resource::{ScimResourceBuilder, has_etag},
     search::search,
 };
 
@@ -176,25 +176,25 @@ struct ScimRequest {
 /// Handles a SCIM request: applies the time limit and the connection's limits, and records metrics
 /// and a trace.
 async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
-    let steps = steps(&request);
+    let segments = segments(&request);
     let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
         frontend: &frontend,
-        method: metrics::MethodLabel::named(request_name(request.method(), &steps)),
+        method: metrics::MethodLabel::named(request_name(request.method(), &segments)),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
         deadline: RESPONSE_TIMEOUT,
     };
     let answer = async {
-        let served = dispatch(&frontend, remote.as_ref(), &steps, request).await;
-        served.unwrap_or_else(ScimError::into_response)
+        let result = dispatch(&frontend, remote.as_ref(), &segments, request).await;
+        result.unwrap_or_else(ScimError::into_response)
     };
     let on_envelope_error = |why| match why {
         EnvelopeError::Refused => ScimError::too_many_requests().into_response(),
         EnvelopeError::Overloaded(refusal) => {
             ScimError::from(ServiceError::from(refusal)).into_response()
         }
-        EnvelopeError::TimedOut => ScimError::too_late(RESPONSE_TIMEOUT).into_response(),
+        EnvelopeError::TimedOut => ScimError::timed_out(RESPONSE_TIMEOUT).into_response(),
     };
     let code = |response: &Response| code(response.status());
     let (response, permit) = envelope.run(answer, on_envelope_error, code).await;
@@ -202,12 +202,12 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
 }
 
 /// Segments of a SCIM request's path after `/scim/v2`, percent-decoded.
-fn steps(request: &Request) -> Vec<String> {
+fn segments(request: &Request) -> Vec<String> {
     let path = request.uri().path();
     let path = path.strip_prefix(PATH).unwrap_or_default();
-    let steps = path.split('/').filter(|step| !step.is_empty());
-    steps
-        .map(|step| percent_decode_str(step).decode_utf8_lossy().into_owned())
+    let segments = path.split('/').filter(|segment| !segment.is_empty());
+    segments
+        .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned())
         .collect()
 }
 
@@ -252,7 +252,7 @@ async fn dispatch(
     // host would enlarge the response.
     let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
     let base = host.map_or(PATH.to_owned(), |host| format!("https://{host}{PATH}"));
-    let parameters = ScimSearchParameters::of_address(parts.uri.query().unwrap_or_default());
+    let parameters = ScimSearchParameters::from_query(parts.uri.query().unwrap_or_default());
     // The router removes the body from the response to HEAD.
     let method = match parts.method {
         Method::HEAD => "GET",
@@ -387,13 +387,13 @@ impl ScimRequest {
             resource_type,
             base: &self.base,
             client: &self.client(&reader)?,
-            wanted: &parameters.wanted(resource_type),
+            selection: &parameters.selection(resource_type),
         };
         // The SCIM search awaits this memory reservation only after it has checked its parameters,
         // and only if it will hold many ids.
         let room = self.remote.room(&self.frontend.long_answers);
         let found = search(&builder, parameters, room).await?;
-        let page = async { Ok(with_body(StatusCode::OK, found.shown(&builder).await?)) };
+        let page = async { Ok(with_body(StatusCode::OK, found.into_body(&builder).await?)) };
         Ok(self.long_response(page).await)
     }
 
@@ -405,12 +405,12 @@ impl ScimRequest {
         let reader = self.reading(ReadConsistency::Leased).await?;
         let object = find_resource(&reader, resource_type, id)?;
         let mut response = self
-            .shown(StatusCode::OK, resource_type, &reader, &object)
+            .respond(StatusCode::OK, resource_type, &reader, &object)
             .await?;
         let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
         if let Some(if_none_match) = self.headers.get(header::IF_NONE_MATCH)
             && let Some(etag) = response.headers().get(header::ETAG)
-            && names_etag(&text(if_none_match), &text(etag))
+            && has_etag(&text(if_none_match), &text(etag))
         {
             *response.status_mut() = StatusCode::NOT_MODIFIED;
             *response.body_mut() = Body::empty();
@@ -419,7 +419,7 @@ impl ScimRequest {
     }
 
     /// Creates the HTTP response with a SCIM resource.
-    async fn shown(
+    async fn respond(
         &self,
         status: StatusCode,
         resource_type: ScimResourceType,
@@ -432,7 +432,7 @@ impl ScimRequest {
                 resource_type,
                 base: &self.base,
                 client: &self.client(reader)?,
-                wanted: &self.parameters.wanted(resource_type),
+                selection: &self.parameters.selection(resource_type),
             };
             let resource = builder.resource(object)?;
             let mut body = ScimBodyWriter::new(reader, &self.base);

@@ -23,7 +23,7 @@ pub(super) struct ScimMemberChanges {
 }
 
 impl ScimMemberChanges {
-    pub(super) fn are_kept(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         !self.replace && self.add.is_empty() && self.remove.is_empty()
     }
 
@@ -39,18 +39,18 @@ impl ScimMemberChanges {
         if path.sub.is_some() && !path.is_sub(VALUE) {
             return Ok(());
         }
-        if action == PatchKind::Replace && path.which.is_some() {
+        if action == PatchKind::Replace && path.condition.is_some() {
             let why = "a single member cannot be replaced: remove it and add the new one";
             return Err(ScimError::invalid_path(why.to_owned()));
         }
-        let mut given_ids: Vec<_> = as_list(value).iter().map(text).collect();
-        if let Some(which) = &path.which {
-            given_ids = ids(which).ok_or_else(|| {
+        let mut requested_ids: Vec<_> = as_list(value).iter().map(text).collect();
+        if let Some(condition) = &path.condition {
+            requested_ids = ids(condition).ok_or_else(|| {
                 ScimError::invalid_path("use members[value eq \"…\"] with an id".to_owned())
             })?;
         }
         let mut members = BTreeSet::new();
-        for id in &given_ids {
+        for id in &requested_ids {
             match id.parse::<ObjectId>() {
                 Ok(id) => {
                     members.insert(id);
@@ -63,7 +63,7 @@ impl ScimMemberChanges {
                 }
             }
         }
-        let removes_all = path.which.is_none() && value.is_none();
+        let removes_all = path.condition.is_none() && value.is_none();
         match action {
             PatchKind::Add => {
                 for member in &members {
@@ -101,7 +101,7 @@ fn ids(condition: &Condition) -> Option<Vec<String>> {
         }
         Condition::Compared {
             path,
-            by: CompareOp::Equal,
+            op: CompareOp::Equal,
             value,
         } if path.attribute.eq_ignore_ascii_case(VALUE) => Some(vec![text(value)]),
         Condition::Compared { .. }

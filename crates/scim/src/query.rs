@@ -19,7 +19,7 @@ pub(super) struct ScimSearchParameters(Vec<(String, String)>);
 
 impl ScimSearchParameters {
     /// Parses the SCIM search parameters in the query string of a URL.
-    pub(super) fn of_address(query: &str) -> Self {
+    pub(super) fn from_query(query: &str) -> Self {
         let parameters = form_urlencoded::parse(query.as_bytes());
         Self(parameters.into_owned().collect())
     }
@@ -45,7 +45,7 @@ impl ScimSearchParameters {
         found.map(|(_, value)| value.as_str())
     }
 
-    pub(super) fn wanted(&self, resource_type: ScimResourceType) -> ScimAttributeSelection {
+    pub(super) fn selection(&self, resource_type: ScimResourceType) -> ScimAttributeSelection {
         let list = |name| self.get(name).unwrap_or_default();
         ScimAttributeSelection::new(
             resource_type,
@@ -77,7 +77,7 @@ pub(super) enum ScimPageStart {
 
 /// Returns the start of the requested page of SCIM search results, and the maximum number of
 /// resources on it.
-pub(super) fn part_of(
+pub(super) fn requested_page(
     parameters: &ScimSearchParameters,
 ) -> Result<(ScimPageStart, usize), ScimError> {
     // Search parameters below their minimum count as the minimum (RFC 7644, 3.4.2.4).
@@ -88,7 +88,7 @@ pub(super) fn part_of(
         .min(COUNT_MAX);
     let start = parameters.number("startIndex")?;
     let start = start.map_or(1, |start| at_least(start, 1));
-    let part = match parameters.get("cursor") {
+    let page_start = match parameters.get("cursor") {
         None => ScimPageStart::Index(start),
         Some("") => ScimPageStart::Cursor(None),
         Some(cursor) => ScimPageStart::Cursor(Some(cursor.parse().map_err(|_| {
@@ -97,5 +97,5 @@ pub(super) fn part_of(
             ScimError::invalid_cursor(why)
         })?)),
     };
-    Ok((part, count))
+    Ok((page_start, count))
 }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::{
     attribute_paths::{ScimAttributePath, ScimResourceType, VALUE},
-    entry::{ListEntry, shown},
+    entry::{ListEntry, to_json},
     wanted::ScimAttributeSelection,
 };
 
@@ -36,7 +36,7 @@ pub(super) struct ScimResourceBuilder<'a> {
     /// Name under which the external ids of this SCIM client are stored. The client does not see
     /// the external ids of other clients.
     pub(super) client: &'a str,
-    pub(super) wanted: &'a ScimAttributeSelection,
+    pub(super) selection: &'a ScimAttributeSelection,
 }
 
 impl ScimResourceBuilder<'_> {
@@ -64,14 +64,14 @@ impl ScimResourceBuilder<'_> {
         if self.resource_type == ScimResourceType::User {
             attributes.insert("groups".to_owned(), groups.into());
         }
-        self.wanted.trim(&mut attributes);
+        self.selection.trim(&mut attributes);
         let has = |schema: &&str| {
             *schema == self.resource_type.core() || attributes.contains_key(*schema)
         };
         let schemas: Vec<_> = self.resource_type.schemas().filter(has).collect();
         attributes.insert("schemas".to_owned(), schemas.into());
         let has_members =
-            self.resource_type == ScimResourceType::Group && self.wanted.has("members");
+            self.resource_type == ScimResourceType::Group && self.selection.has("members");
         Ok(ScimResource {
             attributes,
             members_of: has_members.then_some(object.id),
@@ -84,7 +84,7 @@ impl ScimResourceBuilder<'_> {
     fn add_stored_attributes(&self, object: &DirectoryObject, attributes: &mut Map<String, Json>) {
         for row in self.resource_type.rows(self.reader.schema()) {
             let values = object.values(row.number);
-            let place = ScimAttributePath::for_attribute(row, self.resource_type);
+            let path = ScimAttributePath::for_attribute(row, self.resource_type);
             let value = match row.scim {
                 "active" => self
                     .reader
@@ -99,31 +99,31 @@ impl ScimResourceBuilder<'_> {
                     values.iter().find_map(own)
                 }
                 _ if values.is_empty() => None,
-                _ if place.is_typed(row) => {
+                _ if path.is_typed(row) => {
                     let entries = values.iter().enumerate().filter_map(|(index, value)| {
                         let entry = ListEntry {
                             value: value.as_text()?,
                             is_first: index == 0,
                         };
-                        Some(entry.shown())
+                        Some(entry.to_json())
                     });
                     Some(entries.collect())
                 }
                 _ if row.values_max > 1 => {
-                    let values = values.iter().map(|value| shown(row, value, self.base));
+                    let values = values.iter().map(|value| to_json(row, value, self.base));
                     Some(values.collect())
                 }
-                _ => values.first().map(|value| shown(row, value, self.base)),
+                _ => values.first().map(|value| to_json(row, value, self.base)),
             };
             let Some(value) = value else {
                 continue;
             };
-            let parts = match (place.schema == self.resource_type.core(), place.sub) {
+            let parts = match (path.schema == self.resource_type.core(), path.sub) {
                 (true, None) => &mut *attributes,
-                (true, Some(_)) => object_at(attributes, place.attribute),
-                (false, _) => object_at(attributes, place.schema),
+                (true, Some(_)) => object_at(attributes, path.attribute),
+                (false, _) => object_at(attributes, path.schema),
             };
-            parts.insert(place.sub.unwrap_or(place.attribute).to_owned(), value);
+            parts.insert(path.sub.unwrap_or(path.attribute).to_owned(), value);
         }
     }
 
@@ -131,7 +131,7 @@ impl ScimResourceBuilder<'_> {
     /// nested groups.
     fn groups(&self, user: &DirectoryObject) -> Result<Vec<Json>, ServiceError> {
         let groups = self.reader.memberships(&user.id)?.into_iter();
-        let shown = groups.map(|group| {
+        let entries = groups.map(|group| {
             json!({
                 VALUE: group.id.to_string(),
                 "$ref": ScimResourceType::Group.location(self.base, &group.id),
@@ -139,7 +139,7 @@ impl ScimResourceBuilder<'_> {
                 "type": if group.is_direct { "direct" } else { "indirect" },
             })
         });
-        Ok(shown.collect())
+        Ok(entries.collect())
     }
 }
 
@@ -164,14 +164,14 @@ fn etag(version: Revision, groups: &[Json]) -> String {
     if groups.is_empty() {
         return format!("W/\"{}\"", version.etag());
     }
-    let shown: String = groups.iter().map(Json::to_string).collect();
-    let sum = crc32fast::hash(shown.as_bytes());
+    let entries: String = groups.iter().map(Json::to_string).collect();
+    let sum = crc32fast::hash(entries.as_bytes());
     format!("W/\"{}.{sum:08x}\"", version.etag())
 }
 
 /// Whether an `If-Match` header contains the version of an object. The checksum of the user's
 /// groups in the ETag is ignored.
-pub(super) fn names_version(condition: &str, version: Revision) -> bool {
+pub(super) fn has_version(condition: &str, version: Revision) -> bool {
     tags(condition).any(|tag| {
         let own = tag.split('.').next().unwrap_or_default();
         tag == "*" || own == version.etag()
@@ -179,7 +179,7 @@ pub(super) fn names_version(condition: &str, version: Revision) -> bool {
 }
 
 /// Whether an `If-None-Match` header contains the ETag `etag`.
-pub(super) fn names_etag(condition: &str, etag: &str) -> bool {
+pub(super) fn has_etag(condition: &str, etag: &str) -> bool {
     let own = tags(etag).next();
     tags(condition).any(|tag| tag == "*" || Some(tag) == own)
 }

@@ -6,12 +6,12 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    attribute_paths::{AttributePath, SelectedScimAttribute},
+    attribute_paths::{AttributePath, SelectedAttribute},
     body::ScimBodyWriter,
     condition::ScimFilterConverter,
     errors::ScimError,
     filter::filter,
-    query::{ScimPageStart, ScimSearchParameters, part_of},
+    query::{ScimPageStart, ScimSearchParameters, requested_page},
     resource::ScimResourceBuilder,
 };
 
@@ -70,15 +70,15 @@ pub(super) async fn search(
     };
     let condition = parameters.get("filter").map(filter).transpose()?;
     let condition = conditions.of_type(condition.as_ref())?;
-    let (part, count) = part_of(parameters)?;
-    let sorted = sorted_by(builder, parameters)?;
-    let after = match part {
+    let (page_start, count) = requested_page(parameters)?;
+    let order = sort_order(builder, parameters)?;
+    let after = match page_start {
         ScimPageStart::Index(_) => None,
         ScimPageStart::Cursor(after) => after,
     };
     let mut search = reader.search(condition, after).await?;
     let mut reservation = None;
-    if sorted.is_some() || search.is_long() {
+    if order.is_some() || search.is_long() {
         // The search is dropped while it waits for a memory reservation, so that it holds no
         // memory.
         let filter = search.into_filter();
@@ -86,7 +86,7 @@ pub(super) async fn search(
         search = reader.search(filter, after).await?;
     }
     let mut found = ScimSearchResult::default();
-    match (part, sorted) {
+    match (page_start, order) {
         (ScimPageStart::Cursor(_), Some(_)) => {
             let why = "a search with a cursor cannot be sorted: omit sortBy";
             return Err(ScimError::invalid_value(why));
@@ -121,8 +121,8 @@ pub(super) async fn search(
                 all.reverse();
             }
             (found.total, found.start) = (Some(all.len()), Some(start));
-            let part = all.into_iter().skip(start - 1).take(count);
-            found.ids = part.map(|key| key.id).collect();
+            let page = all.into_iter().skip(start - 1).take(count);
+            found.ids = page.map(|key| key.id).collect();
         }
     }
     drop(reservation);
@@ -131,7 +131,10 @@ pub(super) async fn search(
 
 impl ScimSearchResult {
     /// Creates the SCIM list response with the resources that the search found.
-    pub(super) async fn shown(self, builder: &ScimResourceBuilder<'_>) -> Result<Body, ScimError> {
+    pub(super) async fn into_body(
+        self,
+        builder: &ScimResourceBuilder<'_>,
+    ) -> Result<Body, ScimError> {
         let mut resources = Vec::with_capacity(self.ids.len());
         let mut last_yield = Instant::now();
         for id in self.ids {
@@ -156,30 +159,30 @@ impl ScimSearchResult {
 
 /// Returns the sort criterion of a SCIM search, and whether the order is descending. `None` without
 /// the parameter `sortBy`: the results are then in the order of their creation.
-fn sorted_by<'s>(
+fn sort_order<'s>(
     builder: &ScimResourceBuilder<'s>,
     parameters: &ScimSearchParameters,
 ) -> Result<Option<(ScimSortCriterion<'s>, bool)>, ScimError> {
-    let Some(by) = parameters.get("sortBy").filter(|by| !by.is_empty()) else {
+    let Some(sort_by) = parameters.get("sortBy").filter(|name| !name.is_empty()) else {
         return Ok(None);
     };
-    let path = AttributePath::plain(by);
+    let path = AttributePath::plain(sort_by);
     let schema = builder.reader.schema();
-    let criterion = match SelectedScimAttribute::resolve(schema, builder.resource_type, &path) {
+    let criterion = match SelectedAttribute::resolve(schema, builder.resource_type, &path) {
         Some(
-            SelectedScimAttribute::Row(row)
-            | SelectedScimAttribute::AlternativeOf(row)
-            | SelectedScimAttribute::Active(row)
-            | SelectedScimAttribute::ExternalId(row),
+            SelectedAttribute::Row(row)
+            | SelectedAttribute::AlternativeOf(row)
+            | SelectedAttribute::Active(row)
+            | SelectedAttribute::ExternalId(row),
         ) => ScimSortCriterion::Row(row),
-        Some(SelectedScimAttribute::Id) => ScimSortCriterion::Age,
-        Some(SelectedScimAttribute::Meta) if path.is_sub("created") => ScimSortCriterion::Age,
-        Some(SelectedScimAttribute::Meta) if path.is_sub("lastModified") => {
+        Some(SelectedAttribute::Id) => ScimSortCriterion::Age,
+        Some(SelectedAttribute::Meta) if path.is_sub("created") => ScimSortCriterion::Age,
+        Some(SelectedAttribute::Meta) if path.is_sub("lastModified") => {
             ScimSortCriterion::LastChange
         }
         Some(_) | None => {
             let name = builder.resource_type.name();
-            let why = format!("{name}s cannot be sorted by {by:?}");
+            let why = format!("{name}s cannot be sorted by {sort_by:?}");
             return Err(ScimError::invalid_path(why));
         }
     };

@@ -26,7 +26,7 @@ impl ScimAttributeSelection {
                 .map(str::trim)
                 .filter(|name| !name.is_empty());
             names
-                .map(|name| steps(resource_type, AttributePath::plain(name)))
+                .map(|name| json_keys(resource_type, AttributePath::plain(name)))
                 .collect()
         };
         Self {
@@ -37,7 +37,7 @@ impl ScimAttributeSelection {
 
     /// Whether the SCIM response contains this core attribute or any part of it.
     pub(super) fn has(&self, attribute: &str) -> bool {
-        let starts_with_attribute = |steps: &Vec<String>| steps[0].eq_ignore_ascii_case(attribute);
+        let starts_with_attribute = |keys: &Vec<String>| keys[0].eq_ignore_ascii_case(attribute);
         if self.only.is_empty() {
             !self
                 .without
@@ -49,7 +49,7 @@ impl ScimAttributeSelection {
     }
 
     /// Whether the SCIM client listed the attributes that the response should contain.
-    pub(super) fn names_some(&self) -> bool {
+    pub(super) fn lists_attributes(&self) -> bool {
         !self.only.is_empty()
     }
 
@@ -70,20 +70,20 @@ impl ScimAttributeSelection {
 
 /// Converts a SCIM attribute path to the JSON keys that lead to the attribute. A schema extension
 /// is a JSON object under the name of its schema.
-fn steps(resource_type: ScimResourceType, path: AttributePath) -> Vec<String> {
+fn json_keys(resource_type: ScimResourceType, path: AttributePath) -> Vec<String> {
     let schema = path
         .schema
         .filter(|schema| !schema.eq_ignore_ascii_case(resource_type.core()));
     let attribute = Some(path.attribute).filter(|attribute| !attribute.is_empty());
-    let mut steps: Vec<_> = schema
+    let mut keys: Vec<_> = schema
         .into_iter()
         .chain(attribute)
         .chain(path.sub)
         .collect();
-    if steps.is_empty() {
-        steps.push(String::new());
+    if keys.is_empty() {
+        keys.push(String::new());
     }
-    steps
+    keys
 }
 
 fn slices(all: &[Vec<String>]) -> Vec<&[String]> {
