@@ -117,20 +117,20 @@ impl Attempt<'_> {
     /// Returns the account at the CA. Creates it, or brings it up to date, if necessary.
     async fn account(&mut self) -> Result<Account, Failure> {
         let builder = Account::builder_with_http(Box::new(self.transport.clone()));
-        let AcmeSettings {
-            directory, email, ..
-        } = self.settings.clone();
-        let contact = format!("mailto:{email}");
-        let contacts: Vec<_> = (!email.is_empty())
-            .then_some(contact.as_str())
-            .into_iter()
-            .collect();
+        let settings = self.settings.clone();
+        let contact = format!("mailto:{}", settings.email);
+        let mut contacts = Vec::new();
+        if !settings.email.is_empty() {
+            contacts.push(contact.as_str());
+        }
         let stored = self.acme.account.clone();
         let stored = stored.and_then(|stored| Some((self.keys.open(&stored.key)?, stored)));
         let (account, key) = if let Some((key, stored)) = stored {
             let pkcs8 = PrivatePkcs8KeyDer::from(key.as_slice());
-            let mut account = builder.from_parts(stored.url, pkcs8, directory).await?;
-            if stored.email != email {
+            let mut account = builder
+                .from_parts(stored.url, pkcs8, settings.directory)
+                .await?;
+            if stored.email != settings.email {
                 account.update_contacts(&contacts).await?;
             }
             if stored.secret == self.keys.secret() {
@@ -139,10 +139,8 @@ impl Attempt<'_> {
                 // Rotate the key: with a stolen old key, an attacker could use the account's cached
                 // authorizations.
                 let credentials = account.update_key().await.map_err(Failure::of_account)?;
-                (
-                    account,
-                    self.keys.wrap(credentials.private_key().secret_pkcs8_der()),
-                )
+                let key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
+                (account, key)
             }
         } else {
             let request = NewAccount {
@@ -150,21 +148,18 @@ impl Attempt<'_> {
                 terms_of_service_agreed: true,
                 only_return_existing: false,
             };
-            let binding = self.keys.open(&self.settings.eab_key);
-            let binding =
-                binding.map(|key| ExternalAccountKey::new(self.settings.eab_id.clone(), &key));
+            let binding = self.keys.open(&settings.eab_key);
+            let binding = binding.map(|key| ExternalAccountKey::new(settings.eab_id, &key));
             let (account, credentials) = builder
-                .create(&request, directory, binding.as_ref())
+                .create(&request, settings.directory, binding.as_ref())
                 .await?;
-            (
-                account,
-                self.keys.wrap(credentials.private_key().secret_pkcs8_der()),
-            )
+            let key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
+            (account, key)
         };
         let stored = AcmeAccount {
             url: account.id().to_owned(),
             key,
-            email,
+            email: settings.email,
             secret: self.keys.secret(),
         };
         self.store(|acme| acme.account = Some(stored.clone()))
@@ -179,15 +174,13 @@ impl Attempt<'_> {
         }
         let identifiers = [Identifier::Dns(self.keys.host().to_owned())];
         let mut request = NewOrder::new(&identifiers);
-        if !self.settings.profile.is_empty() {
+        let profile = &self.settings.profile;
+        if !profile.is_empty() {
             // A CA without profiles would silently ignore it.
-            if !account
-                .profiles()
-                .any(|offered| offered.name == self.settings.profile)
-            {
-                return Err(Failure::NoProfile(self.settings.profile.clone()));
+            if !account.profiles().any(|offered| offered.name == *profile) {
+                return Err(Failure::NoProfile(profile.clone()));
             }
-            request = request.profile(&self.settings.profile);
+            request = request.profile(profile);
         }
         let order = account.new_order(&request).await?;
         let stored = AcmeOrder {
@@ -280,14 +273,12 @@ impl Attempt<'_> {
     /// Stores a step. Fails if this server no longer leads, or an admin has changed the settings.
     async fn store(&mut self, step: impl Fn(&mut Acme)) -> Result<(), Failure> {
         let is_same = |acme: &Acme| acme.settings == self.settings;
-        let stored = self
-            .service
-            .certificates()
-            .update(IfNotLeader::Refuse, |all| {
-                if let Some(acme) = all.acme.as_mut().filter(|acme| is_same(acme)) {
-                    step(acme);
-                }
-            });
+        let certificates = self.service.certificates();
+        let stored = certificates.update(IfNotLeader::Refuse, |all| {
+            if let Some(acme) = all.acme.as_mut().filter(|acme| is_same(acme)) {
+                step(acme);
+            }
+        });
         let stored = stored.await.ok().and_then(|all| all.acme);
         self.acme = stored.filter(is_same).ok_or(Failure::Superseded)?;
         Ok(())

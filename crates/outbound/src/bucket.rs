@@ -186,11 +186,8 @@ impl Client {
         let mut listing = Vec::new();
         let mut token = None::<String>;
         loop {
-            let mut query: Vec<_> = token
-                .as_deref()
-                .map(|token| ("continuation-token", token))
-                .into_iter()
-                .collect();
+            let mut query = Vec::new();
+            query.extend(token.as_deref().map(|token| ("continuation-token", token)));
             query.extend([
                 ("encoding-type", "url"),
                 ("list-type", "2"),
@@ -229,11 +226,9 @@ impl Client {
     /// Reads up to [`RANGE_BYTES`] of an object.
     pub async fn range(&self, name: &str, offset: u64) -> Result<Vec<u8>, Error> {
         let key = self.key(name);
+        let last = offset + RANGE_BYTES as u64 - 1;
         let call = Call {
-            range: Some(format!(
-                "bytes={offset}-{}",
-                offset + RANGE_BYTES as u64 - 1
-            )),
+            range: Some(format!("bytes={offset}-{last}")),
             ..Call::new(Method::Get, &key)
         };
         Ok(self.send(call).await?.body?)
@@ -326,13 +321,8 @@ impl Client {
         if matches!(call.method, Method::Post | Method::Put) {
             head = head.header(header::CONTENT_LENGTH, call.body.len());
         }
-        let response = error_for_status(
-            self.session
-                .lock()
-                .await
-                .send(head, call.body.clone())
-                .await?,
-        )?;
+        let body = call.body.clone();
+        let response = error_for_status(self.session.lock().await.send(head, body).await?)?;
         let body = response.body?;
         // The completion of an upload can fail with status 200.
         let reply = (call.method == Method::Post).then(|| String::from_utf8_lossy(&body));
@@ -358,7 +348,8 @@ impl Client {
         }
         let renewed = role::assume(role, self.bucket.region(), &self.http).await;
         let current = renewed.or_else(|error| valid_at(now).ok_or(error))?;
-        Ok(cached.insert(current).0.clone())
+        let (credentials, _) = cached.insert(current);
+        Ok(credentials.clone())
     }
 }
 
@@ -448,10 +439,9 @@ fn error_for_status(response: Answer) -> Result<Answer, Error> {
     if response.status.is_success() {
         return Ok(response);
     }
-    Err(error_from_response(
-        response.status,
-        &text(response).unwrap_or_default(),
-    ))
+    let status = response.status;
+    let body = text(response).unwrap_or_default();
+    Err(error_from_response(status, &body))
 }
 
 fn text(response: Answer) -> Result<String, Error> {

@@ -28,10 +28,7 @@ use lettre::{
 use quorid_api::pem::PemError;
 use quorid_directory::{LoginPageAppearance, Time};
 use quorid_languages::Language;
-use quorid_runtime::{
-    http_client::Client,
-    seams::{Clock, RandomByteSource},
-};
+use quorid_runtime::seams::{Clock, RandomByteSource};
 use quorid_service::{DirectoryService, SsoAvailability};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -53,9 +50,6 @@ pub const PAUSES: [Duration; 3] = [
     Duration::from_secs(10),
     Duration::from_secs(60),
 ];
-
-/// Maximum number of emails that are sent at the same time.
-const CONCURRENT_EMAILS_MAX: usize = 16;
 
 /// Reason why an email could not be sent.
 #[derive(Debug, thiserror::Error)]
@@ -162,29 +156,6 @@ pub struct EmailClient {
 }
 
 impl EmailClient {
-    /// Creates a client for the SMTP server. Reads the file of CAs, but does not
-    /// connect yet. `http` fetches the tokens for a login by XOAUTH2.
-    fn new(
-        settings: EmailSettings,
-        secret: &str,
-        http: Client,
-        clock: Arc<dyn Clock>,
-        entropy: Arc<dyn RandomByteSource>,
-    ) -> Result<Self, EmailError> {
-        let from = Mailbox::new(
-            settings.from.name.clone(),
-            with_ascii_domain(&settings.from.email)?,
-        );
-        Ok(Self {
-            transport: Transport::new(&settings, secret, from.email.domain(), http)?,
-            from,
-            settings,
-            slots: Semaphore::new(CONCURRENT_EMAILS_MAX),
-            clock,
-            entropy,
-        })
-    }
-
     /// Returns the language of emails to an account with this `locale`.
     #[must_use]
     pub fn language(&self, locale: &str) -> Language {

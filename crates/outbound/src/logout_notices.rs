@@ -27,6 +27,8 @@ use tokio::{
 };
 use tracing::{info, warn};
 
+use crate::backoff;
+
 /// Interval at which the leader checks for new back-channel logouts to send to apps.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Usual time-out for an app's response to a back-channel logout.
@@ -173,7 +175,7 @@ impl BackchannelLogoutSender {
             }
         }
         if has_failed {
-            sleep(LONGEST_PAUSE.min(FIRST_PAUSE * 2_u32.pow(progress.failures.min(8)))).await;
+            sleep(backoff(FIRST_PAUSE, progress.failures + 1, LONGEST_PAUSE)).await;
         }
         progress.failures = if has_failed { progress.failures + 1 } else { 0 };
         progress
@@ -197,7 +199,8 @@ impl BackchannelLogoutSender {
             let sent = self.send(&signed, timeout).await;
             Some((signed, sent))
         });
-        let (mut done, mut failure) = (Vec::new(), None);
+        let mut done = Vec::new();
+        let mut failure = None;
         for (notice, sent) in join_all(sending).await.into_iter().flatten() {
             match sent {
                 Ok(()) => {
@@ -255,7 +258,8 @@ async fn next_rounds(
 }
 
 fn warn_undelivered(notice: &SignedBackchannelLogout, error: &Error, given_up: usize) {
-    let (app, address) = (&notice.client_id, &notice.address);
+    let app = &notice.client_id;
+    let address = &notice.address;
     let next = if given_up == 0 {
         "trying again"
     } else {

@@ -123,15 +123,11 @@ impl Load {
             self.burst_started_at.get_or_insert_with(Instant::now);
         }
         if self.started_at.elapsed() >= POLL_INTERVAL {
-            let burst_started_at = if is_burst {
-                self.burst_started_at
-            } else {
-                None
-            };
-            *self = Self {
-                burst_started_at,
-                ..Self::new()
-            };
+            if !is_burst {
+                self.burst_started_at = None;
+            }
+            self.started_at = Instant::now();
+            self.changes = 0;
         }
         self.burst_started_at
             .is_some_and(|started_at| started_at.elapsed() < BURST_MAX)
@@ -193,9 +189,10 @@ impl Dispatcher {
         for (revision, record) in urgent {
             let record = Arc::new(record);
             news.last_urgent = revision;
-            term.tasks
-                .values()
-                .for_each(|task| drop(task.urgent.try_send(Arc::clone(&record))));
+            for task in term.tasks.values() {
+                // If the queue is full, the change is delivered in its turn.
+                drop(task.urgent.try_send(Arc::clone(&record)));
+            }
         }
         term.news
             .send_if_modified(|known| std::mem::replace(known, news) != news);

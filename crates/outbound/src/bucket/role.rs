@@ -3,9 +3,9 @@
 use std::env;
 
 use bytes::Bytes;
-use http::{Request, header};
+use http::{Request, header, request::Builder};
 use quorid_directory::{BucketRole, Time};
-use quorid_runtime::http_client::Client;
+use quorid_runtime::http_client::{Client, Session};
 use rusty_s3::Credentials;
 use serde::Deserialize;
 
@@ -42,10 +42,8 @@ pub(super) async fn assume(
             issued.secret_access_key,
             issued.token,
         );
-        Ok((
-            credentials,
-            Time(expires.as_millisecond().max(0).cast_unsigned()),
-        ))
+        let expires = Time(expires.as_millisecond().max(0).cast_unsigned());
+        Ok((credentials, expires))
     });
     parsed.map_err(|error| Error::Role(role.as_str(), Box::new(error)))
 }
@@ -67,18 +65,11 @@ async fn from_instance(http: &Client) -> Result<Issued, Error> {
     let request = Request::put(format!("{endpoint}/latest/api/token"))
         .header(header::CONTENT_LENGTH, 0)
         .header("x-aws-ec2-metadata-token-ttl-seconds", 300);
-    let token = text(error_for_status(
-        session.send(request, Bytes::new()).await?,
-    )?)?;
-    let get = |name: &str| {
-        Request::get(format!(
-            "{endpoint}/latest/meta-data/iam/security-credentials/{name}"
-        ))
-        .header(METADATA_TOKEN, token.trim())
-    };
-    let name = text(error_for_status(
-        session.send(get(""), Bytes::new()).await?,
-    )?)?;
+    let token = fetch_text(&mut session, request, Bytes::new()).await?;
+    let roles = format!("{endpoint}/latest/meta-data/iam/security-credentials/");
+    let get =
+        |name: &str| Request::get(format!("{roles}{name}")).header(METADATA_TOKEN, token.trim());
+    let name = fetch_text(&mut session, get(""), Bytes::new()).await?;
     let issued = error_for_status(session.send(get(name.trim()), Bytes::new()).await?)?;
     serde_json::from_slice(&issued.body?).map_err(|_| Error::Foreign)
 }
@@ -93,14 +84,12 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<Issued, Error>
     let token =
         token.map_err(|error| Error::Environment(format!("cannot read {file}: {error}")))?;
     let session_name = variable("AWS_ROLE_SESSION_NAME");
+    let session_name = session_name.as_deref().unwrap_or("quorid");
     let form = form_urlencoded::Serializer::new(String::new())
         .append_pair("Action", "AssumeRoleWithWebIdentity")
         .append_pair("Version", "2011-06-15")
         .append_pair("RoleArn", &role)
-        .append_pair(
-            "RoleSessionName",
-            session_name.as_deref().unwrap_or("quorid"),
-        )
+        .append_pair("RoleSessionName", session_name)
         .append_pair("WebIdentityToken", token.trim())
         .finish();
     let endpoint = match variable("AWS_ENDPOINT_URL_STS") {
@@ -117,9 +106,7 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<Issued, Error>
     };
     let request =
         Request::post(endpoint).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
-    let response = text(error_for_status(
-        http.session().send(request, form.into()).await?,
-    )?)?;
+    let response = fetch_text(&mut http.session(), request, form.into()).await?;
     let document = roxmltree::Document::parse(&response).map_err(|_| Error::Foreign)?;
     let field = |name| {
         child_text(document.root(), name)
@@ -132,6 +119,10 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<Issued, Error>
         token: field("SessionToken")?,
         expiration: field("Expiration")?,
     })
+}
+
+async fn fetch_text(session: &mut Session, head: Builder, body: Bytes) -> Result<String, Error> {
+    text(error_for_status(session.send(head, body).await?)?)
 }
 
 fn variable(name: &str) -> Option<String> {

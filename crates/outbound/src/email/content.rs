@@ -79,6 +79,12 @@ impl Email {
         self
     }
 
+    /// Adds a row with a time to the table of details.
+    pub(super) fn time_fact(self, label: &'static str, value: Time) -> Self {
+        let value = time(self.language, value);
+        self.fact(label, &value)
+    }
+
     /// Sets the only button.
     #[must_use]
     pub fn button(mut self, label: &'static str, url: &str) -> Self {

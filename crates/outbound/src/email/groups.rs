@@ -19,7 +19,7 @@ use quorid_service::{
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
-use super::{Email, Mailer, invitations::LinkFormat, time};
+use super::{Email, Mailer, invitations::LinkFormat};
 
 /// Interval at which the leader looks at the queue.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -175,27 +175,19 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
     match &queued.topic {
         Topic::Asked { shown, duration_ms } => {
             let duration = duration_ms.map_or_else(no_expiry, |ms| language.duration(ms));
-            new_email(
-                "owners-asked-subject",
-                "owners-asked-lead",
-                &[("user", requester(shown))],
-            )
-            .fact(language.text("owners-asked-by"), &shown.login_name)
-            .fact(language.text("owners-asked-duration"), &duration)
-            .fact(
-                language.text("owners-asked-deadline"),
-                &time(language, shown.request.expires()),
-            )
-            .button(language.text("owners-asked-button"), link)
+            let user = [("user", requester(shown))];
+            let deadline = shown.request.expires();
+            new_email("owners-asked-subject", "owners-asked-lead", &user)
+                .fact(language.text("owners-asked-by"), &shown.login_name)
+                .fact(language.text("owners-asked-duration"), &duration)
+                .time_fact(language.text("owners-asked-deadline"), deadline)
+                .button(language.text("owners-asked-button"), link)
         }
         Topic::Approved { end } => {
             let email = new_email("owners-approved-subject", "owners-approved-lead", &[])
                 .button(language.text("owners-answered-button"), link);
             match end {
-                Some(end) => email.fact(
-                    language.text("owners-approved-expiry"),
-                    &time(language, *end),
-                ),
+                Some(end) => email.time_fact(language.text("owners-approved-expiry"), *end),
                 None => email,
             }
         }
@@ -204,10 +196,7 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
         Topic::Review { count, first_end } => {
             new_email("owners-review-subject", "owners-review-email-lead", &[])
                 .fact(language.text("owners-review-count"), &count.to_string())
-                .fact(
-                    language.text("owners-review-first"),
-                    &time(language, *first_end),
-                )
+                .time_fact(language.text("owners-review-first"), *first_end)
                 .button(language.text("owners-review-button"), link)
         }
     }

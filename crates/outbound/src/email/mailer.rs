@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use lettre::message::Mailbox;
 use parking_lot::Mutex;
 use quorid_directory::SiteEmail;
 use quorid_languages::Language;
@@ -11,8 +12,12 @@ use quorid_runtime::{
     seams::{Clock, RandomByteSource},
 };
 use quorid_service::DirectoryService;
+use tokio::sync::Semaphore;
 
-use super::{EmailClient, EmailError, EmailSettings};
+use super::{EmailClient, EmailError, EmailSettings, smtp::Transport, with_ascii_domain};
+
+/// Maximum number of emails that are sent at the same time.
+const CONCURRENT_EMAILS_MAX: usize = 16;
 
 /// Source of this server's email client.
 pub struct Mailer {
@@ -72,18 +77,20 @@ impl Mailer {
         shared.as_ref().map(|(_, client)| Arc::clone(client))
     }
 
-    /// Creates a client for any settings.
+    /// Creates a client for any settings. Reads the file of CAs, but does not connect yet.
     pub fn client_for(
         &self,
         settings: EmailSettings,
         secret: &str,
     ) -> Result<EmailClient, EmailError> {
-        EmailClient::new(
+        let address = with_ascii_domain(&settings.from.email)?;
+        Ok(EmailClient {
+            transport: Transport::new(&settings, secret, address.domain(), self.http.clone())?,
+            from: Mailbox::new(settings.from.name.clone(), address),
             settings,
-            secret,
-            self.http.clone(),
-            Arc::clone(&self.clock),
-            Arc::clone(&self.entropy),
-        )
+            slots: Semaphore::new(CONCURRENT_EMAILS_MAX),
+            clock: Arc::clone(&self.clock),
+            entropy: Arc::clone(&self.entropy),
+        })
     }
 }

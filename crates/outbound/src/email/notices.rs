@@ -19,7 +19,7 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::{Brand, Email, EmailClient, Mailer, PAUSES, invitations::LinkFormat, time};
+use super::{Brand, Email, EmailClient, Mailer, PAUSES, invitations::LinkFormat};
 
 /// Interval at which the history is polled.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -41,7 +41,8 @@ pub async fn run(
     mut seen: Revision,
 ) {
     let mut sending = JoinSet::new();
-    let (mut counts, mut window_start) = (HashMap::new(), Instant::now());
+    let mut counts = HashMap::new();
+    let mut window_start = Instant::now();
     while let Some(strong_service) = service.upgrade() {
         let Some(email_client) = mailer.client(&strong_service) else {
             seen = seen.max(strong_service.revision());
@@ -59,7 +60,8 @@ pub async fn run(
         seen = next;
         for notice in notices {
             if window_start.elapsed() >= WINDOW {
-                (counts, window_start) = (HashMap::new(), Instant::now());
+                counts = HashMap::new();
+                window_start = Instant::now();
             }
             let count = counts
                 .entry((notice.recipient.address.clone(), notice.change))
@@ -77,12 +79,8 @@ pub async fn run(
             let Some((brand, login_url)) = brand.zip(url("login")) else {
                 return;
             };
-            let email = compose(
-                email_client.language(&notice.recipient.locale),
-                &brand,
-                &notice,
-                &login_url,
-            );
+            let language = email_client.language(&notice.recipient.locale);
+            let email = compose(language, &brand, &notice, &login_url);
             sending.spawn(send(Arc::clone(&email_client), notice, brand, email));
             sleep(PACE).await;
         }
@@ -129,28 +127,21 @@ fn subject_id(change: CredentialChange) -> &'static str {
 /// Security alerts have no button, so that users do not learn to follow links in them.
 fn compose(language: Language, brand: &Brand, notice: &OwnerNotice, login_url: &str) -> Email {
     let site = [("site", brand.name.as_str())];
-    let email = Email::new(language, language.text(subject_id(notice.change)))
-        .greet(&notice.recipient.name)
-        .fact(
-            language.text("email-username"),
-            &notice.recipient.login_name,
-        );
+    let change = language.text(subject_id(notice.change));
+    let recipient = &notice.recipient;
+    let email = Email::new(language, change)
+        .greet(&recipient.name)
+        .fact(language.text("email-username"), &recipient.login_name);
     if let CredentialChange::Inactive(deadline) = notice.change {
         return email
             .paragraph(&language.format("notice-dormant-lead", &site))
-            .fact(
-                language.text("notice-dormant-deadline"),
-                &time(language, deadline),
-            )
+            .time_fact(language.text("notice-dormant-deadline"), deadline)
             .button(language.text("notice-dormant-button"), login_url)
             .note(language.text("notice-dormant-note"));
     }
     email
         .paragraph(&language.format("notice-lead", &site))
         .paragraph(language.text("notice-unexpected"))
-        .fact(
-            language.text("notice-change"),
-            language.text(subject_id(notice.change)),
-        )
-        .fact(language.text("notice-time"), &time(language, notice.time))
+        .fact(language.text("notice-change"), change)
+        .time_fact(language.text("notice-time"), notice.time)
 }

@@ -45,18 +45,15 @@ const COMMAND_BYTES_MAX: usize = 512;
 
 /// The part of the conversation in which an email has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum Step {
     /// The connection, TLS and `EHLO`.
-    #[strum(to_string = "connection")]
     Connection,
     /// `AUTH`.
-    #[strum(to_string = "login")]
     Login,
     /// `MAIL FROM`.
-    #[strum(to_string = "sender")]
     Sender,
     /// `RCPT TO`.
-    #[strum(to_string = "recipient")]
     Recipient,
     /// `DATA`.
     #[strum(to_string = "start of the text")]
@@ -150,17 +147,11 @@ impl Transport {
                 .await;
             check(step, reply, Severity::PositiveCompletion)?;
             step = Step::Data;
-            check(
-                step,
-                connection.command(Data).await,
-                Severity::PositiveIntermediate,
-            )?;
+            let reply = connection.command(Data).await;
+            check(step, reply, Severity::PositiveIntermediate)?;
             step = Step::Text;
-            check(
-                step,
-                connection.message(email.text).await,
-                Severity::PositiveCompletion,
-            )
+            let reply = connection.message(email.text).await;
+            check(step, reply, Severity::PositiveCompletion)
         };
         let limit = self.timeout.lock().limit(EMAIL_TIMEOUT);
         let started = Instant::now();
@@ -168,10 +159,10 @@ impl Transport {
         let sent = timeout(limit, Box::pin(conversation)).await;
         self.timeout.lock().record(EMAIL_TIMEOUT, started.elapsed());
         let sent = sent.unwrap_or(Err(EmailError::Timeout(step, limit)));
-        let is_answered = sent
-            .as_ref()
-            .err()
-            .is_none_or(|error| error.status().is_some());
+        let is_answered = match &sent {
+            Ok(()) => true,
+            Err(error) => error.status().is_some(),
+        };
         if let Some(connection) = open
             && is_answered
         {
@@ -188,15 +179,12 @@ impl Transport {
     pub(super) async fn test(&self, from: &Address) -> Result<(), EmailError> {
         let mut connection = self.connect().await?;
         self.log_in(&mut connection).await?;
-        let result = begin(
-            &mut connection,
-            &OutgoingEmail {
-                from,
-                to: from,
-                text: &[],
-            },
-        )
-        .await;
+        let email = OutgoingEmail {
+            from,
+            to: from,
+            text: &[],
+        };
+        let result = begin(&mut connection, &email).await;
         close(connection);
         result
     }

@@ -48,6 +48,11 @@ impl Failure {
         }
     }
 
+    /// A failure of one object at a target that works.
+    pub(super) fn object(text: impl Into<String>) -> Self {
+        Self::new(Blame::Object, text)
+    }
+
     pub(super) fn with_status(self, status: StatusCode) -> Self {
         Self {
             status: Some(status),
@@ -112,13 +117,9 @@ impl Failure {
     pub(super) fn asked_pause(&self, now: Time) -> Duration {
         let text = self.retry_after.as_deref().unwrap_or_default().trim();
         let until = || {
-            let ms = jiff::fmt::rfc2822::parse(text)
-                .ok()?
-                .timestamp()
-                .as_millisecond();
-            Some(Duration::from_millis(
-                u64::try_from(ms).ok()?.saturating_sub(now.0),
-            ))
+            let time = jiff::fmt::rfc2822::parse(text).ok()?.timestamp();
+            let ms = u64::try_from(time.as_millisecond()).ok()?;
+            Some(Duration::from_millis(ms.saturating_sub(now.0)))
         };
         let asked = text.parse().ok().map(Duration::from_secs).or_else(until);
         asked.unwrap_or_default().min(RETRY_AFTER_MAX)

@@ -24,7 +24,10 @@ mod search;
 
 use std::{collections::VecDeque, convert::Infallible, sync::Arc, time::Duration};
 
-use quorid_directory::{ChangeRecord, ObjectId, Revision};
+use quorid_directory::{
+    ChangeRecord, ObjectId, Revision,
+    provisioning::{CopyState, RemoteCopy},
+};
 use quorid_runtime::{
     http_client::Client,
     turns::{SEARCHES, turn},
@@ -69,6 +72,11 @@ impl Task {
             is_exempt: true,
         }
     }
+}
+
+/// Whether a copy is announced or has failed, so that the target's state is not known.
+fn is_unknown(copy: Option<&RemoteCopy>) -> bool {
+    copy.is_some_and(|copy| copy.state == CopyState::Unknown)
 }
 
 struct Schedule<'a> {
@@ -155,14 +163,9 @@ impl Schedule<'_> {
                 tasks.extend(view.users_in(group)?.into_iter().map(Task::exempt));
             }
             // An urgent change may also add thousands of members, which wait for their turn.
-            let limit = after.map_or(1, |_| usize::MAX);
-            tasks.extend(
-                consequences
-                    .changed
-                    .into_iter()
-                    .take(limit)
-                    .map(Task::changed),
-            );
+            let limit = if after.is_some() { usize::MAX } else { 1 };
+            let changed = consequences.changed.into_iter().take(limit);
+            tasks.extend(changed.map(Task::changed));
             self.has_members |= consequences.has_members && after.is_some();
             if consequences.needs_comparison {
                 self.comparison.request(&mut self.sender.worker.progress);

@@ -81,7 +81,8 @@ fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
 }
 
 async fn confirm(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
-    let (after, until) = (worker.progress.cursor, message.revision);
+    let after = worker.progress.cursor;
+    let until = message.revision;
     worker.succeed();
     if message.kind == Kind::Gap {
         worker.progress.skip_to(until);

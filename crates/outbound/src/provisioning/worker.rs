@@ -53,9 +53,11 @@ pub(super) struct Worker {
     pub(super) progress: Progress,
     pub(super) is_gone: bool,
     id: TargetId,
-    /// The target's revision and progress after the last report, and the earliest time for the next
-    /// one.
-    stored: (Revision, Progress, Instant),
+    /// The target's revision and progress after the last report.
+    stored_revision: Revision,
+    stored_progress: Progress,
+    /// Earliest time for the next report that only moves the cursor.
+    next_report_at: Instant,
     news: watch::Receiver<News>,
     failures: u32,
     paused_until: Instant,
@@ -81,7 +83,9 @@ impl Worker {
                 app: view.app.username().to_owned(),
                 progress: view.target.progress.clone(),
                 is_gone: false,
-                stored: (view.target.revision, view.target.progress, Instant::now()),
+                stored_revision: view.target.revision,
+                stored_progress: view.target.progress,
+                next_report_at: Instant::now(),
                 failures: 0,
                 paused_until: Instant::now(),
                 retry_after_until: Instant::now(),
@@ -104,8 +108,10 @@ impl Worker {
     /// Reads the current state. Fails if an admin has changed the target since the last report.
     pub(super) fn view(&self) -> Result<TargetView, Stop> {
         let view = self.service.deliveries().view(self.id)?;
-        view.filter(|view| view.target.revision == self.stored.0 && view.target.pause.is_none())
-            .ok_or(Stop::Changed)
+        view.filter(|view| {
+            view.target.revision == self.stored_revision && view.target.pause.is_none()
+        })
+        .ok_or(Stop::Changed)
     }
 
     pub(super) fn now(&self) -> Time {
@@ -120,28 +126,21 @@ impl Worker {
     pub(super) async fn report(&mut self, copies: Vec<CopyChange>) -> Result<(), Stop> {
         let report = Report {
             receiver: self.id,
-            after: self.stored.0,
+            after: self.stored_revision,
             progress: self.progress.clone(),
             is_gone: self.is_gone,
             copies,
         };
-        let revision = self
-            .service
-            .deliveries()
-            .report(report)
-            .await?
-            .ok_or(Stop::Changed)?;
-        self.stored = (
-            revision,
-            self.progress.clone(),
-            Instant::now() + REPORT_INTERVAL,
-        );
+        let revision = self.service.deliveries().report(report).await?;
+        self.stored_revision = revision.ok_or(Stop::Changed)?;
+        self.stored_progress = self.progress.clone();
+        self.next_report_at = Instant::now() + REPORT_INTERVAL;
         Ok(())
     }
 
     /// Stores the progress if it has changed, and the last report is old enough.
     pub(super) async fn report_if_due(&mut self) -> Result<(), Stop> {
-        if self.progress != self.stored.1 && self.stored.2 <= Instant::now() {
+        if self.progress != self.stored_progress && self.next_report_at <= Instant::now() {
             self.report(Vec::new()).await?;
         }
         Ok(())
@@ -151,7 +150,8 @@ impl Worker {
     pub(super) fn succeed(&mut self) {
         self.failures = 0;
         if self.progress.failing_since.take().is_some() {
-            let (app, protocol) = (&self.app, self.id.protocol.as_str());
+            let app = &self.app;
+            let protocol = self.id.protocol.as_str();
             info!(
                 event = "receiver_recovered",
                 app, protocol, "deliveries to {app} have resumed"
@@ -163,7 +163,9 @@ impl Worker {
     pub(super) fn fail(&mut self, failure: &Failure) {
         let now = self.now();
         if self.progress.failing_since.is_none() || self.progress.error != failure.text {
-            let (app, protocol, why) = (&self.app, self.id.protocol.as_str(), &failure.text);
+            let app = &self.app;
+            let protocol = self.id.protocol.as_str();
+            let why = &failure.text;
             warn!(
                 event = "delivery_failed",
                 app, protocol, why, "cannot deliver to {app}: {why}"
@@ -199,7 +201,7 @@ impl Worker {
     /// backoff short, but not a pause that the target requested.
     pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
         if self.is_paused() {
-            if self.progress != self.stored.1 {
+            if self.progress != self.stored_progress {
                 self.report(Vec::new()).await?;
             }
             sleep_until(self.retry_after_until).await;
@@ -212,7 +214,8 @@ impl Worker {
 
     /// Waits a little during a burst, unless an urgent change comes.
     pub(super) async fn yield_to_burst(&self) {
-        let (mut news, known) = (self.news.clone(), self.news());
+        let mut news = self.news.clone();
+        let known = self.news();
         if known.is_burst {
             let burst_end =
                 news.wait_for(|news| !news.is_burst || news.pressing() != known.pressing());
@@ -223,8 +226,8 @@ impl Worker {
     /// Waits for a change, at most for `longest`, and until the progress is due to be stored.
     pub(super) async fn idle(&mut self, longest: Duration) {
         let mut until = Instant::now() + longest;
-        if self.progress != self.stored.1 {
-            until = until.min(self.stored.2);
+        if self.progress != self.stored_progress {
+            until = until.min(self.next_report_at);
         }
         if let Ok(Err(_)) = timeout_at(until, self.news.changed()).await {
             // The dispatcher has ended the term, and is about to stop this task.

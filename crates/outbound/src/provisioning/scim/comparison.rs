@@ -12,7 +12,7 @@ use quorid_directory::{
 };
 use tracing::{info, warn};
 
-use super::{PAGE, Queue, Task, lists::Lists, round::Sender};
+use super::{PAGE, Queue, Task, is_unknown, lists::Lists, round::Sender};
 use crate::provisioning::worker::Stop;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -85,14 +85,9 @@ impl Comparison {
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         self.others.is_requested |= std::mem::take(&mut sender.needs_comparison);
         let now = sender.worker.now();
-        if self.lists.is_none()
-            && self.no_lists_before <= now
-            && sender
-                .worker
-                .progress
-                .read
-                .is_none_or(|time| time.after(DAY_MS) <= now)
-        {
+        let last_read = sender.worker.progress.read;
+        let is_scan_due = last_read.is_none_or(|time| time.after(DAY_MS) <= now);
+        if self.lists.is_none() && self.no_lists_before <= now && is_scan_due {
             self.lists = Some(Lists::new());
             sender.worker.progress.is_comparing = true;
         }
@@ -113,7 +108,8 @@ impl Comparison {
             }
             sender.send(&mut self.others.queue, false).await?;
         } else {
-            let (progress, app) = (&mut sender.worker.progress, &sender.worker.app);
+            let progress = &mut sender.worker.progress;
+            let app = &sender.worker.app;
             if std::mem::take(&mut progress.is_comparing) {
                 progress.allowed = 0;
                 progress.allowed_creations = 0;
@@ -143,10 +139,9 @@ impl Comparison {
         // Urgent changes have deactivated some of them meanwhile.
         let mut outside = Vec::new();
         for id in std::mem::take(&mut self.outside) {
-            let is_active = view
-                .copy(&id)?
-                .is_some_and(|copy| copy.state != CopyState::Inactive);
-            if is_active {
+            if let Some(copy) = view.copy(&id)?
+                && copy.state != CopyState::Inactive
+            {
                 outside.push(id);
             }
         }
@@ -179,24 +174,12 @@ impl Comparison {
     fn find_others(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         // Send groups first, because memberships refer to them.
         if !self.others.is_running {
-            self.others.queue.extend(
-                sender
-                    .worker
-                    .view()?
-                    .groups()?
-                    .into_iter()
-                    .map(Task::changed),
-            );
+            let groups = sender.worker.view()?.groups()?.into_iter();
+            self.others.queue.extend(groups.map(Task::changed));
         }
         let now = sender.worker.now();
         // Skip failed items: they have their own retry schedule.
-        let differs = |step: &Step| {
-            step.is_needed(now)
-                && step
-                    .copy
-                    .as_ref()
-                    .is_none_or(|copy| copy.state != CopyState::Unknown)
-        };
+        let differs = |step: &Step| step.is_needed(now) && !is_unknown(step.copy.as_ref());
         for (id, plan) in self.others.next(sender, true)? {
             if plan.activates() && sender.limits_creation() {
                 self.arrivals.push(id);
@@ -214,7 +197,8 @@ impl Comparison {
         let arrivals = std::mem::take(&mut self.arrivals);
         let count = arrivals.len() as u64;
         let accounts = sender.worker.view()?.target.accounts;
-        let (progress, app) = (&mut sender.worker.progress, &sender.worker.app);
+        let progress = &mut sender.worker.progress;
+        let app = &sender.worker.app;
         if exceeds_threshold(count, accounts) && count > progress.allowed_creations {
             if std::mem::replace(&mut progress.held_creations, count) != count {
                 warn!(

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use http::{Method, StatusCode};
+use http::StatusCode;
 use quorid_directory::{
     ObjectId,
     provisioning::{CopyChange, CopyState, Feature, Observation, RemoteCopy, SentNames, Step},
@@ -21,10 +21,7 @@ use super::{
     round::Sender,
     search::{Filter, Listing, Lookup},
 };
-use crate::provisioning::{
-    failure::{Blame, Failure},
-    worker::Stop,
-};
+use crate::provisioning::{failure::Failure, worker::Stop};
 
 /// Maximum number of users whose addresses are read, at a target that cannot search by address.
 const INDEXED_MAX: usize = 10_000;
@@ -94,10 +91,8 @@ impl Sender<'_> {
                 if predecessors.iter().any(|(id, _)| *id == created.id)
                     || copy.others.contains(&created.id) =>
             {
-                return Err(self
-                    .undo_takeover(created, &predecessors, copy)
-                    .await
-                    .into());
+                let failure = self.undo_takeover(created, &predecessors, copy).await;
+                return Err(failure.into());
             }
             Ok((created, values)) => {
                 if let Some(names) = &names {
@@ -166,16 +161,10 @@ impl Sender<'_> {
         let kind = desired.kind;
         let mut values = desired.values(None);
         values.push(Attribute::ExternalId.to(desired.object));
-        let mut created = self
-            .remote
-            .request(Method::POST, kind.path(), Some(compose(kind, &values)))
-            .await;
+        let mut created = self.remote.post(kind, compose(kind, &values)).await;
         if let Some(completed) = desired.with_family_name(&values, &created) {
             values = completed;
-            created = self
-                .remote
-                .request(Method::POST, kind.path(), Some(compose(kind, &values)))
-                .await;
+            created = self.remote.post(kind, compose(kind, &values)).await;
         }
         let created =
             Resource::new(created?).ok_or_else(|| invalid_response("has no usable id"))?;
@@ -260,7 +249,7 @@ impl Sender<'_> {
             holder.label(),
             self.advice()
         );
-        Err(Failure::new(Blame::Object, why).into())
+        Err(Failure::object(why).into())
     }
 
     fn record_holders(
@@ -344,7 +333,7 @@ impl Sender<'_> {
             if has_names {
                 let why = "another user's account in the app has this username or email address; change or delete \
                     that account, or purge that user";
-                return Err(Failure::new(Blame::Object, why));
+                return Err(Failure::object(why));
             }
         }
         Ok(())
@@ -367,7 +356,7 @@ impl Sender<'_> {
             return failure;
         }
         let why = "it responded to the create request with another user's account; check that account in the app";
-        Failure::new(Blame::Object, why)
+        Failure::object(why)
     }
 
     fn advice(&self) -> &'static str {

@@ -86,18 +86,16 @@ pub(in crate::provisioning) async fn examine(
                 "--add scim_lacks=read --add scim_lacks=patch",
             ),
         ] {
-            let app = view.app.username();
             if applies {
-                findings
-                    .advice
-                    .push(format!("{why}; run: quorid modify {app} {option}"));
+                let app = view.app.username();
+                let advice = format!("{why}; run: quorid modify {app} {option}");
+                findings.advice.push(advice);
             }
         }
         for user in &users {
-            let local_user = namesake_of(&view, user).map_err(unreadable)?;
-            findings
-                .namesakes
-                .extend(local_user.map(|local_user| local_user.username().to_owned()));
+            if let Some(local_user) = namesake_of(&view, user).map_err(unreadable)? {
+                findings.namesakes.push(local_user.username().to_owned());
+            }
         }
     }
     findings.namesakes.sort();
@@ -134,25 +132,16 @@ async fn try_searches(remote: &mut Remote, users: &[Resource]) -> Result<(), Fai
         .iter()
         .find_map(|user| user.get(Attribute::ExternalId).parse().ok());
     let nobody = format!("{NOBODY}@example.org");
+    let by_name = Filter::Name(name.as_deref().unwrap_or(NOBODY));
+    let by_address = Filter::Address(address.as_deref().unwrap_or(&nobody));
+    let by_id = Filter::ExternalId(object.unwrap_or(ObjectId::from_bytes([0; 16])));
     for (filter, exists) in [
-        (
-            Filter::Name(name.as_deref().unwrap_or(NOBODY)),
-            name.is_some(),
-        ),
-        (
-            Filter::Address(address.as_deref().unwrap_or(&nobody)),
-            address.is_some(),
-        ),
-        (
-            Filter::ExternalId(object.unwrap_or(ObjectId::from_bytes([0; 16]))),
-            object.is_some(),
-        ),
+        (by_name, name.is_some()),
+        (by_address, address.is_some()),
+        (by_id, object.is_some()),
     ] {
-        if remote
-            .search(Kind::User, filter)
-            .await?
-            .is_some_and(|found| found.is_empty() && exists)
-        {
+        let found = remote.search(Kind::User, filter).await?;
+        if exists && found.is_some_and(|found| found.is_empty()) {
             remote.lacks.insert(filter.feature());
         }
     }

@@ -2,10 +2,11 @@
 //! result.
 
 use http::{Method, StatusCode};
-use quorid_directory::provisioning::Feature;
+use quorid_directory::provisioning::{Feature, Features};
 use serde_json::{Map, Value, json};
 
 use super::{
+    identity::bits,
     members::unsafe_put_error,
     remote::{Kind, Remote},
     resource::{Attribute, Edit, FOREIGN_MEMBERS, Resource, compose, edits},
@@ -45,16 +46,19 @@ impl Update<'_> {
         self.values == [Attribute::Active.to(false)]
     }
 
+    /// Whether the resource, as it was last read, has another value than an edit has set.
+    fn is_contradicted(&self, edit: &Edit) -> bool {
+        self.current
+            .as_ref()
+            .is_some_and(|current| current.contradicts(edit))
+    }
+
     /// The feature that a form needs. If the target seems not to support it, the form is tried
     /// last.
     fn feature(&self, form: Form, edits: &[Edit]) -> Feature {
         match (form, self.kind) {
             (Form::Paths, Kind::Group) => Feature::GroupPath,
-            (Form::Paths, Kind::User)
-                if edits.iter().all(|edit| edit.attribute == Attribute::Active) =>
-            {
-                Feature::ActivePath
-            }
+            (Form::Paths, Kind::User) if edits.iter().all(is_activation) => Feature::ActivePath,
             (Form::Paths, Kind::User) => Feature::UserPaths,
             (Form::Pathless, _) => Feature::PathlessPatch,
             (Form::Put, _) => Feature::Put,
@@ -84,13 +88,9 @@ impl Remote {
             // After an accepted request, only a `PUT` is worth trying for attributes that the
             // target does not show.
             let is_settled = is_accepted
-                && update
-                    .current
-                    .as_ref()
-                    .is_some_and(|shown| !remaining.iter().any(|edit| shown.contradicts(edit)))
-                && remaining
-                    .iter()
-                    .all(|edit| edit.attribute != Attribute::Active);
+                && update.current.is_some()
+                && !remaining.iter().any(|edit| update.is_contradicted(edit))
+                && !remaining.iter().any(is_activation);
             if (is_settled || refused.contains(&Feature::Patch)) && form != Form::Put {
                 continue;
             }
@@ -119,10 +119,8 @@ impl Remote {
             let shown = match self.result(&update, answer).await? {
                 Lookup::Found(shown) => shown,
                 Lookup::Unreadable if update.deactivates() => {
-                    return Err(Failure::new(
-                        Blame::Object,
-                        "it accepts the deactivation, but does not show the user",
-                    ));
+                    let why = "it accepts the deactivation, but does not show the user";
+                    return Err(Failure::object(why));
                 }
                 // Some targets delete a user instead of deactivating it.
                 Lookup::Absent | Lookup::Unreadable => {
@@ -151,15 +149,6 @@ impl Remote {
                 break;
             }
         }
-        let is_unchanged = |edit: &&Edit| {
-            update
-                .current
-                .as_ref()
-                .is_some_and(|shown| shown.contradicts(edit))
-        };
-        let has_wrong_state = remaining
-            .iter()
-            .any(|edit| edit.attribute == Attribute::Active);
         // Many targets do not store `externalId`, so that alone is not a failure.
         if all_edits
             .iter()
@@ -167,38 +156,31 @@ impl Remote {
         {
             return Ok(0);
         }
+        let has_wrong_state = remaining.iter().any(is_activation);
+        let unchanged = bits(remaining.iter().filter(|edit| update.is_contradicted(edit)));
         match first_failure {
             Some(failure) if !is_accepted || has_wrong_state => Err(failure),
             // The server may have failed temporarily on the only form that works, so retry.
-            Some(failure)
-                if !failure.is_refusal() && remaining.iter().any(|edit| is_unchanged(&edit)) =>
-            {
-                Err(failure)
-            }
-            _ if has_wrong_state && update.deactivates() => Err(Failure::new(
-                Blame::Object,
+            Some(failure) if !failure.is_refusal() && unchanged != 0 => Err(failure),
+            _ if has_wrong_state && update.deactivates() => Err(Failure::object(
                 "it accepts the deactivation, but shows the user as active",
             )),
-            _ if has_wrong_state => Err(Failure::new(
-                Blame::Object,
+            _ if has_wrong_state => Err(Failure::object(
                 "it accepts the activation, but shows the user as inactive",
             )),
-            _ => Ok(remaining
-                .iter()
-                .filter(is_unchanged)
-                .fold(0, |bits, edit| bits | edit.attribute.bit())),
+            _ => Ok(unchanged),
         }
     }
 
     /// The forms that may be tried, the most promising first.
     fn forms(&self, update: &Update<'_>, edits: &[Edit]) -> Vec<Form> {
-        let needs = |form: Form| {
+        let needs_any = |form: Form, features: Features| {
             let method = if form == Form::Put {
                 Feature::Put
             } else {
                 Feature::Patch
             };
-            [method, update.feature(form, edits)]
+            features.contains(method) || features.contains(update.feature(form, edits))
         };
         // A `PUT` without a prior read would erase the attributes that only the target has.
         let is_safe = |form: Form| match (form, update.kind) {
@@ -217,28 +199,15 @@ impl Remote {
             (Form::Paths | Form::Pathless, _) => true,
         };
         let mut forms = vec![Form::Paths, Form::Pathless, Form::Put, Form::Singly];
-        forms.retain(|form| {
-            is_safe(*form)
-                && !needs(*form)
-                    .iter()
-                    .any(|feature| self.options.lacks.contains(*feature))
-        });
-        forms.sort_by_key(|form| {
-            *form == Form::Singly
-                || needs(*form)
-                    .iter()
-                    .any(|feature| self.lacks.contains(*feature))
-        });
+        forms.retain(|form| is_safe(*form) && !needs_any(*form, self.options.lacks));
+        forms.sort_by_key(|form| *form == Form::Singly || needs_any(*form, self.lacks));
         forms
     }
 
-    /// Records that `form` worked after the `refused` features did not. A feature that has worked
-    /// before is not marked as missing: its request was rejected for its content.
+    /// Records that `form` worked after the `refused` features did not.
     fn learn(&mut self, refused: &[Feature], form: Form, feature: Feature) {
         for feature in refused {
-            if !self.proven.contains(*feature) {
-                self.lacks.insert(*feature);
-            }
+            self.note_refused(*feature);
         }
         self.prove(feature);
         if form != Form::Put {
@@ -274,11 +243,8 @@ impl Remote {
         };
         match form {
             Form::Paths => {
-                self.patch(
-                    &path,
-                    edits.iter().map(|edit| edit.operation(current)).collect(),
-                )
-                .await
+                let operations = edits.iter().map(|edit| edit.operation(current));
+                self.patch(&path, operations.collect()).await
             }
             Form::Pathless => {
                 let full_resource = full_resource();
@@ -304,11 +270,10 @@ impl Remote {
             }
             Form::Singly => {
                 for edit in edits {
-                    match self.patch(&path, vec![edit.operation(current)]).await {
-                        Err(failure) if !is_unknown_attribute(edit, &failure) => {
-                            return Err(failure);
-                        }
-                        Ok(_) | Err(_) => {}
+                    if let Err(failure) = self.patch(&path, vec![edit.operation(current)]).await
+                        && !is_unknown_attribute(edit, &failure)
+                    {
+                        return Err(failure);
                     }
                 }
                 Ok(Value::Null)
@@ -331,13 +296,16 @@ impl Remote {
         {
             return Ok(Lookup::Found(shown.clone()));
         }
-        Ok(
-            match self.lookup(update.kind, update.id, update.filters).await? {
-                Lookup::Unreadable => answer.map_or(Lookup::Unreadable, Lookup::Found),
-                read @ (Lookup::Found(_) | Lookup::Absent) => read,
-            },
-        )
+        match self.lookup(update.kind, update.id, update.filters).await? {
+            Lookup::Unreadable => Ok(answer.map_or(Lookup::Unreadable, Lookup::Found)),
+            read @ (Lookup::Found(_) | Lookup::Absent) => Ok(read),
+        }
     }
+}
+
+/// Whether an edit activates or deactivates the user.
+fn is_activation(edit: &Edit) -> bool {
+    edit.attribute == Attribute::Active
 }
 
 /// Whether the target has refused an attribute itself, and not its value.

@@ -9,6 +9,7 @@ use quorid_directory::{
     ObjectId,
     provisioning::{Observation, RemoteCopy, ScimUser, Step, Wanted},
 };
+use quorid_service::Fault;
 
 use super::{
     forms::Update,
@@ -31,6 +32,17 @@ pub(super) enum Error {
     Stopped(Stop),
 }
 
+impl Error {
+    /// Separates a reason to stop the task, the outer error, from the result of a request.
+    pub(super) fn split<T>(result: Result<T, Self>) -> Result<Result<T, Failure>, Stop> {
+        match result {
+            Ok(value) => Ok(Ok(value)),
+            Err(Self::Failed(failure)) => Ok(Err(failure)),
+            Err(Self::Stopped(stop)) => Err(stop),
+        }
+    }
+}
+
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
@@ -40,6 +52,12 @@ impl From<Failure> for Error {
 impl From<Stop> for Error {
     fn from(stop: Stop) -> Self {
         Self::Stopped(stop)
+    }
+}
+
+impl From<Fault> for Error {
+    fn from(fault: Fault) -> Self {
+        Self::Stopped(fault.into())
     }
 }
 
@@ -67,9 +85,9 @@ impl Desired<'_> {
         values: &[Edit],
         sent: &Result<T, Failure>,
     ) -> Option<Vec<Edit>> {
-        sent.as_ref()
-            .err()
-            .filter(|failure| failure.blame == Blame::Object)?;
+        if !matches!(sent, Err(failure) if failure.blame == Blame::Object) {
+            return None;
+        }
         let at = values
             .iter()
             .position(|edit| *edit == Attribute::FamilyName.to(""))?;
@@ -107,11 +125,8 @@ impl Sender<'_> {
         let is_repetition = step.copy.as_ref().is_some_and(|copy| copy.due.is_some());
         let desired = match &step.wanted {
             Wanted::User(local_user) if local_user.user_name.is_empty() => {
-                return Err(Failure::new(
-                    Blame::Object,
-                    "the user has no email address, which the app uses as the username",
-                )
-                .into());
+                let why = "the user has no email address, which the app uses as the username";
+                return Err(Failure::object(why).into());
             }
             Wanted::User(local_user) => Desired {
                 object,
@@ -150,11 +165,8 @@ impl Sender<'_> {
         let mut unseen = None;
         if !copy.id.is_empty() {
             let id = copy.id.clone();
-            match self
-                .remote
-                .lookup(desired.kind, &id, &desired.filters())
-                .await?
-            {
+            let filters = desired.filters();
+            match self.remote.lookup(desired.kind, &id, &filters).await? {
                 Lookup::Found(resource)
                     if self.is_reassigned(desired.kind, object, &resource)? => {}
                 Lookup::Found(resource) => own.push(resource),
@@ -198,11 +210,8 @@ impl Sender<'_> {
         kind: Kind,
         object: ObjectId,
     ) -> Result<Vec<Resource>, Failure> {
-        let mut marked = self
-            .remote
-            .search(kind, Filter::ExternalId(object))
-            .await?
-            .unwrap_or_default();
+        let found = self.remote.search(kind, Filter::ExternalId(object)).await?;
+        let mut marked = found.unwrap_or_default();
         marked.truncate(DUPLICATES_MAX);
         Ok(marked)
     }
@@ -314,11 +323,8 @@ impl Sender<'_> {
         let is_group = resource.get(Attribute::UserName).is_empty();
         let mut others = if is_group { view.groups()? } else { Vec::new() };
         for name in resource.names() {
-            others.extend(
-                view.users_called(&name)?
-                    .into_iter()
-                    .map(|local_user| local_user.id),
-            );
+            let users = view.users_called(&name)?;
+            others.extend(users.into_iter().map(|user| user.id));
         }
         for other in others.into_iter().filter(|other| *other != object) {
             if view

@@ -14,6 +14,8 @@ use tracing::warn;
 
 use super::{
     PAGE,
+    identity::Error,
+    is_unknown,
     remote::Kind,
     resource::{Attribute, Resource},
     round::Sender,
@@ -53,8 +55,8 @@ enum Phase {
     Copies(Option<ObjectId>),
 }
 
-/// The copies to store after one step, unless its request has failed.
-type Outcome = Result<Result<Vec<CopyChange>, Failure>, Stop>;
+/// The copies to store after one step.
+type Outcome = Result<Vec<CopyChange>, Error>;
 
 impl Lists {
     pub(super) fn new() -> Self {
@@ -77,9 +79,9 @@ impl Lists {
         sender.worker.service.deliveries().check_leader()?;
         let result = match &self.phase {
             Phase::Features => self.read_features(sender).await,
-            Phase::Ids(after) => Ok(self.collect_ids(&sender.worker.view()?, *after)?),
-            Phase::Users => self.read_users(sender).await?,
-            Phase::Groups(remaining) => self.read_group(sender, remaining.clone()).await?,
+            Phase::Ids(after) => self.collect_ids(&sender.worker.view()?, *after),
+            Phase::Users => self.read_users(sender).await,
+            Phase::Groups(remaining) => self.read_group(sender, remaining.clone()).await,
             Phase::Copies(after) => {
                 let view = sender.worker.view()?;
                 let ids = view.objects(false, *after, PAGE)?;
@@ -99,6 +101,7 @@ impl Lists {
                 Ok(changes)
             }
         };
+        let result = Error::split(result)?;
         sender.remote.save(&mut sender.worker.progress);
         match result {
             Ok(copies) if copies.is_empty() => {}
@@ -113,7 +116,7 @@ impl Lists {
         Ok(false)
     }
 
-    async fn read_features(&mut self, sender: &mut Sender<'_>) -> Result<Vec<CopyChange>, Failure> {
+    async fn read_features(&mut self, sender: &mut Sender<'_>) -> Outcome {
         let remote = &mut sender.remote;
         remote.read_configuration().await?;
         if remote.lacks.contains(Feature::Groups) && !remote.has_no_groups().await? {
@@ -123,16 +126,12 @@ impl Lists {
         Ok(Vec::new())
     }
 
-    fn collect_ids(
-        &mut self,
-        view: &TargetView,
-        after: Option<ObjectId>,
-    ) -> Result<Vec<CopyChange>, Fault> {
+    fn collect_ids(&mut self, view: &TargetView, after: Option<ObjectId>) -> Outcome {
         let ids = view.objects(false, after, PAGE)?;
         for id in &ids {
-            if let Some(copy) = view
-                .copy(id)?
-                .filter(|copy| !copy.is_group && !copy.id.is_empty())
+            if let Some(copy) = view.copy(id)?
+                && !copy.is_group
+                && !copy.id.is_empty()
             {
                 self.owners.insert(copy.id, *id);
             }
@@ -144,10 +143,7 @@ impl Lists {
     }
 
     async fn read_users(&mut self, sender: &mut Sender<'_>) -> Outcome {
-        let users = match self.users.next(&mut sender.remote).await {
-            Ok(users) => users,
-            Err(failure) => return Ok(Err(failure)),
-        };
+        let users = self.users.next(&mut sender.remote).await?;
         sender.worker.succeed();
         let view = sender.worker.view()?;
         // One local user may have several users on a page.
@@ -176,10 +172,10 @@ impl Lists {
         if self.users.is_done {
             self.phase = Phase::Groups(view.groups()?);
         }
-        Ok(Ok(changed
+        let changes = changed
             .into_iter()
-            .map(|(id, copy)| copy_change(id.into(), copy))
-            .collect()))
+            .map(|(id, copy)| copy_change(id.into(), copy));
+        Ok(changes.collect())
     }
 
     /// Takes over a user with a local user's id, and finds changed attributes.
@@ -190,9 +186,7 @@ impl Lists {
         copy: Option<RemoteCopy>,
         plan: &Plan,
     ) -> Option<RemoteCopy> {
-        let is_unknown = copy
-            .as_ref()
-            .is_some_and(|copy| copy.state == CopyState::Unknown);
+        let is_unknown = is_unknown(copy.as_ref());
         let copy = copy.unwrap_or_default();
         if copy.is_group || (!copy.id.is_empty() && copy.id != user.id) {
             return None;
@@ -238,7 +232,8 @@ impl Lists {
     }
 
     fn report_namesakes(&self, sender: &Sender<'_>) {
-        let (app, count) = (&sender.worker.app, self.namesakes.len());
+        let app = &sender.worker.app;
+        let count = self.namesakes.len();
         if count > 0 && !sender.worker.progress.is_synchronized {
             warn!(
                 event = "existing_users_found",
@@ -256,14 +251,10 @@ impl Lists {
     ) -> Outcome {
         let Some(id) = remaining.pop() else {
             self.phase = Phase::Copies(None);
-            return Ok(Ok(Vec::new()));
+            return Ok(Vec::new());
         };
-        let own = sender
-            .worker
-            .view()?
-            .plans(&[id])?
-            .pop()
-            .and_then(|mut plan| plan.steps.pop());
+        let plan = sender.worker.view()?.plans(&[id])?.pop();
+        let own = plan.and_then(|mut plan| plan.steps.pop());
         let mut changes = Vec::new();
         if let Some(step) = own.filter(|step| step.is_confirmed())
             && let Some(copy) = step.copy
@@ -285,14 +276,14 @@ impl Lists {
                 {
                     false
                 }
-                Err(failure) => return Ok(Err(failure)),
+                Err(failure) => return Err(failure.into()),
             };
             if differs {
                 changes.push(copy_change(step.item, mark_different(copy)));
             }
         }
         self.phase = Phase::Groups(remaining);
-        Ok(Ok(changes))
+        Ok(changes)
     }
 
     /// Finds a user that the target has lost, and a namesake that is no longer active.
@@ -352,11 +343,8 @@ pub(super) fn namesake_of(
         local_users.extend(view.users_called(&name)?);
     }
     for local_user in &local_users {
-        if user.belongs_to(local_user.id)
-            || view
-                .copy(&local_user.id)?
-                .is_some_and(|copy| copy.id == user.id)
-        {
+        let is_managed = |copy: RemoteCopy| copy.id == user.id;
+        if user.belongs_to(local_user.id) || view.copy(&local_user.id)?.is_some_and(is_managed) {
             return Ok(None);
         }
     }

@@ -32,10 +32,8 @@ impl Remote {
         users: &[&str],
         is_adopted: bool,
     ) -> Result<(), Failure> {
-        let failure = match self
-            .patch_members(group, vec![by_value("add", users)])
-            .await
-        {
+        let addition = vec![by_value("add", users)];
+        let failure = match self.patch_members(group, addition).await {
             Ok(_) => return self.note_shown_members(group).await,
             Err(failure) if failure.is(StatusCode::CONFLICT) && users.len() == 1 => return Ok(()),
             Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => failure,
@@ -47,8 +45,7 @@ impl Remote {
                 self.check_put(&shown, is_adopted)?;
                 self.put_members(shown, users, true).await
             }
-            Lookup::Absent => Err(Failure::new(
-                Blame::Object,
+            Lookup::Absent => Err(Failure::object(
                 "the group no longer exists in the app; the next comparison recreates it",
             )),
             Lookup::Found(_) if failure.is(StatusCode::NOT_FOUND) => {
@@ -84,9 +81,7 @@ impl Remote {
                 // One of several users may be the cause of a 400, and a server error may be
                 // transient.
                 Err(rejection)
-                    if rejection
-                        .status
-                        .is_some_and(|status| matches!(status.as_u16(), 404 | 405 | 501))
+                    if matches!(rejection.status.map(u16::from), Some(404 | 405 | 501))
                         || (rejection.is(StatusCode::BAD_REQUEST) && users.len() == 1) =>
                 {
                     failure = Some(rejection);
@@ -169,7 +164,8 @@ impl Remote {
         let (Some(before), Lookup::Found(after)) = (before, self.group(group).await?) else {
             return Ok(());
         };
-        let (old_members, new_members) = (before.members(), after.members());
+        let old_members = before.members();
+        let new_members = after.members();
         let lost = old_members.difference(&new_members).map(String::as_str);
         let lost: Vec<_> = lost.filter(|member| !users.contains(member)).collect();
         if !lost.is_empty() {
@@ -221,16 +217,13 @@ impl Remote {
         body["members"] = members.into();
         self.request(Method::PUT, &Kind::Group.location(&group.id), Some(body))
             .await?;
-        if !self.proven.contains(Feature::Patch) {
-            self.lacks.insert(Feature::Patch);
-        }
+        self.note_refused(Feature::Patch);
         match self.group(&group.id).await? {
             Lookup::Found(after) if is_added && count_members(&after, users) < users.len() => {
                 if after.members().is_empty() {
                     self.lacks.insert(Feature::MemberList);
                 }
-                Err(Failure::new(
-                    Blame::Object,
+                Err(Failure::object(
                     "it accepts the member, but does not show that member in the group",
                 ))
             }
@@ -258,11 +251,8 @@ impl Remote {
         operations: Vec<Value>,
     ) -> Result<Value, Failure> {
         if self.options.lacks.contains(Feature::Patch) {
-            return Err(Failure::new(
-                Blame::Object,
-                "scim_lacks includes patch, and the group cannot be read",
-            )
-            .with_status(StatusCode::METHOD_NOT_ALLOWED));
+            let why = "scim_lacks includes patch, and the group cannot be read";
+            return Err(Failure::object(why).with_status(StatusCode::METHOD_NOT_ALLOWED));
         }
         let answer = self.patch(&Kind::Group.location(group), operations).await?;
         self.prove(Feature::Patch);
@@ -293,14 +283,11 @@ fn by_filter(users: &[&str]) -> Vec<Value> {
 }
 
 fn still_member_error() -> Failure {
-    Failure::new(
-        Blame::Object,
-        "it accepts the removal, but shows the user as a member",
-    )
+    Failure::object("it accepts the removal, but shows the user as a member")
 }
 
 pub(super) fn unsafe_put_error() -> Failure {
     let why = "it does not accept PATCH for this change, and a PUT of the group could remove members that it does \
         not show";
-    Failure::new(Blame::Object, why).with_status(StatusCode::METHOD_NOT_ALLOWED)
+    Failure::object(why).with_status(StatusCode::METHOD_NOT_ALLOWED)
 }

@@ -46,10 +46,9 @@ impl Sender<'_> {
         let is_deactivated = own_name.is_some();
         let known = copy.other_accounts();
         let own_name = own_name.unwrap_or_default();
-        found.extend(
-            self.find_by_names(&search_names, &own_name, !known.is_empty())
-                .await?,
-        );
+        let is_expected = !known.is_empty();
+        let namesakes = self.find_by_names(&search_names, &own_name, is_expected);
+        found.extend(namesakes.await?);
         if copy.has_conflict {
             found.extend(self.remote.filter_list(&filters).await?);
         }
@@ -167,12 +166,8 @@ impl Sender<'_> {
         };
         let mut ids = vec![copy.id.clone()];
         if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.due.is_some() {
-            ids.extend(
-                self.find_by_external_id(kind, object)
-                    .await?
-                    .into_iter()
-                    .map(|resource| resource.id),
-            );
+            let marked = self.find_by_external_id(kind, object).await?;
+            ids.extend(marked.into_iter().map(|resource| resource.id));
             ids.dedup();
         }
         for id in ids.iter().filter(|id| !id.is_empty()) {
@@ -181,17 +176,17 @@ impl Sender<'_> {
             {
                 continue;
             }
-            if let Err(failure) = self
-                .remote
-                .request(Method::DELETE, &kind.location(id), None)
-                .await
-                && (!failure.is(StatusCode::NOT_FOUND)
-                    || matches!(
-                        self.remote
-                            .lookup(kind, id, &[Filter::ExternalId(object)])
-                            .await?,
-                        Lookup::Found(_)
-                    ))
+            let path = kind.location(id);
+            let Err(failure) = self.remote.request(Method::DELETE, &path, None).await else {
+                continue;
+            };
+            // A 404 may be about the method, so it is success only if the resource is not found.
+            let filters = [Filter::ExternalId(object)];
+            if !failure.is(StatusCode::NOT_FOUND)
+                || matches!(
+                    self.remote.lookup(kind, id, &filters).await?,
+                    Lookup::Found(_)
+                )
             {
                 return Err(failure.into());
             }
@@ -214,11 +209,11 @@ fn still_active(user: &Resource, names: &[String]) -> Failure {
     let why = format!(
         "it has an active user {which} that Quorid did not provision; deactivate that user in the app"
     );
-    Failure::new(Blame::Object, why)
+    Failure::object(why)
 }
 
 fn unseen() -> Failure {
     let why = "it had an account for this user, but neither shows the account nor confirms that it is gone; check in \
         the app";
-    Failure::new(Blame::Object, why)
+    Failure::object(why)
 }

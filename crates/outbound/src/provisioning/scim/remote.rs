@@ -130,6 +130,14 @@ impl Remote {
         self.proven.insert(feature);
     }
 
+    /// Marks a feature as missing, unless it has worked before: then its request was rejected for
+    /// its content.
+    pub(super) fn note_refused(&mut self, feature: Feature) {
+        if !self.proven.contains(feature) {
+            self.lacks.insert(feature);
+        }
+    }
+
     /// Whether a failure may mean that the target lacks a feature. Some servers return 500 for
     /// requests that they do not support.
     pub(super) fn may_lack(&self, feature: Feature, failure: &Failure) -> bool {
@@ -146,9 +154,7 @@ impl Remote {
     pub(super) async fn read_configuration(&mut self) -> Result<(), Failure> {
         match self.get("/ServiceProviderConfig").await {
             Ok(configuration) if configuration["patch"]["supported"] == false => {
-                if !self.proven.contains(Feature::Patch) {
-                    self.lacks.insert(Feature::Patch);
-                }
+                self.note_refused(Feature::Patch);
             }
             Err(failure) if failure.blame == Blame::Target => return Err(failure),
             Ok(_) | Err(_) => {}
@@ -158,6 +164,10 @@ impl Remote {
 
     pub(super) async fn get(&mut self, path: &str) -> Result<Value, Failure> {
         self.request(Method::GET, path, None).await
+    }
+
+    pub(super) async fn post(&mut self, kind: Kind, body: Value) -> Result<Value, Failure> {
+        self.request(Method::POST, kind.path(), Some(body)).await
     }
 
     pub(super) async fn patch(

@@ -292,13 +292,11 @@ fn directory_values(local_user: &ScimUser) -> [Edit; 9] {
 /// The values of a user. Missing parts of the name come from the full name, unless the target has
 /// parts that make it up.
 pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
-    let (given, family) = current
-        .map(|user| {
-            (
-                user.get(Attribute::GivenName),
-                user.get(Attribute::FamilyName),
-            )
-        })
+    let parts_at_target = current.map(|user| {
+        let given = user.get(Attribute::GivenName);
+        (given, user.get(Attribute::FamilyName))
+    });
+    let (given, family) = parts_at_target
         .filter(|(given, family)| {
             let full_names = [format!("{given} {family}"), format!("{family} {given}")];
             let is_repeated = *given == local_user.display_name && given == family;
@@ -306,15 +304,11 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
         })
         .unwrap_or_else(|| name_parts(local_user));
     let mut values = directory_values(local_user).to_vec();
-    for part in [
-        Attribute::GivenName.to(given),
-        Attribute::FamilyName.to(family),
-    ] {
-        if let Some(missing) = values
-            .iter_mut()
-            .find(|edit| **edit == part.attribute.to(""))
-        {
-            *missing = part;
+    for edit in values.iter_mut().filter(|edit| edit.value.is_empty()) {
+        if edit.attribute == Attribute::GivenName {
+            edit.value.clone_from(&given);
+        } else if edit.attribute == Attribute::FamilyName {
+            edit.value.clone_from(&family);
         }
     }
     values.push(Attribute::Active.to(true));
@@ -325,24 +319,17 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
 /// before the last word.
 fn name_parts(local_user: &ScimUser) -> (String, String) {
     let full_name = local_user.display_name.as_str();
-    let (given, family) = (
-        local_user.given_name.as_str(),
-        local_user.family_name.as_str(),
-    );
-    let after_given = full_name
-        .strip_prefix(given)
-        .and_then(|rest| rest.strip_prefix(' '));
-    let before_family = full_name
-        .strip_suffix(family)
-        .and_then(|rest| rest.strip_suffix(' '));
-    let (given, family) = after_given
-        .map(|family| (given, family))
-        .or(before_family.map(|given| (given, family)))
-        .or(full_name
-            .split_once(", ")
-            .map(|(family, given)| (given, family)))
-        .or(full_name.rsplit_once(' '))
-        .unwrap_or((full_name, ""));
+    let given = local_user.given_name.as_str();
+    let family = local_user.family_name.as_str();
+    let (given, family) = if let Some(rest) = full_name.strip_prefix(&format!("{given} ")) {
+        (given, rest)
+    } else if let Some(rest) = full_name.strip_suffix(&format!(" {family}")) {
+        (rest, family)
+    } else if let Some((family, given)) = full_name.split_once(", ") {
+        (given, family)
+    } else {
+        full_name.rsplit_once(' ').unwrap_or((full_name, ""))
+    };
     (given.to_owned(), family.to_owned())
 }
 
@@ -408,13 +395,10 @@ pub(super) fn compose(kind: Kind, values: &[Edit]) -> Value {
 fn own_address(user: &Value) -> Option<usize> {
     let addresses = entries(&user["emails"]);
     let is_plain = |entry: &Value| entry.is_object() && text(&entry["type"]).is_empty();
+    let is_primary = |entry: &Value| is_plain(entry) && entry["primary"] == true;
     let work = addresses.iter().position(|entry| entry["type"] == "work");
-    work.or_else(|| {
-        addresses
-            .iter()
-            .position(|entry| is_plain(entry) && entry["primary"] == true)
-    })
-    .or_else(|| addresses.iter().position(is_plain))
+    work.or_else(|| addresses.iter().position(is_primary))
+        .or_else(|| addresses.iter().position(is_plain))
 }
 
 fn set(object: &mut Value, name: &str, value: Value) {

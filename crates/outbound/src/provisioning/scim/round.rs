@@ -21,6 +21,7 @@ use super::{
     Queue, Task,
     creation::Creations,
     identity::Error,
+    is_unknown,
     members::MEMBERS_MAX,
     remote::{Kind, Remote},
     resource::FOREIGN_MEMBERS,
@@ -73,6 +74,20 @@ struct Round {
     revision: Revision,
 }
 
+impl Round {
+    /// Moves an item from the open ones to the results, with the copy to store.
+    fn close(&mut self, item: Item, copy: Option<RemoteCopy>) {
+        self.open.remove(&item);
+        self.results.insert(item, copy);
+    }
+
+    /// The open steps whose item matches.
+    fn open_steps(&self, matches: fn(&Item) -> bool) -> Vec<Step> {
+        let steps = self.open.values().filter(|step| matches(&step.item));
+        steps.cloned().collect()
+    }
+}
+
 impl<'a> Sender<'a> {
     pub(super) fn new(
         worker: Worker,
@@ -115,9 +130,9 @@ impl<'a> Sender<'a> {
                 if !steps.is_empty() {
                     tasks.push(*task);
                 }
-                round
-                    .open
-                    .extend(steps.into_iter().map(|step| (step.item, step)));
+                for step in steps {
+                    round.open.insert(step.item, step);
+                }
             }
         }
         if round.open.is_empty() {
@@ -134,23 +149,15 @@ impl<'a> Sender<'a> {
         let is_open = |task: &&Task| {
             round.requeue.contains(&task.id) || round.open.keys().any(|item| item.object == task.id)
         };
-        tasks
-            .iter()
-            .rev()
-            .filter(is_open)
-            .for_each(|task| queue.push_front(*task));
-        round
-            .results
-            .extend(round.open.into_iter().map(|(item, step)| (item, step.copy)));
-        self.worker
-            .report(
-                round
-                    .results
-                    .into_iter()
-                    .map(|(item, copy)| CopyChange { item, copy })
-                    .collect(),
-            )
-            .await
+        for task in tasks.iter().rev().filter(is_open) {
+            queue.push_front(*task);
+        }
+        for (item, step) in round.open {
+            round.results.insert(item, step.copy);
+        }
+        let results = round.results.into_iter();
+        let changes = results.map(|(item, copy)| CopyChange { item, copy });
+        self.worker.report(changes.collect()).await
     }
 
     /// The items of each task that have something to send.
@@ -191,12 +198,8 @@ impl<'a> Sender<'a> {
         self.worker
             .report(round.open.values().map(unknown).collect())
             .await?;
-        let mut wanted: BTreeMap<_, _> = self
-            .needed(tasks)?
-            .into_iter()
-            .flatten()
-            .map(|step| (step.item, step.wanted))
-            .collect();
+        let steps = self.needed(tasks)?.into_iter().flatten();
+        let mut wanted: BTreeMap<_, _> = steps.map(|step| (step.item, step.wanted)).collect();
         for (item, mut step) in std::mem::take(&mut round.open) {
             match wanted.remove(&item) {
                 Some(wanted) => {
@@ -210,12 +213,7 @@ impl<'a> Sender<'a> {
     }
 
     async fn send_objects(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
-        let mut steps: Vec<_> = round
-            .open
-            .values()
-            .filter(|step| step.item.group.is_none())
-            .cloned()
-            .collect();
+        let mut steps = round.open_steps(|item| item.group.is_none());
         steps.sort_by_key(|step| !step.revokes());
         let mut remaining = steps.len();
         for step in steps {
@@ -231,11 +229,7 @@ impl<'a> Sender<'a> {
                 sent = self.send_object(&step, &mut copy) => sent,
                 () = interruption => Err(Error::Failed(interrupted_error())),
             };
-            let sent = match sent {
-                Ok(()) => Ok(()),
-                Err(Error::Failed(failure)) => Err(failure),
-                Err(Error::Stopped(stop)) => return Err(stop),
-            };
+            let sent = Error::split(sent)?;
             if copy.is_group && copy.id.is_empty() && sent.as_ref().is_err_and(Failure::is_refusal)
             {
                 self.check_groups().await;
@@ -289,26 +283,17 @@ impl<'a> Sender<'a> {
     /// task does not block the front of the queue.
     fn postpone_members(&self, round: &mut Round) {
         for step in round.open.values().cloned().collect::<Vec<_>>() {
-            let user = round.results.get(&Item::from(step.item.object));
-            if user
-                .and_then(Option::as_ref)
-                .is_some_and(|user| !user.error.is_empty())
+            if let Some(Some(user)) = round.results.get(&Item::from(step.item.object))
+                && !user.error.is_empty()
             {
-                round.open.remove(&step.item);
-                round.results.insert(step.item, step.copy);
+                round.close(step.item, step.copy);
             }
         }
     }
 
     async fn send_members(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
         let mut batches: BTreeMap<(bool, String), Vec<(Step, RemoteCopy)>> = BTreeMap::new();
-        for mut step in round
-            .open
-            .values()
-            .filter(|step| step.item.group.is_some())
-            .cloned()
-            .collect::<Vec<_>>()
-        {
+        for mut step in round.open_steps(|item| item.group.is_some()) {
             let own = Item::from(step.item.object);
             if round.open.contains_key(&own) {
                 continue;
@@ -337,20 +322,12 @@ impl<'a> Sender<'a> {
                     .push((step, copy));
             } else if step.copy.is_none() {
                 // The user's next attempt brings the membership along.
-                round.open.remove(&step.item);
-                round.results.insert(step.item, None);
+                round.close(step.item, None);
             } else if user.error.is_empty() && !is_added {
                 self.finish(round, &step, copy, Ok(()));
             } else {
-                self.finish(
-                    round,
-                    &step,
-                    copy,
-                    Err(Failure::new(
-                        Blame::Object,
-                        "the SCIM target does not have the user yet",
-                    )),
-                );
+                let failure = Failure::object("the SCIM target does not have the user yet");
+                self.finish(round, &step, copy, Err(failure));
             }
         }
         for ((is_added, group), members) in batches {
@@ -360,17 +337,15 @@ impl<'a> Sender<'a> {
                     return Ok(());
                 }
                 let ids: Vec<_> = chunk.iter().map(|(_, copy)| copy.id.as_str()).collect();
+                let (first_step, _) = &chunk[0];
                 // A removal is never interrupted: it may have to add members again.
                 let sent = if is_added {
-                    let group_copy = chunk[0]
-                        .0
-                        .item
-                        .group
-                        .map(|id| self.worker.view()?.copy(&id).map_err(Stop::from));
-                    let is_adopted = group_copy
-                        .transpose()?
-                        .flatten()
-                        .is_some_and(|copy| copy.unowned & FOREIGN_MEMBERS != 0);
+                    let group_copy = match first_step.item.group {
+                        Some(id) => self.worker.view()?.copy(&id)?,
+                        None => None,
+                    };
+                    let is_adopted =
+                        group_copy.is_some_and(|copy| copy.unowned & FOREIGN_MEMBERS != 0);
                     let interruption = self.interruption(false);
                     tokio::select! {
                         biased;
@@ -380,7 +355,7 @@ impl<'a> Sender<'a> {
                 } else {
                     self.remote.remove_members(&group, &ids).await
                 };
-                let sent = self.assign_blame(&chunk[0].0, sent, is_urgent).await;
+                let sent = self.assign_blame(first_step, sent, is_urgent).await;
                 if chunk.len() > 1
                     && sent.as_ref().is_err_and(|failure| {
                         failure.blame != Blame::Target
@@ -460,10 +435,7 @@ impl<'a> Sender<'a> {
         sent: Result<(), Failure>,
     ) {
         let now = self.worker.now();
-        let was_unknown = step
-            .copy
-            .as_ref()
-            .is_some_and(|copy| copy.state == CopyState::Unknown);
+        let was_unknown = is_unknown(step.copy.as_ref());
         match sent {
             Ok(()) => {
                 let repeats = was_unknown && !is_planted(PlantedBug::LateRequestStays);
@@ -506,10 +478,7 @@ impl<'a> Sender<'a> {
         }
         let is_obsolete = step.wanted == Wanted::Unmanaged
             || (copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone));
-        round.open.remove(&step.item);
-        round
-            .results
-            .insert(step.item, (!is_obsolete).then_some(copy));
+        round.close(step.item, (!is_obsolete).then_some(copy));
     }
 
     fn repeat_time(&self) -> Time {
@@ -522,7 +491,8 @@ fn copy_with_ids(step: &Step) -> RemoteCopy {
     let mut copy = step.copy.clone().unwrap_or_default();
     copy.is_group |= matches!(step.wanted, Wanted::Group(_));
     if let Wanted::Member(group, user) = &step.wanted {
-        (copy.group, copy.id) = (group.clone(), user.clone());
+        copy.group.clone_from(group);
+        copy.id.clone_from(user);
     }
     copy
 }

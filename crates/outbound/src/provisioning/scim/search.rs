@@ -71,11 +71,8 @@ impl Filter<'_> {
             Self::Name(name) => (kind.name_attribute(), name.to_owned()),
             Self::Address(address) => ("emails.value", address.to_owned()),
         };
-        format!(
-            "{}?filter={}",
-            kind.path(),
-            encode(&format!("{attribute} eq {}", json!(value)))
-        )
+        let filter = encode(&format!("{attribute} eq {}", json!(value)));
+        format!("{}?filter={filter}", kind.path())
     }
 
     /// Some servers also match email addresses in a search by name.
@@ -105,9 +102,7 @@ impl Remote {
     /// Whether the target has users, but answers as if groups did not exist.
     pub(super) async fn has_no_groups(&mut self) -> Result<bool, Failure> {
         let is_unknown = |failure: &Failure| {
-            failure
-                .status
-                .is_some_and(|status| matches!(status.as_u16(), 400 | 404 | 405 | 501))
+            matches!(failure.status.map(u16::from), Some(400 | 404 | 405 | 501))
         };
         // A proxy answers 404 too while the app restarts.
         for _ in 0..2 {
@@ -144,19 +139,12 @@ impl Remote {
                 Err(failure) => return Err(failure),
             }
         }
-        let mut found = None;
         for filter in filters {
             let resources = self.search(kind, *filter).await?.unwrap_or_default();
-            found = resources.into_iter().find(|resource| resource.id == id);
-            if found.is_some() {
-                break;
+            if let Some(resource) = resources.into_iter().find(|resource| resource.id == id) {
+                self.note_refused(Feature::Read);
+                return Ok(Lookup::Found(resource));
             }
-        }
-        if let Some(resource) = found {
-            if !self.proven.contains(Feature::Read) {
-                self.lacks.insert(Feature::Read);
-            }
-            return Ok(Lookup::Found(resource));
         }
         if !is_missing {
             return Ok(Lookup::Unreadable);
@@ -312,8 +300,7 @@ impl Remote {
         let mut listing = Listing::new(kind);
         let found = listing.matching(self, filters, LISTED_MAX).await?;
         if !listing.is_whole {
-            return Err(Failure::new(
-                Blame::Object,
+            return Err(Failure::object(
                 "it cannot be searched for this name, and it does not return a complete list",
             ));
         }
@@ -406,10 +393,8 @@ impl Listing {
             Some(cursor) => format!("cursor={}", encode(cursor)),
             None => format!("startIndex={}", self.count + 1),
         };
-        let page = match remote
-            .page(&format!("{}?{position}&count={PAGE}", self.kind.path()))
-            .await
-        {
+        let path = format!("{}?{position}&count={PAGE}", self.kind.path());
+        let page = match remote.page(&path).await {
             Ok(page) => page,
             // The target has no list without a filter.
             Err(failure) if failure.blame == Blame::Object => {

@@ -93,9 +93,12 @@ fn chained_body(
     revision: Revision,
     data: Value,
 ) -> String {
-    let (time, previous, revision) = (time.to_string(), previous.0, revision.0);
-    let mut message =
-        json!({"type": name, "timestamp": time, "revision": revision, "previous": previous});
+    let mut message = json!({
+        "type": name,
+        "timestamp": time.to_string(),
+        "revision": revision.0,
+        "previous": previous.0,
+    });
     message["data"] = data;
     let mut body = message.to_string();
     while body.len() > BODY_BYTES_MAX && omit_largest_list(&mut message["data"]) {
