@@ -138,7 +138,10 @@ impl Attempt<'_> {
             } else {
                 // Rotate the key: with a stolen old key, an attacker could use the account's cached
                 // authorizations.
-                let credentials = account.update_key().await.map_err(Failure::of_account)?;
+                let credentials = account
+                    .update_key()
+                    .await
+                    .map_err(Failure::from_key_change)?;
                 let key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
                 (account, key)
             }
@@ -251,7 +254,7 @@ impl Attempt<'_> {
         let port = port_of(&challenge.r#type);
         self.validating_port = Some(port);
         let validated = challenge.set_ready().await;
-        validated.map_err(|error| Failure::of_challenge(error, port))
+        validated.map_err(|error| Failure::from_challenge(error, port))
     }
 
     /// Stores and logs why the attempt failed.

@@ -98,7 +98,7 @@ pub struct Client {
     /// Empty, or ends with a slash.
     folder: String,
     access: Access,
-    temporary: Mutex<Option<role::Temporary>>,
+    temporary: Mutex<Option<role::TemporaryCredentials>>,
     /// False once the server has accepted an upload only without its checksum.
     sends_checksums: AtomicBool,
     http: http_client::Client,

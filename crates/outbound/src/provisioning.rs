@@ -72,14 +72,14 @@ struct News {
     /// Revision of the last urgent change, which skips the queue.
     last_urgent: Revision,
     /// Revision of the last request for a deprovisioning status.
-    last_asked: Revision,
+    last_status_request: Revision,
     is_burst: bool,
 }
 
 impl News {
     /// Changes whenever somebody may begin to wait for a deprovisioning status.
-    fn pressing(self) -> (Revision, Revision) {
-        (self.last_urgent, self.last_asked)
+    fn urgent_revisions(self) -> (Revision, Revision) {
+        (self.last_urgent, self.last_status_request)
     }
 }
 
@@ -185,7 +185,7 @@ impl Dispatcher {
         let mut news = *term.news.borrow();
         news.changes += changes;
         news.is_burst = term.load.add(changes);
-        news.last_asked = asked;
+        news.last_status_request = asked;
         for (revision, record) in urgent {
             let record = Arc::new(record);
             news.last_urgent = revision;

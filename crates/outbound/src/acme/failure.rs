@@ -55,12 +55,12 @@ impl From<TlsSetupError> for Failure {
 
 impl Failure {
     /// Converts an error of replacing the account's key.
-    pub(super) fn of_account(error: Error) -> Self {
+    pub(super) fn from_key_change(error: Error) -> Self {
         permanent_problem(error).map_or_else(Self::from, Self::Account)
     }
 
     /// Converts an error of asking the CA to validate a challenge.
-    pub(super) fn of_challenge(error: Error, port: u16) -> Self {
+    pub(super) fn from_challenge(error: Error, port: u16) -> Self {
         if let Error::Other(cause) = &error
             && matches!(cause.downcast_ref(), Some(http_client::Error::TimedOut(_)))
         {

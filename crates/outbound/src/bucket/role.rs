@@ -15,11 +15,11 @@ const METADATA_SERVICE: &str = "http://169.254.169.254";
 const METADATA_TOKEN: &str = "x-aws-ec2-metadata-token";
 
 /// Credentials, and the time at which they expire.
-pub(super) type Temporary = (Credentials, Time);
+pub(super) type TemporaryCredentials = (Credentials, Time);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Issued {
+struct RoleCredentials {
     access_key_id: String,
     secret_access_key: String,
     token: String,
@@ -30,7 +30,7 @@ pub(super) async fn assume(
     role: BucketRole,
     region: &str,
     http: &Client,
-) -> Result<Temporary, Error> {
+) -> Result<TemporaryCredentials, Error> {
     let issued = match role {
         BucketRole::Instance => from_instance(http).await,
         BucketRole::WebIdentity => from_web_identity(region, http).await,
@@ -49,7 +49,7 @@ pub(super) async fn assume(
 }
 
 /// Asks the instance metadata service, version 2.
-async fn from_instance(http: &Client) -> Result<Issued, Error> {
+async fn from_instance(http: &Client) -> Result<RoleCredentials, Error> {
     if variable("AWS_EC2_METADATA_DISABLED").is_some_and(|flag| flag.eq_ignore_ascii_case("true")) {
         return Err(Error::Environment(
             "AWS_EC2_METADATA_DISABLED is true".to_owned(),
@@ -75,7 +75,7 @@ async fn from_instance(http: &Client) -> Result<Issued, Error> {
 }
 
 /// Calls `AssumeRoleWithWebIdentity`. The token file is read each time, because it is rotated.
-async fn from_web_identity(region: &str, http: &Client) -> Result<Issued, Error> {
+async fn from_web_identity(region: &str, http: &Client) -> Result<RoleCredentials, Error> {
     let required =
         |name| variable(name).ok_or_else(|| Error::Environment(format!("{name} is not set")));
     let role = required("AWS_ROLE_ARN")?;
@@ -113,7 +113,7 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<Issued, Error>
             .map(str::to_owned)
             .ok_or(Error::Foreign)
     };
-    Ok(Issued {
+    Ok(RoleCredentials {
         access_key_id: field("AccessKeyId")?,
         secret_access_key: field("SecretAccessKey")?,
         token: field("SessionToken")?,

@@ -43,7 +43,7 @@ struct Progress {
     /// The last notice that was tried. One that fails does not block those behind it.
     cursor: Option<Notice>,
     /// Recipients that need no further attempt, for notices that are still unfinished.
-    served: BTreeSet<(Notice, String)>,
+    finished: BTreeSet<(Notice, String)>,
     /// The last failure of each deferred notice, and the pause after it.
     deferred: BTreeMap<Notice, (Instant, Duration)>,
 }
@@ -110,7 +110,7 @@ impl GroupEmailSender {
             };
             for recipient in &queued.recipients {
                 let delivery = (notice, recipient.address.clone());
-                if progress.served.contains(&delivery) {
+                if progress.finished.contains(&delivery) {
                     continue;
                 }
                 let account = &recipient.login_name;
@@ -135,7 +135,7 @@ impl GroupEmailSender {
                         account, "sent an email about group {group:?} to {account:?}"
                     );
                 }
-                progress.served.insert(delivery);
+                progress.finished.insert(delivery);
             }
         }
         if is_deferred {
@@ -146,7 +146,9 @@ impl GroupEmailSender {
             service.delegation().finish_group_notice(notice).await?;
         }
         progress.deferred.remove(&notice);
-        progress.served.retain(|(served, _)| *served != notice);
+        progress
+            .finished
+            .retain(|(finished, _)| *finished != notice);
         Ok(Duration::ZERO)
     }
 }

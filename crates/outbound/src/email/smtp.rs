@@ -94,7 +94,7 @@ enum Login {
 
 struct IdleConnection {
     connection: Connection,
-    since: Instant,
+    idle_since: Instant,
     /// Whether the last email was refused, so that its transaction may still be open.
     needs_reset: bool,
 }
@@ -263,7 +263,7 @@ impl Transport {
         }
         idle.push_back(IdleConnection {
             connection,
-            since: Instant::now(),
+            idle_since: Instant::now(),
             needs_reset,
         });
         tokio::spawn(close_when_idle(Arc::downgrade(&self.idle)));
@@ -369,7 +369,9 @@ async fn close_when_idle(idle: Weak<Mutex<VecDeque<IdleConnection>>>) {
         return;
     };
     let mut idle = idle.lock().await;
-    while let Some(expired) = idle.pop_front_if(|oldest| oldest.since.elapsed() >= IDLE_TIMEOUT) {
+    while let Some(expired) =
+        idle.pop_front_if(|oldest| oldest.idle_since.elapsed() >= IDLE_TIMEOUT)
+    {
         close(expired.connection);
     }
 }

@@ -114,15 +114,15 @@ impl Failure {
     }
 
     /// The pause that the target has asked for, as seconds or as a date (RFC 9110, section 10.2.3).
-    pub(super) fn asked_pause(&self, now: Time) -> Duration {
+    pub(super) fn requested_pause(&self, now: Time) -> Duration {
         let text = self.retry_after.as_deref().unwrap_or_default().trim();
         let until = || {
             let time = jiff::fmt::rfc2822::parse(text).ok()?.timestamp();
             let ms = u64::try_from(time.as_millisecond()).ok()?;
             Some(Duration::from_millis(ms.saturating_sub(now.0)))
         };
-        let asked = text.parse().ok().map(Duration::from_secs).or_else(until);
-        asked.unwrap_or_default().min(RETRY_AFTER_MAX)
+        let requested = text.parse().ok().map(Duration::from_secs).or_else(until);
+        requested.unwrap_or_default().min(RETRY_AFTER_MAX)
     }
 }
 
@@ -197,7 +197,9 @@ mod tests {
             ("soon", 0),
         ] {
             assert_eq!(
-                failure(429, text, "").asked_pause(Time(10_000)).as_secs(),
+                failure(429, text, "")
+                    .requested_pause(Time(10_000))
+                    .as_secs(),
                 seconds,
                 "{text}"
             );

@@ -175,7 +175,7 @@ impl Worker {
         self.progress.error.clone_from(&failure.text);
         self.progress.error_time = now;
         self.failures += 1;
-        self.retry_after_until = Instant::now() + failure.asked_pause(now);
+        self.retry_after_until = Instant::now() + failure.requested_pause(now);
         self.paused_until = self
             .retry_after_until
             .max(Instant::now() + backoff(FIRST_PAUSE, self.failures, LONGEST_PAUSE));
@@ -186,7 +186,11 @@ impl Worker {
         let mut news = self.news.clone();
         let seen = self.seen;
         async move {
-            if news.wait_for(|news| news.pressing() != seen).await.is_err() {
+            if news
+                .wait_for(|news| news.urgent_revisions() != seen)
+                .await
+                .is_err()
+            {
                 // The dispatcher has ended the term, and is about to stop this task.
                 std::future::pending().await
             }
@@ -208,7 +212,7 @@ impl Worker {
             drop(timeout_at(self.paused_until, self.next_urgent()).await);
             self.paused_until = Instant::now();
         }
-        self.seen = self.news().pressing();
+        self.seen = self.news().urgent_revisions();
         Ok(())
     }
 
@@ -217,8 +221,9 @@ impl Worker {
         let mut news = self.news.clone();
         let known = self.news();
         if known.is_burst {
-            let burst_end =
-                news.wait_for(|news| !news.is_burst || news.pressing() != known.pressing());
+            let burst_end = news.wait_for(|news| {
+                !news.is_burst || news.urgent_revisions() != known.urgent_revisions()
+            });
             drop(timeout_at(Instant::now() + BURST_PAUSE, burst_end).await);
         }
     }

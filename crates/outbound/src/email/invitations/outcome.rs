@@ -29,8 +29,8 @@ struct Series {
     codes: (u16, Option<String>),
     count: u32,
     /// Time at which `count` reached [`SERIES_MIN`]; until then, the time of the last rejection.
-    since: Instant,
-    last: Instant,
+    suspicious_since: Instant,
+    last_rejection: Instant,
 }
 
 impl Outcomes {
@@ -81,20 +81,21 @@ impl Outcomes {
     fn is_suspicious_series(&mut self, status: u16, text: &str) -> bool {
         let now = Instant::now();
         let codes = (status, enhanced_status(text).map(str::to_owned));
-        self.series
-            .take_if(|series| series.codes != codes || now - series.last > SERIES_TIMEOUT);
+        self.series.take_if(|series| {
+            series.codes != codes || now - series.last_rejection > SERIES_TIMEOUT
+        });
         let series = self.series.get_or_insert(Series {
             codes,
             count: 0,
-            since: now,
-            last: now,
+            suspicious_since: now,
+            last_rejection: now,
         });
         series.count += 1;
-        series.last = now;
+        series.last_rejection = now;
         if series.count <= SERIES_MIN {
-            series.since = now;
+            series.suspicious_since = now;
         }
-        series.count >= SERIES_MIN && now - series.since < SERIES_TIMEOUT
+        series.count >= SERIES_MIN && now - series.suspicious_since < SERIES_TIMEOUT
     }
 }
 

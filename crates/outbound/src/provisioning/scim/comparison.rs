@@ -25,7 +25,7 @@ pub(super) struct Comparison {
     leavers: Pass,
     /// Users without access that the running pass has found. They are deactivated when the pass
     /// ends, subject to the threshold.
-    outside: Vec<ObjectId>,
+    leaver_ids: Vec<ObjectId>,
     others: Pass,
     /// New users that the `others` pass has found. If the threshold applies to creations, they wait
     /// until the pass ends.
@@ -127,7 +127,7 @@ impl Comparison {
     fn find_leavers(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         for (id, plan) in self.leavers.next(sender, false)? {
             if plan.is_outside && plan.steps.iter().any(Step::deactivates) {
-                self.outside.push(id);
+                self.leaver_ids.push(id);
             } else if plan.steps.iter().any(Step::revokes) {
                 self.leavers.queue.push_back(Task::exempt(id));
             }
@@ -137,16 +137,16 @@ impl Comparison {
         }
         let view = sender.worker.view()?;
         // Urgent changes have deactivated some of them meanwhile.
-        let mut outside = Vec::new();
-        for id in std::mem::take(&mut self.outside) {
+        let mut leaver_ids = Vec::new();
+        for id in std::mem::take(&mut self.leaver_ids) {
             if let Some(copy) = view.copy(&id)?
                 && copy.state != CopyState::Inactive
             {
-                outside.push(id);
+                leaver_ids.push(id);
             }
         }
         let accounts = view.target.accounts;
-        let count = outside.len() as u64;
+        let count = leaver_ids.len() as u64;
         let progress = &mut sender.worker.progress;
         let app = &sender.worker.app;
         if exceeds_threshold(count, accounts) && count > progress.allowed {
@@ -166,7 +166,7 @@ impl Comparison {
             progress.allowed = progress.allowed.min(count);
             self.leavers
                 .queue
-                .extend(outside.into_iter().map(Task::exempt));
+                .extend(leaver_ids.into_iter().map(Task::exempt));
         }
         Ok(())
     }

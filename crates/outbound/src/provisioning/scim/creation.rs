@@ -219,8 +219,8 @@ impl Sender<'_> {
             while !listing.is_done && count < INDEXED_MAX {
                 let page = listing.next(&mut self.remote).await?;
                 count += page.len();
-                let shown = page.iter().flat_map(Resource::addresses);
-                addresses.extend(shown.map(|address| digest(&address)));
+                let new_addresses = page.iter().flat_map(Resource::addresses);
+                addresses.extend(new_addresses.map(|address| digest(&address)));
             }
             let until = Instant::now() + started.elapsed() * INDEX_LIFETIME;
             self.creations.listed = Some((addresses, until));

@@ -116,8 +116,8 @@ impl Remote {
                 Err(failure) => return Err(failure),
             };
             is_accepted = true;
-            let shown = match self.result(&update, answer).await? {
-                Lookup::Found(shown) => shown,
+            let resource = match self.result(&update, answer).await? {
+                Lookup::Found(resource) => resource,
                 Lookup::Unreadable if update.deactivates() => {
                     let why = "it accepts the deactivation, but does not show the user";
                     return Err(Failure::object(why));
@@ -128,11 +128,11 @@ impl Remote {
                     return Ok(0);
                 }
             };
-            let has_effect = remaining.iter().any(|edit| shown.shows(edit));
-            remaining.retain(|edit| !shown.shows(edit));
+            let has_effect = remaining.iter().any(|edit| resource.shows(edit));
+            remaining.retain(|edit| !resource.shows(edit));
             // An attribute that was ignored before is worth no further request.
             let is_pending = |edit: &Edit| {
-                shown.contradicts(edit)
+                resource.contradicts(edit)
                     && (edit.attribute == Attribute::Active
                         || !has_effect
                         || update.unowned & edit.attribute.bit() == 0)
@@ -144,7 +144,7 @@ impl Remote {
             }
             let is_done =
                 !remaining.iter().any(is_pending) && (has_effect || self.proven.contains(feature));
-            update.current = Some(shown);
+            update.current = Some(resource);
             if is_done {
                 break;
             }
@@ -290,11 +290,11 @@ impl Remote {
             update.kind.name_attribute()
         };
         let answer =
-            Resource::new(answer).filter(|shown| !shown.value[required_attribute].is_null());
+            Resource::new(answer).filter(|resource| !resource.value[required_attribute].is_null());
         if !update.deactivates()
-            && let Some(shown) = &answer
+            && let Some(resource) = &answer
         {
-            return Ok(Lookup::Found(shown.clone()));
+            return Ok(Lookup::Found(resource.clone()));
         }
         match self.lookup(update.kind, update.id, update.filters).await? {
             Lookup::Unreadable => Ok(answer.map_or(Lookup::Unreadable, Lookup::Found)),

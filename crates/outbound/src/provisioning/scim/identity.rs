@@ -162,7 +162,7 @@ impl Sender<'_> {
             }
         };
         let mut own = Vec::new();
-        let mut unseen = None;
+        let mut unseen_id = None;
         if !copy.id.is_empty() {
             let id = copy.id.clone();
             let filters = desired.filters();
@@ -174,7 +174,7 @@ impl Sender<'_> {
                 Lookup::Unreadable => match self.change(desired, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
                         self.remote.probe(desired.kind).await?;
-                        unseen = (desired.kind == Kind::User).then_some(id);
+                        unseen_id = (desired.kind == Kind::User).then_some(id);
                     }
                     changed => return Ok(changed?),
                 },
@@ -187,11 +187,11 @@ impl Sender<'_> {
         }
         let mut own = own.into_iter();
         let Some(first) = own.next() else {
-            let introduced = self.create_or_adopt(desired, step, copy).await;
-            if let Some(id) = unseen.filter(|id| *id != copy.id) {
+            let result = self.create_or_adopt(desired, step, copy).await;
+            if let Some(id) = unseen_id.filter(|id| *id != copy.id) {
                 copy.record(Observation::Unseen(&id));
             }
-            return introduced;
+            return result;
         };
         self.change(desired, &first.id.clone(), Some(first), copy)
             .await?;
@@ -337,17 +337,17 @@ impl Sender<'_> {
         Ok(false)
     }
 
-    /// The users with one of these names or addresses. `taken` is a user name that is known to have
+    /// The users with one of these names or addresses. `own_name` is a user name that is known to have
     /// no other user, and `is_expected` means that a match was seen before.
     pub(super) async fn find_by_names(
         &mut self,
         names: &[String],
-        taken: &str,
+        own_name: &str,
         is_expected: bool,
     ) -> Result<Vec<Resource>, Failure> {
         let mut found = Vec::new();
         for name in names {
-            if !name.eq_ignore_ascii_case(taken) {
+            if !name.eq_ignore_ascii_case(own_name) {
                 found.extend(self.remote.find_by_name(Kind::User, name).await?);
             }
             if name.contains('@') {

@@ -40,10 +40,10 @@ impl Remote {
             Err(failure) => return Err(failure),
         };
         match self.group(group).await? {
-            Lookup::Found(shown) if count_members(&shown, users) == users.len() => Ok(()),
-            Lookup::Found(shown) if self.lacks_patch(&failure) => {
-                self.check_put(&shown, is_adopted)?;
-                self.put_members(shown, users, true).await
+            Lookup::Found(resource) if count_members(&resource, users) == users.len() => Ok(()),
+            Lookup::Found(resource) if self.lacks_patch(&failure) => {
+                self.check_put(&resource, is_adopted)?;
+                self.put_members(resource, users, true).await
             }
             Lookup::Absent => Err(Failure::object(
                 "the group no longer exists in the app; the next comparison recreates it",
@@ -90,33 +90,33 @@ impl Remote {
             }
         }
         let is_accepted = failure.is_none() && !must_remove_by_value;
-        let shown = match self.group(group).await? {
+        let resource = match self.group(group).await? {
             Lookup::Absent => return Ok(()),
-            Lookup::Found(shown) => Some(shown),
+            Lookup::Found(resource) => Some(resource),
             Lookup::Unreadable => None,
         };
-        let is_gone = shown
+        let is_gone = resource
             .as_ref()
-            .is_none_or(|shown| count_members(shown, users) == 0);
+            .is_none_or(|resource| count_members(resource, users) == 0);
         if is_gone && is_accepted {
             self.prove(Feature::MemberFilter);
             return Ok(());
         }
-        if is_gone && shown.is_some() && self.proven.contains(Feature::MemberList) {
+        if is_gone && resource.is_some() && self.proven.contains(Feature::MemberList) {
             return Ok(());
         }
-        match (failure, shown) {
+        match (failure, resource) {
             // The target may only be slow to show it, so the riskier form waits for the next try.
             (None, _) if is_accepted && self.proven.contains(Feature::MemberFilter) => {
                 self.proven.remove(Feature::MemberFilter);
                 Err(still_member_error())
             }
-            (Some(failure), Some(shown)) if self.lacks_patch(&failure) => {
-                self.check_put(&shown, false)?;
+            (Some(failure), Some(resource)) if self.lacks_patch(&failure) => {
+                self.check_put(&resource, false)?;
                 if is_gone {
                     return Ok(());
                 }
-                self.put_members(shown, users, false).await
+                self.put_members(resource, users, false).await
             }
             // The group exists, so a second 404 is about the member.
             (Some(failure), _) if failure.is(StatusCode::NOT_FOUND) => match self
@@ -134,13 +134,13 @@ impl Remote {
                     Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
                 },
             },
-            (_, shown) if must_remove_by_value => {
-                self.remove_by_value(group, shown.as_ref(), users).await
+            (_, resource) if must_remove_by_value => {
+                self.remove_by_value(group, resource.as_ref(), users).await
             }
             (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),
             // Only members that are shown can be added again.
-            (_, Some(shown)) if !is_gone && !self.misreads_values => {
-                self.remove_by_value(group, Some(&shown), users).await
+            (_, Some(resource)) if !is_gone && !self.misreads_values => {
+                self.remove_by_value(group, Some(&resource), users).await
             }
             (Some(mut failure), _) if is_gone => {
                 failure.text += "; if the app expects removed members to be listed as values, add member_filter to \
@@ -238,7 +238,7 @@ impl Remote {
     async fn note_shown_members(&mut self, group: &str) -> Result<(), Failure> {
         if !self.proven.contains(Feature::MemberList)
             && !self.is_lacking(Feature::MemberList)
-            && matches!(self.group(group).await?, Lookup::Found(shown) if shown.members().is_empty())
+            && matches!(self.group(group).await?, Lookup::Found(resource) if resource.members().is_empty())
         {
             self.lacks.insert(Feature::MemberList);
         }

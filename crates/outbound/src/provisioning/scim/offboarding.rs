@@ -78,7 +78,7 @@ impl Sender<'_> {
             let matches_claim = is_claimed(Kind::User, &user, copy)
                 && user
                     .addresses()
-                    .all(|shown| names.iter().any(|name| name.eq_ignore_ascii_case(&shown)));
+                    .all(|address| names.iter().any(|name| name.eq_ignore_ascii_case(&address)));
             let is_created = user.id == copy.id || user.belongs_to(object) || matches_claim;
             if is_created || is_adopted {
                 let id = user.id.clone();
@@ -93,8 +93,8 @@ impl Sender<'_> {
             }
         }
         match remaining {
-            Some(user) => Err(still_active(&user, names).into()),
-            None if is_unseen => Err(unseen().into()),
+            Some(user) => Err(still_active_error(&user, names).into()),
+            None if is_unseen => Err(unconfirmed_error().into()),
             None => Ok(()),
         }
     }
@@ -129,7 +129,7 @@ impl Sender<'_> {
                 match self.remote.find_in_list(&copy.id).await? {
                     Lookup::Absent => Ok(None),
                     Lookup::Found(_) => Err(failure.into()),
-                    Lookup::Unreadable => Err(unseen().into()),
+                    Lookup::Unreadable => Err(unconfirmed_error().into()),
                 }
             }
             deactivated => Ok(deactivated.map(|()| Some(name.unwrap_or_default()))?),
@@ -195,8 +195,8 @@ impl Sender<'_> {
     }
 }
 
-fn still_active(user: &Resource, names: &[String]) -> Failure {
-    let which = if names.iter().any(|name| user.has_name(Kind::User, name)) {
+fn still_active_error(user: &Resource, names: &[String]) -> Failure {
+    let description = if names.iter().any(|name| user.has_name(Kind::User, name)) {
         "with this name".to_owned()
     } else if names.iter().any(|name| user.has_address(name)) {
         format!("`{}` with this email address", user.label())
@@ -207,12 +207,12 @@ fn still_active(user: &Resource, names: &[String]) -> Failure {
         )
     };
     let why = format!(
-        "it has an active user {which} that Quorid did not provision; deactivate that user in the app"
+        "it has an active user {description} that Quorid did not provision; deactivate that user in the app"
     );
     Failure::object(why)
 }
 
-fn unseen() -> Failure {
+fn unconfirmed_error() -> Failure {
     let why = "it had an account for this user, but neither shows the account nor confirms that it is gone; check in \
         the app";
     Failure::object(why)

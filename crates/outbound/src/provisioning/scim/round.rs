@@ -124,7 +124,7 @@ impl<'a> Sender<'a> {
         let mut tasks = Vec::new();
         let mut round = Round::default();
         let first: Vec<_> = queue.iter().take(OBJECTS_MAX).copied().collect();
-        for (task, steps) in first.iter().zip(self.needed(&first)?) {
+        for (task, steps) in first.iter().zip(self.needed_steps(&first)?) {
             if round.open.len() < ITEMS_MAX {
                 queue.pop_front();
                 if !steps.is_empty() {
@@ -161,10 +161,10 @@ impl<'a> Sender<'a> {
     }
 
     /// The items of each task that have something to send.
-    fn needed(&mut self, tasks: &[Task]) -> Result<Vec<Vec<Step>>, Stop> {
+    fn needed_steps(&mut self, tasks: &[Task]) -> Result<Vec<Vec<Step>>, Stop> {
         let view = self.worker.view()?;
         let plans = view.plans(&tasks.iter().map(|task| task.id).collect::<Vec<_>>())?;
-        let mut needed = Vec::new();
+        let mut needed_steps = Vec::new();
         for (mut plan, task) in plans.into_iter().zip(tasks) {
             let is_held_back = !task.is_exempt && plan.activates() && self.limits_creation();
             if is_held_back && self.worker.progress.held_creations == 0 {
@@ -178,9 +178,9 @@ impl<'a> Sender<'a> {
                 is_allowed
                     && (step.is_needed(view.now) || (needs_evidence && step.item.group.is_none()))
             });
-            needed.push(plan.steps);
+            needed_steps.push(plan.steps);
         }
-        Ok(needed)
+        Ok(needed_steps)
     }
 
     /// Stores the copies as unknown, then recomputes the plan. This ensures that the state being
@@ -198,7 +198,7 @@ impl<'a> Sender<'a> {
         self.worker
             .report(round.open.values().map(unknown).collect())
             .await?;
-        let steps = self.needed(tasks)?.into_iter().flatten();
+        let steps = self.needed_steps(tasks)?.into_iter().flatten();
         let mut wanted: BTreeMap<_, _> = steps.map(|step| (step.item, step.wanted)).collect();
         for (item, mut step) in std::mem::take(&mut round.open) {
             match wanted.remove(&item) {

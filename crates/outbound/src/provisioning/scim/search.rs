@@ -95,7 +95,7 @@ impl Remote {
                     .await;
                 listed.map(drop).map_err(|_| failure)
             }
-            searched => searched.map(drop),
+            result => result.map(drop),
         }
     }
 
@@ -165,7 +165,7 @@ impl Remote {
             && let Some(user) = Listing::new(Kind::User).next(self).await?.first()
         {
             match self.get(&Kind::User.location(&user.id)).await {
-                Ok(shown) => self.shows_by_id = Resource::new(shown).is_some(),
+                Ok(returned) => self.shows_by_id = Resource::new(returned).is_some(),
                 Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => {}
                 Err(failure) => return Err(failure),
             }
@@ -226,7 +226,7 @@ impl Remote {
             return Ok(None);
         }
         let query = filter.query(kind);
-        let mut searched = if is_user {
+        let mut result = if is_user {
             self.page(&query).await
         } else {
             self.page(&format!("{query}&excludedAttributes=members"))
@@ -238,21 +238,21 @@ impl Remote {
         };
         let is_known_missing = is_user && self.is_lacking(feature);
         // Retry once: the failure may be transient, or caused by `excludedAttributes` for groups.
-        if searched
+        if result
             .as_ref()
             .is_err_and(|failure| may_lack(self, failure) && !is_known_missing)
         {
-            searched = self.page(&query).await;
+            result = self.page(&query).await;
         }
-        match searched {
+        match result {
             Ok(mut page) => {
-                let shown = page.resources.len();
+                let returned = page.resources.len();
                 page.resources
                     .retain(|resource| filter.matches(kind, resource));
-                let is_ignored = page.resources.len() < shown
+                let is_ignored = page.resources.len() < returned
                     && page
                         .total
-                        .is_none_or(|total| total > shown as u64 || shown >= PAGE);
+                        .is_none_or(|total| total > returned as u64 || returned >= PAGE);
                 if !is_ignored {
                     if is_user {
                         self.prove(feature);
