@@ -6,6 +6,7 @@ use quorid_api::{Attribute, proto::ImportedCredentials};
 use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute, is_true};
 use quorid_factors::TotpSeed;
 use quorid_passwords::{is_bare_digest, is_hash};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::{
@@ -32,9 +33,13 @@ pub fn is_automatic_number(attribute: &Attribute) -> bool {
 }
 
 /// Account that was parsed from a line of an import file.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+///
+/// The `serde` form is only for the temporary blocks of an LDIF import, which store the skipped
+/// fields separately.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParsedAccount {
     /// Id of an existing account that the import updates.
+    #[serde(skip)]
     pub id: Option<Uuid>,
     /// Username of the account. Empty if the line of the import file has none.
     pub login_name: String,
@@ -47,6 +52,7 @@ pub struct ParsedAccount {
     /// state the kind of account.
     pub service: Option<bool>,
     /// Attributes of the account other than the username and the full name.
+    #[serde(skip)]
     pub attributes: Vec<Attribute>,
     /// Whether the server assigns the next free POSIX number, if the account has none.
     pub assign_posix_number: bool,
@@ -57,6 +63,7 @@ pub struct ParsedAccount {
     /// Whether the import replaces the password of an account that already has one.
     pub replaces_password: bool,
     /// Second factors and links. `None` leaves those of an existing account as they are.
+    #[serde(skip)]
     pub credentials: Option<Credentials>,
     /// Whether the line is a record of another identity server. Its `former_subject` then selects
     /// the account.

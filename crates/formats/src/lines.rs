@@ -2,6 +2,8 @@
 
 use std::io::{self, BufRead, Read as _};
 
+use serde::{Deserialize, Serialize};
+
 use super::{
     AccountFileFormat, FilePosition,
     account::ParsedAccount,
@@ -149,7 +151,7 @@ pub struct CsvHeader<F> {
 }
 
 /// Account or group of an import file, with its position in the file.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct ParsedImportLine<L = ParsedAccount> {
     /// Line number in the import file, from 1, including the header.
     pub number: u64,
@@ -160,7 +162,7 @@ pub struct ParsedImportLine<L = ParsedAccount> {
 }
 
 /// Invalid line of an import file.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InvalidImportLine {
     /// Username or group name in the invalid line. Empty if it could not be read.
     pub login_name: String,
