@@ -218,7 +218,7 @@ impl ParsedAccount {
             }
             AccountField::ManagerNumber => {
                 let number = single(values)?;
-                self.attributes.retain(|other| other.name != "manager");
+                self.remove("manager");
                 self.attributes.push(Attribute {
                     name: "manager".to_owned(),
                     values: vec![format!("{BY_EMPLOYEE_NUMBER}{}", number.trim())],
@@ -262,10 +262,17 @@ impl ParsedAccount {
         Ok(())
     }
 
-    /// The first value of an attribute.
+    pub(super) fn attribute(&self, name: &str) -> Option<&Attribute> {
+        self.attributes.iter().find(|other| other.name == name)
+    }
+
+    pub(super) fn remove(&mut self, name: &str) {
+        self.attributes.retain(|other| other.name != name);
+    }
+
+    /// The first value of an attribute, without surrounding white space.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
-        let attribute = self.attributes.iter().find(|other| other.name == name)?;
-        attribute.values.first().map(|value| value.trim())
+        Some(self.attribute(name)?.values.first()?.trim())
     }
 
     fn has_manager_number(&self) -> bool {
@@ -296,26 +303,15 @@ impl ParsedAccount {
     /// Sets the attribute `disabled` or `expires`. If several columns set it, the strictest value
     /// wins. An invalid value wins over all others, so that the server rejects it.
     pub(super) fn limit_logins(&mut self, name: &str, value: String) {
+        // Orders values from strict to lenient: invalid, `true`, then `false` or a later time.
         let leniency = |text: &str| {
-            let value = Schema::builtin()
-                .by_name(name)
-                .ok()?
-                .syntax
-                .parse(text)
-                .ok()?
-                .to_string();
+            let row = Schema::builtin().by_name(name).ok()?;
+            let value = row.syntax.parse(text).ok()?.to_string();
             Some((!is_true(&value), value))
         };
-        match self
-            .attributes
-            .iter_mut()
-            .find(|attribute| attribute.name == name)
-        {
-            Some(existing)
-                if existing
-                    .values
-                    .iter()
-                    .all(|other| leniency(other) <= leniency(&value)) => {}
+        let is_as_strict = |other: &String| leniency(other) <= leniency(&value);
+        match self.attributes.iter_mut().find(|other| other.name == name) {
+            Some(existing) if existing.values.iter().all(is_as_strict) => {}
             Some(existing) => existing.values = vec![value],
             None => self.attributes.push(Attribute {
                 name: name.to_owned(),

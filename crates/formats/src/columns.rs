@@ -153,7 +153,8 @@ pub fn mapping(text: &str) -> Result<ImportColumnMapping, String> {
     let (column, name) = text
         .rsplit_once('=')
         .ok_or("missing `=`; write column=field, such as E-mail=mail")?;
-    let (column, name) = (column.trim(), name.trim());
+    let column = column.trim();
+    let name = name.trim();
     if column.is_empty() {
         return Err("no column before the `=`; write column=field, such as E-mail=mail".to_owned());
     }
@@ -178,7 +179,8 @@ impl ImportColumnMapping {
         let named = |name: &str| AccountField::named(schema, name);
         let field = named(&name.replace('-', "_")).or_else(|| named(&name));
         let field = field.ok_or_else(|| {
-            let (name, names) = (name.escape_debug(), names(schema));
+            let name = name.escape_debug();
+            let names = names(schema);
             format!("a column cannot be read as `{name}`; valid fields: {names}")
         })?;
         let loose = loosely(&column);
@@ -352,9 +354,9 @@ impl<'s> ImportColumnRules<'s> {
         of_column.map(|mapping| mapping.field).collect()
     }
 
-    /// Whether the option `--map` assigns a column of the import file to this account field.
-    pub(super) fn maps_to(&self, field: AccountField<'_>) -> bool {
-        self.mappings.iter().any(|mapping| mapping.field == field)
+    /// Whether only one column may provide this field, and the option `--map` names that column.
+    pub(super) fn is_taken(&self, field: AccountField<'_>) -> bool {
+        field.has_one_column() && self.mappings.iter().any(|mapping| mapping.field == field)
     }
 
     /// Whether the option `--ignore` names this column.
@@ -380,16 +382,17 @@ impl<'s> ImportColumnRules<'s> {
     /// column for them.
     fn usual_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         if let Some(mut fields) = self.preset_fields(column) {
-            fields.retain(|field| !(field.has_one_column() && self.maps_to(*field)));
+            fields.retain(|field| !self.is_taken(*field));
             return (!fields.is_empty()).then_some(fields);
         }
-        let (usual, loose) = (usual_field(column), loosely(column));
+        let usual = usual_field(column);
+        let loose = loosely(column);
         let is_meant = |field: &AccountField<'s>| {
             let name = field.name();
             let is_login = name == "login_name" && same_column(column, GOOGLE_LOGIN);
             (Some(name) == usual || loosely(name) == loose || is_login)
                 && *field != AccountField::Id
-                && !(field.has_one_column() && self.maps_to(*field))
+                && !self.is_taken(*field)
                 && self.may_provide_field(column, *field, origin)
         };
         let mut fields: Vec<_> = AccountField::all(self.schema).filter(is_meant).collect();
@@ -492,11 +495,10 @@ impl<'s> ImportColumnRules<'s> {
         let named = fields.find(|field| {
             same_column(field.name(), column) && self.may_provide_field(column, *field, origin)
         });
-        let is_server_managed = COMPUTED_COLUMNS
+        let mut computed = COMPUTED_COLUMNS
             .iter()
-            .any(|computed| same_column(computed, column))
-            || same_column(LAST_LOGIN_DAY, column)
-            || same_column(EXPIRING_GROUPS, column)
+            .chain(&[LAST_LOGIN_DAY, EXPIRING_GROUPS]);
+        let is_server_managed = computed.any(|name| same_column(name, column))
             || is_read_only_attribute(self.schema, column);
         match named {
             Some(field) => Some(vec![field]),
@@ -638,7 +640,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             ));
         }
         let mut fields: Vec<(AccountField<'s>, usize)> = Vec::new();
-        let (mut unnamed, mut unknown) = (Vec::new(), Vec::new());
+        let mut unnamed = Vec::new();
+        let mut unknown = Vec::new();
         let mut has_skipped = false;
         let named: Vec<_> = cells
             .iter()
@@ -657,11 +660,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                     || (!named.contains(field) && fields.iter().all(|(other, _)| other != field))
             };
             let usual = || {
-                let free: Vec<_> = self
-                    .usual_fields(cell, origin)?
-                    .into_iter()
-                    .filter(is_free)
-                    .collect();
+                let mut free = self.usual_fields(cell, origin)?;
+                free.retain(is_free);
                 (!free.is_empty()).then_some(free)
             };
             let Some(read_as) = self.named_fields(cell, origin).or_else(usual) else {

@@ -36,7 +36,8 @@ impl<R: Read> CsvReader<R> {
     ) -> io::Result<Self> {
         let has_header = |text: &[u8]| {
             let whole_lines = &text[..text.iter().rposition(is_break).unwrap_or(0)];
-            best_separator(whole_lines, &is_column).1 > 1
+            let (_, known_columns) = best_separator(whole_lines, &is_column);
+            known_columns > 1
         };
         let (separator, _) = best_separator(input.ahead_until(has_header)?, &is_column);
         let feeder = LineFeeder {

@@ -20,7 +20,11 @@ use super::{
     ldif::LdifEntry,
     lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
-use crate::ldap::{RootDse, dn::Dn, usual_attribute_name};
+use crate::ldap::{
+    RootDse,
+    dn::{Dn, RelativeDistinguishedName as Rdn},
+    usual_attribute_name,
+};
 use active_directory::PrimaryGroups;
 use compressed_lines::CompressedImportLines;
 pub use compressed_lines::{ImportBlockStorage, ImportBlocksInMemory};
@@ -263,26 +267,22 @@ impl IgnoredLdifItemCounts {
 /// Entry of an LDIF file, with attribute names in lower case.
 struct ParsedLdifEntry<'e> {
     dn: &'e str,
-    /// First component of the entry's DN as a pair of attribute and value. `None` if the DN is
-    /// invalid.
-    rdn: Option<(String, String)>,
+    /// First component of the entry's DN. `None` if the DN is invalid.
+    rdn: Option<Rdn>,
     /// The remaining components of the DN.
-    parent_rdns: Vec<(String, String)>,
+    parent_rdns: Vec<Rdn>,
     values: Vec<(String, Vec<&'e [u8]>)>,
 }
 
 impl<'e> ParsedLdifEntry<'e> {
     fn new(entry: &'e LdifEntry) -> Self {
-        let parts = Dn::parse(&entry.dn).map_or_else(|_| Vec::new(), |dn| parts(&dn));
+        let parts = Dn::parse(&entry.dn).map_or_else(|_| Vec::new(), |dn| dn.parts().to_vec());
         let mut parts = parts.into_iter();
         let rdn = parts.next();
         let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
         for (name, value) in &entry.attributes {
             let name = usual_attribute_name(name).to_ascii_lowercase();
-            match values
-                .iter_mut()
-                .find(|(known_name, _)| *known_name == name)
-            {
+            match values.iter_mut().find(|(known, _)| *known == name) {
                 Some((_, known_values)) => known_values.push(value),
                 None => values.push((name, vec![value])),
             }
@@ -295,21 +295,18 @@ impl<'e> ParsedLdifEntry<'e> {
         }
     }
 
+    fn values_of(&self, name: &str) -> &[&'e [u8]] {
+        let attribute = self.values.iter().find(|(known, _)| known == name);
+        attribute.map_or(&[], |(_, values)| values.as_slice())
+    }
+
     fn first(&self, name: &str) -> Option<&'e [u8]> {
-        let (_, values) = self
-            .values
-            .iter()
-            .find(|(known_name, _)| known_name == name)?;
-        values.first().copied()
+        self.values_of(name).first().copied()
     }
 
     fn texts(&self, name: &str) -> impl Iterator<Item = &'e str> {
-        let values = self
-            .values
-            .iter()
-            .find(|(known_name, _)| known_name == name);
-        let values = values.map_or(&[][..], |(_, values)| values.as_slice());
-        values.iter().filter_map(|value| str::from_utf8(value).ok())
+        let values = self.values_of(name).iter();
+        values.filter_map(|value| str::from_utf8(value).ok())
     }
 
     fn has_class(&self, classes: &[&str]) -> bool {
@@ -324,9 +321,8 @@ impl<'e> ParsedLdifEntry<'e> {
     /// Whether the LDIF entry is a service account. Some LDAP servers use the object class
     /// `account` for people too, so the entry must also be below `ou=services`.
     fn is_service(&self) -> bool {
-        let is_unit = |(attribute, value): &(String, String)| {
-            attribute == "ou" && value.eq_ignore_ascii_case("services")
-        };
+        let is_unit =
+            |rdn: &Rdn| rdn.attribute == "ou" && rdn.value.eq_ignore_ascii_case("services");
         let users = &PEOPLE[..3];
         self.has_class(&["account"])
             && !self.has_class(users)
@@ -336,17 +332,10 @@ impl<'e> ParsedLdifEntry<'e> {
     /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this
     /// attribute, its value comes first.
     fn named_by(&self, name: &str) -> Vec<&str> {
-        let own = self.rdn.iter().filter(|(attribute, _)| attribute == name);
-        let own = own.map(|(_, value)| value.as_str());
+        let own = self.rdn.iter().filter(|rdn| rdn.attribute == name);
+        let own = own.map(|rdn| rdn.value.as_str());
         own.chain(self.texts(name)).collect()
     }
-}
-
-fn parts(dn: &Dn) -> Vec<(String, String)> {
-    let parts = dn.parts().iter();
-    parts
-        .map(|part| (part.attribute.clone(), part.value.clone()))
-        .collect()
 }
 
 impl<'s> LdifImportConverter<'s> {
@@ -584,12 +573,8 @@ impl<'s> LdifImportConverter<'s> {
     /// Quorid stores that number with the account.
     fn add_primary_group_members(&mut self) {
         let number = |group: &LdifGroup| {
-            group
-                .line
-                .attributes
-                .get(names::POSIX_NUMBER)?
-                .first()
-                .cloned()
+            let numbers = group.line.attributes.get(names::POSIX_NUMBER)?;
+            numbers.first().cloned()
         };
         let before = self.groups.len();
         self.groups.retain(|group| {
@@ -601,9 +586,8 @@ impl<'s> LdifImportConverter<'s> {
                 only_owner && key.is_some_and(|key| self.private_groups.contains(&key));
             !is_private
         });
-        for _ in self.groups.len()..before {
-            self.passed_over.value("private groups of accounts");
-        }
+        let dropped = before - self.groups.len();
+        self.passed_over.add("private groups of accounts", dropped);
         let mut numbered = HashMap::<_, Vec<_>>::new();
         for (index, group) in self.groups.iter().enumerate() {
             if let Some(number) = number(group) {

@@ -57,16 +57,12 @@ impl<'s> GroupField<'s> {
         let rows = schema.rows().iter();
         let of_groups =
             rows.filter(|row| row.kinds.contains(&ObjectKind::Group) && row.number != GROUP_NAME);
-        let appended = of_groups.clone().filter(|row| is_appended(row));
+        let (appended, in_place): (Vec<_>, Vec<_>) = of_groups.partition(|row| is_appended(row));
         [Self::Name]
             .into_iter()
-            .chain(
-                of_groups
-                    .filter(|row| !is_appended(row))
-                    .map(Self::Attribute),
-            )
+            .chain(in_place.into_iter().map(Self::Attribute))
             .chain([Self::Members, Self::MemberGroups, Self::Id])
-            .chain(appended.map(Self::Attribute))
+            .chain(appended.into_iter().map(Self::Attribute))
     }
 
     fn attribute(self) -> Option<&'s SchemaAttribute> {
@@ -144,7 +140,9 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
 
     fn of_header(&self, cells: &[String]) -> Result<CsvHeader<GroupField<'s>>, String> {
         let origin = Origin::detect(|name| cells.iter().any(|cell| cell == name));
-        let (mut fields, mut unnamed, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
+        let mut fields = Vec::new();
+        let mut unnamed = Vec::new();
+        let mut unknown = Vec::new();
         for (index, cell) in cells.iter().enumerate() {
             match self.field(cell, origin) {
                 _ if cell.is_empty() => unnamed.push(index),

@@ -161,12 +161,7 @@ fn put_attributes(
         if !mapped.is_empty() || is_ignored {
             continue;
         }
-        if line
-            .account
-            .attributes
-            .iter()
-            .any(|known| known.name == key)
-        {
+        if line.account.attribute(&key).is_some() {
             return Err(format!("{key} is given twice"));
         }
         let row = columns.schema.by_name(&key).ok();
@@ -191,16 +186,16 @@ fn put_attributes(
 /// Converts a JSON value to texts. It must be a string, an integer, a boolean, or an array of
 /// these. `null` yields no text.
 fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
-    if let Some(values) = value.as_array() {
-        let values = values.iter().map(|value| texts(key, value));
-        return Ok(values.collect::<Result<Vec<_>, _>>()?.concat());
-    }
     match value {
         Value::Null => Ok(Vec::new()),
         Value::String(text) => Ok(vec![text.clone()]),
         Value::Bool(flag) => Ok(vec![flag.to_string()]),
         Value::Number(number) if !number.is_f64() => Ok(vec![number.to_string()]),
-        Value::Number(_) | Value::Array(_) | Value::Object(_) => {
+        Value::Array(values) => {
+            let values = values.iter().map(|value| texts(key, value));
+            Ok(values.collect::<Result<Vec<_>, _>>()?.concat())
+        }
+        Value::Number(_) | Value::Object(_) => {
             Err(format!("`{key}` must be a string or an array of strings"))
         }
     }

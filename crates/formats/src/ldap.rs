@@ -79,7 +79,9 @@ pub fn parse_time(text: &str) -> Option<Time> {
         _ => return None,
     };
     let part = |from: usize| digits.get(from..from + 2).unwrap_or("00");
-    let (year, month, day) = (&digits[..4], part(4), part(6));
+    let year = &digits[..4];
+    let month = part(4);
+    let day = part(6);
     let time = format!("{}:{}:{}", part(8), part(10), part(12));
     let time: Timestamp = format!("{year}-{month}-{day}T{time}{zone}").parse().ok()?;
     let seconds = u64::try_from(time.seconds).ok()?;

@@ -259,17 +259,27 @@ enum FormatReader<R, C: ImportLineParser> {
 type BoxedImportLines<L> =
     Box<dyn Iterator<Item = Result<ParsedImportLine<L>, ImportReadError>> + Send>;
 
-impl<R> AccountImportFileReader<'_, R> {
-    /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
-    pub fn from_ldif(content: LdifContent) -> Self {
+impl<R, C: ImportLineParser> ImportFileReader<R, C> {
+    fn new(format: FormatReader<R, C>) -> Self {
         Self {
-            format: FormatReader::Entries(Box::new(content.accounts.into_lines())),
+            format,
             ended: false,
             is_strict: false,
             unterminated: None,
             warnings: Vec::new(),
             column_names: Vec::new(),
+            others: None,
+        }
+    }
+}
+
+impl<R> AccountImportFileReader<'_, R> {
+    /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
+    pub fn from_ldif(content: LdifContent) -> Self {
+        let lines = Box::new(content.accounts.into_lines());
+        Self {
             others: Some(content.others),
+            ..Self::new(FormatReader::Entries(lines))
         }
     }
 }
@@ -298,7 +308,7 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
             // These files have no extension of their own, and so count as CSV.
             AccountFileFormat::Csv if let Some(kind) = foreign::Kind::detect(&mut input)? => {
                 let lines = kind.read(input, &columns)?.into_iter().map(Ok);
-                Ok(Self::with(FormatReader::Entries(Box::new(lines))))
+                Ok(Self::new(FormatReader::Entries(Box::new(lines))))
             }
             AccountFileFormat::Csv => Self::open_csv(input, &columns),
             AccountFileFormat::Jsonl => Self::open_json(input, columns),
@@ -321,7 +331,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             column_names: fields
                 .map(|(field, index)| (*field, texts[*index].clone()))
                 .collect(),
-            ..Self::with(FormatReader::Csv {
+            ..Self::new(FormatReader::Csv {
                 reader: Box::new(reader),
                 header,
                 names,
@@ -344,7 +354,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         }) = JsonFileShape::detect(ahead, is_array_key)
         {
             input.consume(offset + 1);
-            return Ok(Self::with(FormatReader::Array {
+            return Ok(Self::new(FormatReader::Array {
                 input,
                 is_in_object,
                 columns,
@@ -367,7 +377,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             }
             Some(_) => {}
         }
-        Ok(Self::with(FormatReader::Jsonl { input, columns }))
+        Ok(Self::new(FormatReader::Jsonl { input, columns }))
     }
 
     /// The fields that the columns of a CSV file are stored in, such as `expires` for `last_day`.
@@ -383,18 +393,6 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         fields
             .map(|(field, _)| columns.stored_field(*field))
             .collect()
-    }
-
-    fn with(format: FormatReader<R, C>) -> Self {
-        Self {
-            format,
-            ended: false,
-            is_strict: false,
-            unterminated: None,
-            warnings: Vec::new(),
-            column_names: Vec::new(),
-            others: None,
-        }
     }
 }
 
@@ -622,16 +620,15 @@ fn check_complete(
     is_strict: bool,
 ) -> Result<(), ImportReadError> {
     let found = record.fields.as_ref().map_or(count, Vec::len);
-    let why = if found >= count {
+    if found >= count || !(record.at_end || is_strict) {
         return Ok(());
-    } else if record.at_end {
+    }
+    let why = if record.at_end {
         format!(
             "the file ends in the middle of this line, after {found} of {count} fields: is it cut off?"
         )
-    } else if is_strict {
-        format!("this line has {found} of {count} fields: is it cut off?")
     } else {
-        return Ok(());
+        format!("this line has {found} of {count} fields: is it cut off?")
     };
     Err(ImportReadError::truncated(record.line, why))
 }

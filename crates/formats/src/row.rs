@@ -143,13 +143,13 @@ impl Row {
         // An invalid date must not block a termination, and a disabled user cannot log in whatever
         // the date.
         let is_disabled = account.value("disabled").is_some_and(is_true);
-        for date in self.invalid_dates {
-            let InvalidDate {
-                field,
-                attribute,
-                text,
-                why,
-            } = date;
+        for InvalidDate {
+            field,
+            attribute,
+            text,
+            why,
+        } in self.invalid_dates
+        {
             // A sync reports only this message if the rest of the row is unchanged.
             let message = left_out(&field, &text, format!("it {why}"));
             account.left_out.push(message);

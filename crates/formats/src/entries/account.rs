@@ -41,19 +41,11 @@ struct AccountBuilder<'s> {
 impl<'s> LdifImportConverter<'s> {
     /// Whether the LDIF entry has an attribute that provides the username.
     pub(super) fn has_username(&self, parsed: &ParsedLdifEntry<'_>) -> bool {
-        let own = parsed.rdn.iter().map(|(name, _)| name);
+        let own = parsed.rdn.iter().map(|rdn| &rdn.attribute);
         let mut names = own.chain(parsed.values.iter().map(|(name, _)| name));
         names.any(|name| {
-            let fields = match self.names.meaning(name, ObjectKind::User) {
-                ImportTarget::Fields(fields) => fields,
-                ImportTarget::GroupNumber
-                | ImportTarget::Password
-                | ImportTarget::Lock
-                | ImportTarget::ReadOnly
-                | ImportTarget::Dropped
-                | ImportTarget::Nothing
-                | ImportTarget::OfAnotherKind
-                | ImportTarget::Unknown => Vec::new(),
+            let ImportTarget::Fields(fields) = self.names.meaning(name, ObjectKind::User) else {
+                return false;
             };
             let is_username =
                 |field: &AccountField<'_>| matches!(field, AccountField::Attribute(row) if row.number == LOGIN_NAME);
@@ -70,7 +62,7 @@ impl<'s> LdifImportConverter<'s> {
         let mut builder = AccountBuilder::default();
         builder.line.service = Some(kind == ObjectKind::Service);
         let own = parsed.rdn.iter();
-        let own = own.map(|(name, value)| (name.as_str(), vec![value.as_bytes()]));
+        let own = own.map(|rdn| (rdn.attribute.as_str(), vec![rdn.value.as_bytes()]));
         let all = parsed.values.iter();
         let all = all.map(|(name, values)| (name.as_str(), values.clone()));
         let mut attributes: Vec<_> = own.chain(all).collect();
@@ -187,8 +179,7 @@ impl<'s> LdifImportConverter<'s> {
         primary_group: Option<String>,
     ) {
         let name = &line.login_name;
-        let mut attributes = line.attributes.iter();
-        let number = attributes.find(|attribute| attribute.name == POSIX_NUMBER);
+        let number = line.attribute(POSIX_NUMBER);
         let number = number.and_then(|attribute| attribute.values.first());
         if let Some(number) = number {
             self.private_groups.insert(private_group_key(name, number));

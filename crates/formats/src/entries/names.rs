@@ -199,16 +199,9 @@ impl<'s> AttributeMapping<'s> {
     fn by_schema(&self, name: &str, kind: ObjectKind) -> ImportTarget<'s> {
         match self.attribute(name, kind) {
             Ok(row) if row.is_read_only() => ImportTarget::ReadOnly,
-            Ok(row) => {
-                let field = AccountField::Attribute(row);
-                // If the import option `--map` names another source for an attribute of one value,
-                // only that is read.
-                if field.has_one_column() && self.columns.maps_to(field) {
-                    ImportTarget::Nothing
-                } else {
-                    ImportTarget::Fields(vec![field])
-                }
-            }
+            // If `--map` names another source for the attribute, only that is read.
+            Ok(row) if self.columns.is_taken(AccountField::Attribute(row)) => ImportTarget::Nothing,
+            Ok(row) => ImportTarget::Fields(vec![AccountField::Attribute(row)]),
             Err(meaning) => meaning,
         }
     }

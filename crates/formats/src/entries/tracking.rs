@@ -37,7 +37,7 @@ impl Maintained {
     /// date. The planner removes the latter only if this source has set it.
     pub(super) fn clear_missing(&self, account: &mut ParsedAccount) {
         for name in self.0.iter().map(String::as_str).chain(["expires"]) {
-            let is_present = account.attributes.iter().any(|given| given.name == name)
+            let is_present = account.attribute(name).is_some()
                 || account.invalid_attributes.iter().any(|given| given == name);
             if !is_present {
                 account.cleared.push(name.to_owned());

@@ -49,7 +49,8 @@ impl<'a> Reader<'a> {
         }
         let mut entries = Vec::new();
         while let Event::Scalar(name, ..) = self.next()? {
-            let (line, first) = (self.line, self.next()?);
+            let line = self.line;
+            let first = self.next()?;
             entries.push((line, account(&name, self.value(first, 0)?)));
         }
         match [self.next()?, self.next()?, self.next()?] {
@@ -111,19 +112,14 @@ fn account(name: &str, properties: Value) -> Result<JsonObjectMembers, InvalidIm
             && *value != ""
             && value.as_object().is_none_or(|object| !object.is_empty())
     };
-    let members = properties
-        .into_iter()
-        .filter(|(_, value)| is_set(value))
-        .map(|(key, value)| match key.as_str() {
+    let mut members = vec![member("login_name", name)];
+    for (key, value) in properties.into_iter().filter(|(_, value)| is_set(value)) {
+        members.push(match key.as_str() {
             "password" => member("password_hash", value),
             "phone_number" => member("phone", value),
             "zoneinfo" => member("zone", value),
             _ => (key, value),
         });
-    Ok(JsonObjectMembers(
-        [member("login_name", name)]
-            .into_iter()
-            .chain(members)
-            .collect(),
-    ))
+    }
+    Ok(JsonObjectMembers(members))
 }

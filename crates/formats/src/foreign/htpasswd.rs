@@ -14,19 +14,15 @@ pub(super) fn is_entry(line: &str) -> bool {
                 .all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte))
     };
     let mut fields = line.split(':');
-    fields
-        .next()
-        .is_some_and(|name| !name.contains([',', ';', '\t']))
-        && fields
-            .next()
-            .is_some_and(|field| is_hash(field) || is_des(field))
+    let (Some(name), Some(hash)) = (fields.next(), fields.next()) else {
+        return false;
+    };
+    !name.contains([',', ';', '\t']) && (is_hash(hash) || is_des(hash))
 }
 
 pub(super) fn read(text: &str) -> Vec<Entry> {
-    let lines = (1..).zip(
-        text.split_terminator(if text.contains('\n') { '\n' } else { '\r' })
-            .map(str::trim),
-    );
+    let line_end = if text.contains('\n') { '\n' } else { '\r' };
+    let lines = (1..).zip(text.split_terminator(line_end).map(str::trim));
     let entries = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
     entries
         .map(|(number, line)| (number, entry(line)))

@@ -18,7 +18,7 @@ use quorid_directory::{
 
 use super::{
     Realm, Record, User, flows, keys,
-    realm::{self, OIDC, SAML, is_placeholder, text},
+    realm::{self, OIDC, SAML, is_placeholder, or_fallback, text},
     roles,
     site::{Context, Names},
 };
@@ -82,12 +82,11 @@ pub(super) fn translate(
 ) -> Vec<Client> {
     let realm = context.realm;
     let mut clients = Vec::new();
-    for source in realm
-        .clients
-        .iter()
-        .filter(|client| !is_own(realm, &client.client_id))
-    {
+    for source in &realm.clients {
         let id = &source.client_id;
+        if is_own(realm, id) {
+            continue;
+        }
         if [OIDC, SAML].contains(&source.protocol()) {
             clients.push(Client::new(context, source, names.give(id, "app")));
         } else {
@@ -104,13 +103,9 @@ impl Client {
     fn new(context: &mut Context<'_>, source: &realm::Client, name: String) -> Self {
         let realm = context.realm;
         let id = &source.client_id;
+        let source_id = realm.source_id(Some(text(&source.rest, "id")), "client", id);
         let mut client = Self {
-            record: Record {
-                source_id: realm.source_id(Some(text(&source.rest, "id")), "client", id),
-                source_name: id.clone(),
-                name,
-                ..Record::default()
-            },
+            record: Record::new(source_id, id, name),
             alias: None,
             secret: Secret::None,
             is_disabled: !source.flag("enabled", true),
@@ -171,27 +166,20 @@ impl Client {
         let is_api = source.flag("bearerOnly", false);
         let is_public = source.flag("publicClient", false);
         let user = context.survey.service_accounts.get(&source.client_id);
-        let has_codes = !is_api
-            && source.flag(
-                "standardFlowEnabled",
-                !source.flag("directGrantsOnly", false),
-            );
+        let is_direct_only = source.flag("directGrantsOnly", false);
+        let has_codes = !is_api && source.flag("standardFlowEnabled", !is_direct_only);
         let has_devices = !is_api && source.has("oauth2.device.authorization.grant.enabled");
         let has_logins = has_codes || has_devices;
         self.is_machine = !is_api
             && !is_public
             && source.flag("serviceAccountsEnabled", false)
             && user.is_none_or(|user| user.enabled);
+        let refresh_setting = source.attribute("use.refresh.tokens");
+        let has_refresh_tokens = has_logins && !refresh_setting.eq_ignore_ascii_case("false");
         let flows = [
             (Flow::AuthorizationCode, has_codes),
             (Flow::DeviceCode, has_devices),
-            (
-                Flow::RefreshToken,
-                has_logins
-                    && !source
-                        .attribute("use.refresh.tokens")
-                        .eq_ignore_ascii_case("false"),
-            ),
+            (Flow::RefreshToken, has_refresh_tokens),
             (Flow::ClientCredentials, self.is_machine),
             // An empty list would mean the default flows. Token exchange is a harmless placeholder:
             // it needs an API and `calls_api`, which only an admin can set.
@@ -208,16 +196,17 @@ impl Client {
                 "--redirect-uri http://localhost",
             );
         }
-        match user.filter(|user| !user.id.is_empty()) {
-            Some(user) if self.is_machine => record.put(MACHINE_SUBJECT, &user.id),
-            None if self.is_machine => record
-                .note("gets a different `sub` in its own tokens: the export does not include its service account's ID"),
-            Some(_) | None => {}
-        }
-        if self.is_machine
-            && let Some(user) = user
-        {
-            put_service_account(context, user, record);
+        if self.is_machine {
+            match user.filter(|user| !user.id.is_empty()) {
+                Some(user) => record.put(MACHINE_SUBJECT, &user.id),
+                None => record.note(
+                    "gets a different `sub` in its own tokens: the export does not include its \
+                     service account's ID",
+                ),
+            }
+            if let Some(user) = user {
+                put_service_account(context, user, record);
+            }
         }
 
         let pkce = source.attribute("pkce.code.challenge.method");
@@ -327,20 +316,10 @@ fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) 
 
 /// One algorithm signs both kinds of tokens here.
 fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
-    let [id_algorithm, access_algorithm] = [
-        "id.token.signed.response.alg",
-        "access.token.signed.response.alg",
-    ]
-    .map(|key| {
-        let names = [
-            source.attribute(key),
-            text(&realm.rest, "defaultSignatureAlgorithm").to_owned(),
-        ];
-        names
-            .into_iter()
-            .find(|name| !name.is_empty())
-            .unwrap_or_else(|| "RS256".to_owned())
-    });
+    let default = or_fallback(text(&realm.rest, "defaultSignatureAlgorithm"), "RS256");
+    let algorithm = |key| or_fallback(&source.attribute(key), default).to_owned();
+    let id_algorithm = algorithm("id.token.signed.response.alg");
+    let access_algorithm = algorithm("access.token.signed.response.alg");
     if access_algorithm != id_algorithm {
         record.note(format!(
             "gets access tokens that are signed with the same algorithm as its ID tokens, not with {access_algorithm}"
@@ -353,13 +332,17 @@ fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
 
 /// The defaults are those of Keycloak.
 fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record: &mut Record) {
-    let session_s = [
-        source
-            .seconds("client.session.max.lifespan")
-            .or(realm.seconds("clientSessionMaxLifespan")),
-        realm.seconds("ssoSessionMaxLifespan").or(Some(36_000)),
-    ];
-    let session_s = session_s.into_iter().flatten().min().unwrap_or_default();
+    // The client's limit, or else the realm's limit for clients, can only shorten a session.
+    let capped = |limit_s: u64, client_key, realm_key| {
+        let client_limit_s = source.seconds(client_key).or(realm.seconds(realm_key));
+        client_limit_s.map_or(limit_s, |seconds| seconds.min(limit_s))
+    };
+    let sso_s = realm.seconds("ssoSessionMaxLifespan").unwrap_or(36_000);
+    let session_s = capped(
+        sso_s,
+        "client.session.max.lifespan",
+        "clientSessionMaxLifespan",
+    );
     let access_s = match source.attribute("access.token.lifespan").as_str() {
         "-1" => session_s,
         _ => source
@@ -367,18 +350,13 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
             .or(realm.seconds("accessTokenLifespan"))
             .unwrap_or(300),
     };
-    let has_offline_limit =
-        realm.rest.get("offlineSessionMaxLifespanEnabled") == Some(&true.into());
-    let offline_s = [
-        source
-            .seconds("client.offline.session.max.lifespan")
-            .or(realm.seconds("clientOfflineSessionMaxLifespan")),
-        realm
-            .seconds("offlineSessionMaxLifespan")
-            .or(Some(60 * DAY_S)),
-    ];
-    let offline_s = if has_offline_limit {
-        offline_s.into_iter().flatten().min().unwrap_or(UNLIMITED_S)
+    let offline_s = if realm.flag("offlineSessionMaxLifespanEnabled") == Some(true) {
+        let limit_s = realm.seconds("offlineSessionMaxLifespan");
+        capped(
+            limit_s.unwrap_or(60 * DAY_S),
+            "client.offline.session.max.lifespan",
+            "clientOfflineSessionMaxLifespan",
+        )
     } else {
         UNLIMITED_S
     };

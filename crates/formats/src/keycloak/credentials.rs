@@ -10,7 +10,7 @@ use quorid_passwords::given_hash;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use super::realm::{User, is_placeholder, text};
+use super::realm::{User, is_placeholder, or_fallback, text, texts};
 
 /// A password of a user.
 pub enum Password {
@@ -116,10 +116,7 @@ impl Credential {
         if !is_usual {
             return Err("only six-digit codes with a 30 s period and SHA-1 are supported");
         }
-        let value = [self.text("value"), self.text("clearValue")]
-            .into_iter()
-            .find(|text| !text.is_empty())
-            .unwrap_or_default();
+        let value = or_fallback(self.text("value"), self.text("clearValue"));
         if is_placeholder(value) {
             return Err("the export does not include its seed");
         }
@@ -133,20 +130,12 @@ impl Credential {
 
     /// The passkey of the user with this id, which is its user handle.
     pub(super) fn passkey(&self, user: &str) -> Result<ImportedPasskey, String> {
-        let transports = self
-            .0
-            .get("transports")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten();
+        let transports = texts(self.0.get("transports"));
         let passkey = ImportedPasskey {
             id: self.bytes("credentialId"),
             public_key: self.bytes("credentialPublicKey"),
             user_handle: user.as_bytes().to_vec(),
-            transports: transports
-                .filter_map(Value::as_str)
-                .map(str::to_owned)
-                .collect(),
+            transports: transports.map(str::to_owned).collect(),
             sign_count: u32::try_from(self.number("counter")).unwrap_or_default(),
             passwordless: self.kind() == "webauthn-passwordless",
             label: self.text("userLabel").to_owned(),
@@ -173,28 +162,22 @@ impl User {
             .iter()
             .find(|credential| credential.kind() == "password")
         else {
-            return self.federation_link.as_ref().map_or(Ok(None), |_| {
-                Err(left_out(
-                    "it is in another directory; see `quorid migrate ldap`",
-                ))
-            });
+            if self.federation_link.is_none() {
+                return Ok(None);
+            }
+            let why = "it is in another directory; see `quorid migrate ldap`";
+            return Err(left_out(why));
         };
         // Somebody else knows a temporary password, and no login here would ask for a new one.
-        if self
-            .required_actions
-            .iter()
-            .any(|action| action == "UPDATE_PASSWORD")
-            || credential.0.get("temporary") == Some(&true.into())
-        {
+        if self.requires("UPDATE_PASSWORD") || credential.0.get("temporary") == Some(&true.into()) {
             return Err(left_out("it is temporary"));
         }
-        if is_placeholder(credential.text("clearValue")) {
+        let clear_text = credential.text("clearValue");
+        if is_placeholder(clear_text) {
             return Err(left_out("the export does not include it"));
         }
-        if !credential.text("clearValue").is_empty() {
-            return Ok(Some(Password::Clear(
-                credential.text("clearValue").to_owned(),
-            )));
+        if !clear_text.is_empty() {
+            return Ok(Some(Password::Clear(clear_text.to_owned())));
         }
         let hash = credential.hash().map_err(|why| left_out(&why))?;
         given_hash(&hash).map_err(|why| left_out(&why.to_string()))?;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     Realm,
-    realm::{self, list, text},
+    realm::{self, list, or_fallback, text},
     record::digest,
 };
 
@@ -56,9 +56,7 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
     let own = overrides
         .and_then(|flows| flows["browser"].as_str())
         .filter(|id| !id.is_empty());
-    let bound = Some(text(&realm.rest, "browserFlow"))
-        .filter(|alias| !alias.is_empty())
-        .unwrap_or("browser");
+    let bound = or_fallback(text(&realm.rest, "browserFlow"), "browser");
     let flow = match own {
         Some(id) => realm
             .list("authenticationFlows")
@@ -185,9 +183,8 @@ fn level(realm: &Realm, client: &realm::Client) -> u64 {
 /// The client's and the realm's numbers for the names of levels.
 fn level_maps(realm: &Realm, client: &realm::Client) -> [Value; 2] {
     let of_realm = realm
-        .rest
-        .get("attributes")
-        .and_then(|all| all["acr.loa.map"].as_str());
+        .nested("attributes", "acr.loa.map")
+        .and_then(Value::as_str);
     let maps = [
         &client.attribute("acr.loa.map"),
         of_realm.unwrap_or_default(),
@@ -305,8 +302,7 @@ impl Login<'_> {
         let holds = |condition: &&&Value| match authenticator(condition) {
             HAS_CONFIGURED => all
                 .iter()
-                .map(|step| authenticator(step))
-                .any(|name| self.proof.passes(name)),
+                .any(|step| self.proof.passes(authenticator(step))),
             LEVEL => {
                 let level = settings(self.realm, condition)
                     .and_then(|all| number(&all["loa-condition-level"]));

@@ -54,23 +54,22 @@ impl Groups {
         let mut counts = HashMap::new();
         count_names(&realm.groups, &mut counts);
         groups.add_groups(realm, &realm.groups, None, &counts);
-        for (index, client) in clients
-            .iter()
-            .enumerate()
-            .filter(|(_, client)| client.is_machine)
-        {
+        for (index, client) in clients.iter().enumerate() {
+            if !client.is_machine {
+                continue;
+            }
             let joined = match survey.service_accounts.get(&client.record.source_name) {
                 Some(user) => groups.indexes_for(user, &mut Vec::new()),
                 None => groups
                     .by_role
                     .get(&roles.default())
-                    .copied()
                     .into_iter()
-                    .collect::<Vec<_>>(),
+                    .copied()
+                    .collect(),
             };
-            joined
-                .into_iter()
-                .for_each(|group| groups.all[group].member_clients.push(index));
+            for group in joined {
+                groups.all[group].member_clients.push(index);
+            }
         }
         let name = format!("{}: needs a second factor", realm.name);
         let index = groups.add(realm.source_id(None, "factor", ""), &name, &name, None);
@@ -91,12 +90,7 @@ impl Groups {
         let free = numbered(&valid)
             .find(|name| self.names.insert(name.to_ascii_lowercase()))
             .expect("the numbers do not end");
-        let mut record = Record {
-            source_id,
-            source_name: source_name.to_owned(),
-            name: free,
-            ..Record::default()
-        };
+        let mut record = Record::new(source_id, source_name, free);
         let description = description
             .filter(|text| !text.starts_with("${"))
             .unwrap_or_default();
@@ -217,16 +211,12 @@ impl Groups {
             );
             self.by_path
                 .insert(path.trim_start_matches('/').to_owned(), index);
-            self.add_groups(
-                realm,
-                &group.sub_groups,
-                Some(&Parent {
-                    index,
-                    path,
-                    escaped,
-                }),
-                counts,
-            );
+            let parent = Parent {
+                index,
+                path,
+                escaped,
+            };
+            self.add_groups(realm, &group.sub_groups, Some(&parent), counts);
         }
     }
 

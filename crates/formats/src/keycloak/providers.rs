@@ -25,15 +25,11 @@ pub(super) fn translate(
 ) -> Vec<Provider> {
     let mut providers = Vec::new();
     for provider in &realm.providers {
-        let alias = provider.alias.clone();
+        let alias = &provider.alias;
         match settings(provider) {
             Ok(settings) => {
-                let mut record = Record {
-                    source_id: realm.source_id(provider.internal_id.as_deref(), "provider", &alias),
-                    name: names.give(&alias, "provider"),
-                    source_name: alias,
-                    ..Record::default()
-                };
+                let source_id = realm.source_id(provider.internal_id.as_deref(), "provider", alias);
+                let mut record = Record::new(source_id, alias, names.give(alias, "provider"));
                 record.advise(
                     "does not create users yet, and you must register an additional redirect URI \
                      at the identity provider",

@@ -70,6 +70,16 @@ impl Realm {
         Some(text(&self.rest, key)).filter(|value| !value.is_empty())
     }
 
+    /// A member that is a boolean.
+    pub(super) fn flag(&self, key: &str) -> Option<bool> {
+        self.rest.get(key)?.as_bool()
+    }
+
+    /// The member `inner` of the member `outer`.
+    pub(super) fn nested(&self, outer: &str, inner: &str) -> Option<&Value> {
+        self.rest.get(outer)?.get(inner)
+    }
+
     /// A number of seconds, if it is positive.
     pub(super) fn seconds(&self, key: &str) -> Option<u64> {
         self.rest.get(key)?.as_u64().filter(|seconds| *seconds > 0)
@@ -115,6 +125,11 @@ pub(super) fn text<'a>(map: &'a Map<String, Value>, key: &str) -> &'a str {
     map.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
+/// Returns `text`, or `fallback` if it is empty.
+pub(super) fn or_fallback<'a>(text: &'a str, fallback: &'a str) -> &'a str {
+    if text.is_empty() { fallback } else { text }
+}
+
 /// Whether a text only stands for a secret: asterisks, or a variable that Keycloak replaces when it
 /// imports the file.
 pub(super) fn is_placeholder(secret: &str) -> bool {
@@ -151,6 +166,11 @@ impl User {
     /// Whether this is a regular user, not a client's service account.
     pub fn is_user(&self) -> bool {
         self.service_account_client_id.is_none()
+    }
+
+    /// Whether the user must complete this action at the next login.
+    pub(super) fn requires(&self, action: &str) -> bool {
+        self.required_actions.iter().any(|own| own == action)
     }
 }
 

@@ -30,6 +30,15 @@ pub struct Note {
 }
 
 impl Record {
+    pub(super) fn new(source_id: String, source_name: &str, name: String) -> Self {
+        Self {
+            source_id,
+            source_name: source_name.to_owned(),
+            name,
+            ..Self::default()
+        }
+    }
+
     /// Adds a value, or notes why it is left out. An empty text is ignored.
     pub(super) fn put(&mut self, attribute: AttributeNumber, text: &str) {
         if let Err(why) = self.try_put(attribute, text) {

@@ -118,26 +118,19 @@ impl<'a> Roles<'a> {
     /// The expanded roles of the scope mappings whose member `key`, `client` or `clientScope`, has
     /// this name.
     pub(super) fn mapped_to(&self, key: &str, name: &str) -> BTreeSet<Role> {
-        let of_realm = [(None, self.realm.rest.get("scopeMappings"))];
-        let owners = self
-            .realm
-            .rest
-            .get("clientScopeMappings")
-            .and_then(Value::as_object);
-        let of_clients = owners
-            .into_iter()
-            .flatten()
-            .map(|(id, mappings)| (Some(id.as_str()), Some(mappings)));
-        let roles = of_realm
-            .into_iter()
-            .chain(of_clients)
-            .flat_map(|(owner, mappings)| {
-                let mappings = list(mappings).filter(|mapping| mapping[key] == name);
-                mappings
-                    .flat_map(|mapping| texts(mapping.get("roles")))
-                    .map(move |role| named(owner, role))
-            });
-        self.expand(roles)
+        let mut roles = Vec::new();
+        let mut add = |owner: Option<&str>, mappings: Option<&Value>| {
+            for mapping in list(mappings).filter(|mapping| mapping[key] == name) {
+                roles.extend(texts(mapping.get("roles")).map(|role| named(owner, role)));
+            }
+        };
+        add(None, self.realm.rest.get("scopeMappings"));
+        if let Some(Value::Object(owners)) = self.realm.rest.get("clientScopeMappings") {
+            for (client_id, mappings) in owners {
+                add(Some(client_id), Some(mappings));
+            }
+        }
+        self.expand(roles.into_iter())
     }
 }
 

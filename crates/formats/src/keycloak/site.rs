@@ -120,18 +120,13 @@ impl Site {
             given: BTreeSet::new(),
         };
         let roles = Roles::new(realm, survey);
+        let policies = json!(["clientPolicies", "clientProfiles"].map(|key| realm.rest.get(key)));
         let mut context = Context {
             realm,
             survey,
             roles: &roles,
             restrictions: restrictions(realm),
-            rules: digest(
-                &[
-                    &json!(["clientPolicies", "clientProfiles"].map(|key| realm.rest.get(key)))
-                        .to_string(),
-                ],
-                8,
-            ),
+            rules: digest(&[&policies.to_string()], 8),
             columns,
             claimed_attributes: BTreeMap::new(),
         };
@@ -146,7 +141,7 @@ impl Site {
             claimed_attributes: context.claimed_attributes,
             session_limits_s: ["ssoSessionIdleTimeout", "ssoSessionMaxLifespan"]
                 .map(|key| realm.seconds(key)),
-            verifies_email: realm.rest.get("verifyEmail") == Some(&true.into()),
+            verifies_email: realm.flag("verifyEmail") == Some(true),
         }
     }
 
@@ -178,19 +173,14 @@ impl Site {
 /// The restrictions of a realm that hold for all its clients, and are not translated.
 fn restrictions(realm: &Realm) -> Vec<String> {
     let mut restrictions = Vec::new();
-    if realm.rest.get("enabled") == Some(&false.into()) {
+    if realm.flag("enabled") == Some(false) {
         restrictions.push("the realm is disabled".to_owned());
     }
     if !flows::accepts_secrets(realm) {
         restrictions
             .push("the realm had its own flow for the authentication of clients".to_owned());
     }
-    let policies = list(
-        realm
-            .rest
-            .get("clientPolicies")
-            .and_then(|all| all.get("policies")),
-    );
+    let policies = list(realm.nested("clientPolicies", "policies"));
     let enabled = policies.filter(|policy| policy["enabled"] != false);
     restrictions.extend(enabled.map(|policy| {
         format!(
@@ -228,10 +218,7 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
         unknown,
         "Quorid does not recognize them",
     );
-    let federations = realm
-        .rest
-        .get("components")
-        .and_then(|all| all.get("org.keycloak.storage.UserStorageProvider"));
+    let federations = realm.nested("components", "org.keycloak.storage.UserStorageProvider");
     let names = list(federations).filter_map(|federation| federation["name"].as_str());
     note_left_out(
         "user federations",
@@ -246,7 +233,7 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
             NEWEST_KNOWN[0], NEWEST_KNOWN[1]
         ));
     }
-    if realm.rest.get("enabled") == Some(&false.into()) {
+    if realm.flag("enabled") == Some(false) {
         notes.push("the realm is disabled in Keycloak, but its users can log in here".to_owned());
     }
     if realm.seconds("offlineSessionIdleTimeout").is_some() {

@@ -7,13 +7,12 @@ use quorid_api::{
     proto::{ImportedCredentials, ImportedLink},
 };
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, DirectoryLimit, FORMER_SUBJECT, FullName, MANAGED_BY,
-    MIGRATED_STATE, is_true,
+    AttributeSyntax, DirectoryLimit, FORMER_SUBJECT, FullName, MANAGED_BY, MIGRATED_STATE, is_true,
 };
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::{Password, Site, User};
+use super::{Password, Site, User, credentials::Credential};
 use crate::{
     account::{Credentials, ParsedAccount, left_out},
     columns::{AccountField, ImportColumnRules},
@@ -117,11 +116,6 @@ impl UserRules {
             Err(why) => account.left_out.push(why),
         }
         let credentials = self.credentials(user, &mut account.left_out);
-        let requires_action = |action: &str| {
-            user.required_actions
-                .iter()
-                .any(|required| required == action)
-        };
         // Anybody may have registered such an account, and Keycloak has not let them in.
         let is_unverified = user.enabled
             && !user.email_verified
@@ -129,14 +123,14 @@ impl UserRules {
                 .email
                 .as_ref()
                 .is_some_and(|address| !address.is_empty())
-            && (self.site.verifies_email || requires_action("VERIFY_EMAIL"));
+            && (self.site.verifies_email || user.requires("VERIFY_EMAIL"));
         if is_unverified {
             let note = "the user is disabled: email verification was pending in Keycloak";
             account.left_out.push(note.to_owned());
         }
         let wants_factor = user.has_factor()
-            || requires_action("CONFIGURE_TOTP")
-            || requires_action("webauthn-register");
+            || user.requires("CONFIGURE_TOTP")
+            || user.requires("webauthn-register");
         TranslatedUser {
             subject: user.id.clone(),
             needs_factor: wants_factor
@@ -174,11 +168,10 @@ impl UserRules {
         }
         let mut unread = Vec::new();
         let mut claimed = Vec::new();
-        for (name, value) in user
-            .attributes
-            .iter()
-            .filter(|(name, _)| !self.columns.ignores(name))
-        {
+        for (name, value) in &user.attributes {
+            if self.columns.ignores(name) {
+                continue;
+            }
             let texts = value
                 .as_array()
                 .map_or(std::slice::from_ref(value), Vec::as_slice)
@@ -239,38 +232,15 @@ impl UserRules {
         factors.sort_by_key(|factor| std::cmp::Reverse(factor.number("createdDate")));
         for factor in factors {
             let (what, result) = match factor.kind() {
-                "otp" | "totp" if !imported.totp_seed.is_empty() => (
-                    "an authenticator app",
-                    Err("only the newest one is kept".to_owned()),
-                ),
-                "otp" | "totp" => (
-                    "an authenticator app",
-                    factor
-                        .seed()
-                        .map(|seed| imported.totp_seed = seed.expose().to_vec())
-                        .map_err(str::to_owned),
-                ),
-                kind @ ("webauthn" | "webauthn-passwordless") => (
-                    "a passkey",
-                    if let Some(host) = &self.other_passkey_hosts[usize::from(kind != "webauthn")] {
-                        Err(format!(
-                            "it is registered for {host}, but Quorid passkeys are bound to the issuer's host"
-                        ))
-                    } else if imported.passkeys.len() == DirectoryLimit::Passkeys.max() {
-                        Err("the user has too many passkeys".to_owned())
-                    } else {
-                        factor
-                            .passkey(&user.id)
-                            .map(|passkey| imported.passkeys.push(passkey))
-                    },
-                ),
+                "otp" | "totp" => ("an authenticator app", add_seed(&mut imported, factor)),
+                "webauthn" | "webauthn-passwordless" => {
+                    ("a passkey", self.add_passkey(&mut imported, user, factor))
+                }
                 other => (other, Err("it is not supported".to_owned())),
             };
-            left_out.extend(
-                result
-                    .err()
-                    .map(|why| format!("loses an MFA method ({what}): {why}")),
-            );
+            if let Err(why) = result {
+                left_out.push(format!("loses an MFA method ({what}): {why}"));
+            }
         }
         for link in &user.federated_identities {
             match self.providers.get(&link.identity_provider) {
@@ -287,6 +257,33 @@ impl UserRules {
         }
         imported
     }
+
+    fn add_passkey(
+        &self,
+        imported: &mut ImportedCredentials,
+        user: &User,
+        factor: &Credential,
+    ) -> Result<(), String> {
+        let is_passwordless = factor.kind() != "webauthn";
+        if let Some(host) = &self.other_passkey_hosts[usize::from(is_passwordless)] {
+            return Err(format!(
+                "it is registered for {host}, but Quorid passkeys are bound to the issuer's host"
+            ));
+        }
+        if imported.passkeys.len() == DirectoryLimit::Passkeys.max() {
+            return Err("the user has too many passkeys".to_owned());
+        }
+        imported.passkeys.push(factor.passkey(&user.id)?);
+        Ok(())
+    }
+}
+
+fn add_seed(imported: &mut ImportedCredentials, factor: &Credential) -> Result<(), String> {
+    if !imported.totp_seed.is_empty() {
+        return Err("only the newest one is kept".to_owned());
+    }
+    imported.totp_seed = factor.seed()?.expose().to_vec();
+    Ok(())
 }
 
 /// Whether an attribute that `--map` assigns to `disabled` has any value but false.
@@ -344,19 +341,16 @@ fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
 fn full_name(account: &mut ParsedAccount) -> String {
     let stated = account.new_full_name();
     let plain = stated.replace(['\u{200d}', '\u{fe0f}'], "");
-    let mut names = [stated.clone(), plain].into_iter();
-    names
-        .find(|name| FullName::parse(name).is_ok())
-        .unwrap_or_else(|| {
-            if stated != account.login_name {
-                account.left_out.push(left_out(
-                    "real_name",
-                    &stated,
-                    "it contains characters that are not allowed in names",
-                ));
-            }
-            account.login_name.clone()
-        })
+    for name in [&stated, &plain] {
+        if FullName::parse(name).is_ok() {
+            return name.clone();
+        }
+    }
+    if stated != account.login_name {
+        let why = "it contains characters that are not allowed in names";
+        account.left_out.push(left_out("real_name", &stated, why));
+    }
+    account.login_name.clone()
 }
 
 impl TranslatedUser {
@@ -369,20 +363,13 @@ impl TranslatedUser {
 
     /// The email address, if the account gets one.
     pub fn email(&self) -> Option<&str> {
-        self.account
-            .attributes
-            .iter()
-            .find(|attribute| attribute.name == "mail")?
-            .values
-            .first()
-            .map(String::as_str)
+        let mail = self.account.attribute("mail")?;
+        mail.values.first().map(String::as_str)
     }
 
     /// Leaves out the email address, because another account has it.
     pub fn lose_email(&mut self, why: &str) {
-        self.account
-            .attributes
-            .retain(|attribute| attribute.name != "mail");
+        self.account.remove("mail");
         let message = format!("the email address was left out: {why}");
         self.account.left_out.push(message);
     }
@@ -392,7 +379,8 @@ impl TranslatedUser {
     /// digest would help to guess it. A fifth part has the first letter of each `MIRRORED`
     /// attribute that the user does not have.
     pub fn state(&self) -> String {
-        let (account, credentials) = (&self.account, &self.credentials);
+        let account = &self.account;
+        let credentials = &self.credentials;
         let mut passkeys: Vec<_> = credentials
             .passkeys
             .iter()
@@ -416,13 +404,10 @@ impl TranslatedUser {
             serde_json::to_vec(&(&account.password_hash, account.password.is_some())),
             serde_json::to_vec(&(&credentials.totp_seed, passkeys, links)),
         ];
-        let missing_letters = MIRRORED.iter().filter(|name| {
-            account
-                .attributes
-                .iter()
-                .all(|attribute| attribute.name != **name)
-        });
-        let missing_letters: String = missing_letters.map(|name| &name[..1]).collect();
+        let missing = MIRRORED
+            .iter()
+            .filter(|name| account.attribute(name).is_none());
+        let missing_letters: String = missing.map(|name| &name[..1]).collect();
         format!("{} {missing_letters}", parts.map(digest).join(" "))
             .trim_end()
             .to_owned()
@@ -433,48 +418,34 @@ impl TranslatedUser {
     /// it was changed here.
     pub fn into_line(self, rules: &UserRules, stored: Option<&str>) -> ParsedAccount {
         let state = self.state();
-        let (mut line, mut credentials) = (self.account, self.credentials);
+        let mut line = self.account;
+        let mut credentials = self.credentials;
         let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
-        let [
-            profile_changed,
-            enabled_changed,
-            password_changed,
-            credentials_changed,
-        ] = [0, 1, 2, 3].map(|at| {
-            stored.and_then(|stored| stored.split(' ').nth(at)) != state.split(' ').nth(at)
-        });
+        let stored_part = |index: usize| stored?.split(' ').nth(index);
+        let has_changed = |index: usize| stored_part(index) != state.split(' ').nth(index);
+        let profile_changed = has_changed(0);
+        let enabled_changed = has_changed(1);
+        let password_changed = has_changed(2);
+        let credentials_changed = has_changed(3);
         if !profile_changed {
             (line.login_name, line.real_name, line.attributes) = Default::default();
         } else if was_migrated {
-            let is_gone = |name: &&str| {
-                line.attributes
-                    .iter()
-                    .all(|attribute| attribute.name != *name)
-            };
             // Keep values that no migration run has set, such as an email address from LDAP.
-            let previously_missing = stored
-                .and_then(|state| state.split(' ').nth(4))
-                .unwrap_or_default();
+            let previously_missing = stored_part(4).unwrap_or_default();
+            let was_set = |name: &&str| !previously_missing.contains(&name[..1]);
+            let custom = rules.columns.schema.site_attributes().iter();
+            let custom = custom.map(|row| &*row.name);
             line.cleared = MIRRORED
                 .into_iter()
-                .filter(|name| !previously_missing.contains(&name[..1]))
-                .chain(
-                    rules
-                        .columns
-                        .schema
-                        .site_attributes()
-                        .iter()
-                        .map(|row| &*row.name)
-                        .filter(|name| rules.is_added(name)),
-                )
-                .filter(is_gone)
+                .filter(was_set)
+                .chain(custom.filter(|name| rules.is_added(name)))
+                .filter(|name| line.attribute(name).is_none())
                 .map(str::to_owned)
                 .collect();
         }
         // Always send the state of an enabled user, because that only lifts the migration's own
         // hold.
-        line.attributes
-            .retain(|attribute| attribute.name != "disabled");
+        line.remove("disabled");
         if enabled_changed || self.is_enabled {
             line.limit_logins("disabled", (!self.is_enabled).to_string());
         }
@@ -482,22 +453,22 @@ impl TranslatedUser {
         line.has_lost_factor = self.needs_factor;
         line.replaces_password = password_changed && was_migrated;
         if !password_changed {
-            (line.password, line.password_hash) = (None, None);
+            line.password = None;
+            line.password_hash = None;
         } else if was_migrated && line.password.is_none() && line.password_hash.is_none() {
             line.cleared.push("password".to_owned());
         }
         if credentials_changed && was_migrated {
-            let unlinked = rules
-                .providers
-                .values()
-                .filter(|name| credentials.links.iter().all(|link| link.provider != **name));
-            let unlinked: Vec<_> = unlinked
-                .map(|provider| ImportedLink {
-                    provider: provider.clone(),
-                    ..ImportedLink::default()
-                })
-                .collect();
-            credentials.links.extend(unlinked);
+            for provider in rules.providers.values() {
+                let links = &mut credentials.links;
+                if links.iter().all(|link| link.provider != *provider) {
+                    // A link without a subject removes the existing one.
+                    links.push(ImportedLink {
+                        provider: provider.clone(),
+                        ..ImportedLink::default()
+                    });
+                }
+            }
         }
         let is_needed =
             credentials_changed && (was_migrated || credentials != ImportedCredentials::default());
@@ -505,18 +476,16 @@ impl TranslatedUser {
             values: credentials,
             replace: true,
         });
-        let attribute = |(number, value): (AttributeNumber, String)| Attribute {
-            name: rules.columns.schema.name(number).name.into_owned(),
-            values: vec![value],
-        };
-        line.attributes.extend(
-            [
-                (FORMER_SUBJECT, self.subject),
-                (MANAGED_BY, rules.owner.clone()),
-                (MIGRATED_STATE, state),
-            ]
-            .map(attribute),
-        );
+        for (number, value) in [
+            (FORMER_SUBJECT, self.subject),
+            (MANAGED_BY, rules.owner.clone()),
+            (MIGRATED_STATE, state),
+        ] {
+            line.attributes.push(Attribute {
+                name: rules.columns.schema.name(number).name.into_owned(),
+                values: vec![value],
+            });
+        }
         line
     }
 }

@@ -309,23 +309,18 @@ impl PartialLdifRecord {
         self.entry.attributes.retain(|(name, _)| !lacks(name));
         LdifRecord {
             line: self.line,
-            content: match self.first_error {
-                Some(why) => Err(why),
-                None => Ok(self.entry),
-            },
+            content: self.first_error.map_or(Ok(self.entry), Err),
         }
     }
 }
 
 /// Parses an LDIF line to the name and value of an attribute.
 fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
-    str::from_utf8(line).map_err(|_| UNDECODABLE)?;
-    let colon = line.iter().position(|byte| *byte == b':');
-    let (name, rest) = colon
-        .and_then(|at| line.split_at_checked(at))
+    let line = str::from_utf8(line).map_err(|_| UNDECODABLE)?;
+    let (name, rest) = line
+        .split_once(':')
         .ok_or("it has no `:` between a name and a value")?;
     let is_name_byte = |byte: &u8| byte.is_ascii_alphanumeric() || b"-.;_".contains(byte);
-    let name = String::from_utf8_lossy(name).into_owned();
     if name.contains(";range=") {
         return Err(format!(
             "`{}` has only some values, because Active Directory returns at most 1,500; import the members from the \
@@ -339,7 +334,7 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
             name.escape_debug()
         ));
     }
-    let rest = &rest[1..];
+    let rest = rest.as_bytes();
     let value = match rest.first() {
         Some(b'<') => {
             return Err(format!(
@@ -360,7 +355,7 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
             }
         }
     };
-    Ok((name, value))
+    Ok((name.to_owned(), value))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use quorid_directory::{
 
 use crate::keycloak::{
     Record,
-    realm::{Client, SAML, text, texts},
+    realm::{Client, SAML, or_fallback, text, texts},
 };
 
 pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) {
@@ -23,14 +23,11 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     let mut redirects = source.redirect_uris.clone();
     if source.protocol() == SAML {
         // The first one is the default consumer.
-        let consumers = [
-            source.attribute("saml_assertion_consumer_url_post"),
-            text(&source.rest, "adminUrl").to_owned(),
-        ];
-        redirects.splice(
-            ..0,
-            consumers.into_iter().find(|address| !address.is_empty()),
-        );
+        let consumer = source.attribute("saml_assertion_consumer_url_post");
+        let consumer = or_fallback(&consumer, text(&source.rest, "adminUrl"));
+        if !consumer.is_empty() {
+            redirects.insert(0, consumer.to_owned());
+        }
     } else {
         record.put(
             LOGOUT_NOTICE_ADDRESS,
@@ -107,26 +104,20 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
 
 /// The value of the claim `allowed-origins`.
 pub(super) fn origins(source: &Client) -> Vec<String> {
-    let redirect_origins = || {
-        let addresses = source
-            .redirect_uris
-            .iter()
-            .map(|address| absolute(source, address));
-        let web = addresses
-            .filter(|address| address.starts_with("http://") || address.starts_with("https://"));
-        web.map(|address| address.splitn(4, '/').take(3).collect::<Vec<_>>().join("/"))
-            .collect()
-    };
-    let listed = texts(source.rest.get("webOrigins")).filter(|origin| !origin.is_empty());
-    listed
-        .flat_map(|origin| {
-            if origin == "+" {
-                redirect_origins()
-            } else {
-                vec![origin.to_owned()]
+    let mut origins = Vec::new();
+    for origin in texts(source.rest.get("webOrigins")).filter(|origin| !origin.is_empty()) {
+        if origin != "+" {
+            origins.push(origin.to_owned());
+            continue;
+        }
+        // `+` stands for the origins of all redirect URIs.
+        for uri in source.redirect_uris.iter().map(|uri| absolute(source, uri)) {
+            if uri.starts_with("http://") || uri.starts_with("https://") {
+                origins.push(uri.splitn(4, '/').take(3).collect::<Vec<_>>().join("/"));
             }
-        })
-        .collect()
+        }
+    }
+    origins
 }
 
 fn put(

@@ -65,11 +65,10 @@ type Mapped = Result<(), String>;
 impl Mappers<'_, '_> {
     pub(super) fn translate<'m>(mut self, mappers: impl Iterator<Item = &'m Value>) {
         let protocol = self.source.protocol();
-        for mapper in mappers.filter(|mapper| {
-            mapper["protocol"]
-                .as_str()
-                .is_none_or(|own| own == protocol)
-        }) {
+        for mapper in mappers {
+            if mapper["protocol"].as_str().unwrap_or(protocol) != protocol {
+                continue;
+            }
             let kind = mapper["protocolMapper"].as_str().unwrap_or_default();
             let name = mapper["name"].as_str().unwrap_or(kind);
             let config = Config(&mapper["config"]);
@@ -119,13 +118,10 @@ impl Mappers<'_, '_> {
             "oidc-usermodel-property-mapper" | "oidc-usermodel-attribute-mapper" => {
                 self.attribute(claim, config)
             }
-            "oidc-usermodel-realm-role-mapper" => self.claim(
-                claim,
-                &format!(
-                    "{}{{realm_roles}}",
-                    config.text("usermodel.realmRoleMapping.rolePrefix")
-                ),
-            ),
+            "oidc-usermodel-realm-role-mapper" => {
+                let prefix = config.text("usermodel.realmRoleMapping.rolePrefix");
+                self.claim(claim, &format!("{prefix}{{realm_roles}}"))
+            }
             "oidc-usermodel-client-role-mapper" => self.client_roles(claim, config),
             "oidc-group-membership-mapper" => self.claim(claim, groups(config)),
             "oidc-audience-mapper" => self.audience(config),
@@ -249,12 +245,13 @@ impl Mappers<'_, '_> {
     }
 
     fn audience(&mut self, config: Config<'_>) -> Mapped {
-        let mut names = ["included.client.audience", "included.custom.audience"]
-            .into_iter()
-            .map(|key| config.text(key));
-        let Some(audience) = names.find(|name| !name.is_empty()) else {
+        let audience = realm::or_fallback(
+            config.text("included.client.audience"),
+            config.text("included.custom.audience"),
+        );
+        if audience.is_empty() {
             return Ok(());
-        };
+        }
         if config.has("id.token.claim") && audience != self.source.client_id {
             self.client
                 .record

@@ -2,7 +2,10 @@
 
 use quorid_directory::{SAML_ENTITY, SAML_LOGOUT_POST, SAML_LOGOUT_URL, SAML_STRICT, SUBJECT};
 
-use crate::keycloak::{Record, realm::Client};
+use crate::keycloak::{
+    Record,
+    realm::{Client, or_fallback},
+};
 
 pub(super) fn translate(source: &Client, record: &mut Record) {
     record.put(SAML_ENTITY, &source.client_id);
@@ -16,14 +19,7 @@ pub(super) fn translate(source: &Client, record: &mut Record) {
     record.put_flag(SAML_STRICT, !source.has("saml_force_name_id_format"));
     let [redirect, post] = ["redirect", "post"]
         .map(|binding| source.attribute(&format!("saml_single_logout_service_url_{binding}")));
-    record.put(
-        SAML_LOGOUT_URL,
-        if redirect.is_empty() {
-            &post
-        } else {
-            &redirect
-        },
-    );
+    record.put(SAML_LOGOUT_URL, or_fallback(&redirect, &post));
     record.put_flag(SAML_LOGOUT_POST, redirect.is_empty() && !post.is_empty());
     match source.attribute("saml_name_id_format").as_str() {
         "email" => record.put(SUBJECT, "mail"),

@@ -132,15 +132,10 @@ fn override_defaults(realm: &Realm, source: &realm::Client, record: &mut Record)
         }
         return;
     }
-    let has = |attribute, is_wanted: fn(&str) -> bool| {
-        record
-            .values(attribute)
-            .iter()
-            .any(|value| is_wanted(split_condition(value).1))
-    };
     let has_scope = [DEFAULT_SCOPE, OPTIONAL_SCOPE]
         .into_iter()
-        .any(|attribute| has(attribute, |name| name == "groups"));
+        .flat_map(|attribute| record.values(attribute))
+        .any(|value| matches!(split_condition(value), (_, "groups")));
     let is_mapped = record
         .values(MAPPED_CLAIM)
         .iter()
@@ -194,18 +189,12 @@ fn scopes(realm: &Realm, source: &realm::Client) -> Vec<(Value, bool)> {
         };
         (scope["protocol"].as_str().unwrap_or(OIDC) == source.protocol()).then_some(scope)
     };
-    let defaults = defaults
-        .into_iter()
-        .filter_map(find)
-        .map(|scope| (scope, false));
-    defaults
-        .chain(
-            optional
-                .into_iter()
-                .filter_map(find)
-                .map(|scope| (scope, true)),
-        )
-        .collect()
+    let mut scopes = Vec::new();
+    for (names, is_optional) in [(defaults, false), (optional, true)] {
+        let found = names.into_iter().filter_map(find);
+        scopes.extend(found.map(|scope| (scope, is_optional)));
+    }
+    scopes
 }
 
 fn built_in(name: &str) -> Option<Value> {
