@@ -97,7 +97,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    pub(super) fn of_seed(totp_seed: Vec<u8>) -> Self {
+    pub(super) fn from_seed(totp_seed: Vec<u8>) -> Self {
         Self {
             values: ImportedCredentials {
                 totp_seed,
@@ -237,7 +237,7 @@ impl ParsedAccount {
             AccountField::TotpSeed => {
                 let seed = TotpSeed::parse(single(values)?.trim())
                     .ok_or("totp_seed must be 10 to 64 bytes, encoded in base32")?;
-                self.credentials = Some(Credentials::of_seed(seed.expose().to_vec()));
+                self.credentials = Some(Credentials::from_seed(seed.expose().to_vec()));
             }
             AccountField::PasswordHash => {
                 let hash = single(values)?.trim().to_owned();
@@ -284,7 +284,7 @@ impl ParsedAccount {
     /// out. Those of other attributes are kept, so that the server rejects the account.
     fn usable_values(&mut self, attribute: &SchemaAttribute, texts: Vec<String>) -> Vec<String> {
         let mut usable = Vec::new();
-        for text in texts.iter().map(|text| values::usual(attribute, text)) {
+        for text in texts.iter().map(|text| values::normalize(attribute, text)) {
             // A reference can be checked only when all accounts are known.
             let is_checked =
                 attribute.is_descriptive() && attribute.syntax != AttributeSyntax::Reference;

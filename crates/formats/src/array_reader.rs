@@ -73,11 +73,11 @@ pub(super) fn next_element(
     is_in_object: bool,
     bytes_max: usize,
 ) -> Result<Option<(u64, Vec<u8>)>, ImportReadError> {
-    let mut wanted = 1;
+    let mut peek_bytes = 1;
     loop {
         let line = input.line();
         let text = input
-            .peek(wanted)
+            .peek(peek_bytes)
             .map_err(|error| ImportReadError::io(line, &error))?;
         match text.first() {
             None => return Err(ImportReadError::truncated(line, CUT_OFF)),
@@ -95,10 +95,10 @@ pub(super) fn next_element(
                 return Ok(Some((line, element)));
             }
             Err(error) if !error.is_eof() => json::bad_line(&error, line).message,
-            _ if text.len() < wanted => return Err(ImportReadError::truncated(line, CUT_OFF)),
+            _ if text.len() < peek_bytes => return Err(ImportReadError::truncated(line, CUT_OFF)),
             _ if text.len() > bytes_max => "the object that begins here does not end".to_owned(),
             _ => {
-                wanted = 2 * text.len();
+                peek_bytes = 2 * text.len();
                 continue;
             }
         };

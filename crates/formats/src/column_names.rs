@@ -1,7 +1,7 @@
 //! Names that users and other systems give to the columns of files with accounts.
 
 /// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and
-/// others, by the field that they provide. They are written as [`loosely`] returns them.
+/// others, by the field that they provide. They are written as [`loose_name`] returns them.
 const OTHER_NAMES: [(&str, &[&str]); 13] = [
     (
         "login_name",
@@ -158,7 +158,7 @@ const NOT_END_PARTS: [&str; 8] = [
 
 /// Converts a column's name to lower case, without spaces, hyphens and underscores: `Login Name`
 /// equals `login_name`.
-pub(super) fn loosely(name: &str) -> String {
+pub(super) fn loose_name(name: &str) -> String {
     let kept = name
         .chars()
         .filter(|c| !c.is_whitespace() && !"-_".contains(*c));
@@ -167,8 +167,8 @@ pub(super) fn loosely(name: &str) -> String {
 
 /// Returns the name of the field that other systems mean by a column. A remark such as `[READ
 /// ONLY]` is ignored.
-pub(super) fn usual_field(column: &str) -> Option<&'static str> {
-    let name = loosely(column.split('[').next().unwrap_or_default());
+pub(super) fn field_for_alias(column: &str) -> Option<&'static str> {
+    let name = loose_name(column.split('[').next().unwrap_or_default());
     let found = OTHER_NAMES
         .iter()
         .find(|(_, names)| names.contains(&name.as_str()));
@@ -183,14 +183,14 @@ pub fn may_limit_logins(column: &str) -> bool {
 
 /// Whether the name of a column suggests the day on which a user leaves.
 pub(super) fn may_be_end_date(column: &str) -> bool {
-    let name = loosely(column);
+    let name = loose_name(column);
     let has_part = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
     let has_word = || {
         words(column)
             .split(' ')
             .any(|word| END_WORDS.contains(&word))
     };
-    let is_end = usual_field(column) == Some("last_day") || has_part(&END_PARTS) || has_word();
+    let is_end = field_for_alias(column) == Some("last_day") || has_part(&END_PARTS) || has_word();
     is_end && !has_part(&NOT_END_PARTS)
 }
 
@@ -210,8 +210,8 @@ fn words(column: &str) -> String {
 
 /// Whether the name of a column suggests a status, a lock or an expiry.
 pub(super) fn may_be_status(column: &str) -> bool {
-    let name = loosely(column);
+    let name = loose_name(column);
     let has_status_part = STATUS_PARTS.iter().any(|part| name.contains(part));
-    matches!(usual_field(column), Some("active" | "disabled"))
+    matches!(field_for_alias(column), Some("active" | "disabled"))
         || (has_status_part && !HARMLESS.contains(&name.as_str()))
 }

@@ -10,7 +10,7 @@ use super::{
     account::ParsedAccount,
     attributes,
     column_names::{
-        GOOGLE_LOGIN, loosely, may_be_end_date, may_be_status, may_limit_logins, usual_field,
+        GOOGLE_LOGIN, field_for_alias, loose_name, may_be_end_date, may_be_status, may_limit_logins,
     },
     is_read_only_attribute, json,
     late_attributes::{Origin, is_late, is_skipped},
@@ -183,8 +183,8 @@ impl ImportColumnMapping {
             let names = names(schema);
             format!("a column cannot be read as `{name}`; valid fields: {names}")
         })?;
-        let loose = loosely(&column);
-        let meaning = usual_field(&column).unwrap_or(&loose);
+        let loose = loose_name(&column);
+        let meaning = field_for_alias(&column).unwrap_or(&loose);
         let name = field.name();
         // A column named "status" or "state" may also be `true` for disabled accounts.
         if matches!(
@@ -375,27 +375,27 @@ impl<'s> ImportColumnRules<'s> {
     /// Like [`Self::fields`], for a file whose origin is known.
     pub(super) fn fields_in(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         self.named_fields(column, origin)
-            .or_else(|| self.usual_fields(column, origin))
+            .or_else(|| self.alias_fields(column, origin))
     }
 
     /// Account fields that users and other systems mean by a column, unless `--map` names another
     /// column for them.
-    fn usual_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
+    fn alias_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         if let Some(mut fields) = self.preset_fields(column) {
             fields.retain(|field| !self.is_taken(*field));
             return (!fields.is_empty()).then_some(fields);
         }
-        let usual = usual_field(column);
-        let loose = loosely(column);
-        let is_meant = |field: &AccountField<'s>| {
+        let usual = field_for_alias(column);
+        let loose = loose_name(column);
+        let is_match = |field: &AccountField<'s>| {
             let name = field.name();
             let is_login = name == "login_name" && same_column(column, GOOGLE_LOGIN);
-            (Some(name) == usual || loosely(name) == loose || is_login)
+            (Some(name) == usual || loose_name(name) == loose || is_login)
                 && *field != AccountField::Id
                 && !self.is_taken(*field)
                 && self.may_provide_field(column, *field, origin)
         };
-        let mut fields: Vec<_> = AccountField::all(self.schema).filter(is_meant).collect();
+        let mut fields: Vec<_> = AccountField::all(self.schema).filter(is_match).collect();
         // A custom attribute of a similar name keeps its column for itself.
         if fields.iter().any(|field| !field.is_late()) {
             fields.retain(|field| !field.is_late());
@@ -588,7 +588,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         self.conventions.put(row, field, values)
     }
 
-    fn whole(&self, row: Row, has_name_column: bool) -> Result<ParsedAccount, String> {
+    fn finish_line(&self, row: Row, has_name_column: bool) -> Result<ParsedAccount, String> {
         self.finish(row, !has_name_column)
     }
 
@@ -660,7 +660,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                     || (!named.contains(field) && fields.iter().all(|(other, _)| other != field))
             };
             let usual = || {
-                let mut free = self.usual_fields(cell, origin)?;
+                let mut free = self.alias_fields(cell, origin)?;
                 free.retain(is_free);
                 (!free.is_empty()).then_some(free)
             };

@@ -33,7 +33,7 @@ use identities::Identities;
 pub use identities::Namesakes;
 use names::{AttributeMapping, ImportTarget};
 pub use tracking::ID_ATTRIBUTES;
-use tracking::Maintained;
+use tracking::MaintainedAttributes;
 
 /// LDAP object classes of groups, in lower case.
 const GROUPS: [&str; 8] = [
@@ -79,7 +79,7 @@ pub struct LdifImportConverter<'s> {
     primary_groups: Vec<PrimaryGroupMembership>,
     windows_groups: PrimaryGroups,
     /// The attributes that the server maintains. `None` for a file, whose import removes no values.
-    maintained: Option<Maintained>,
+    maintained: Option<MaintainedAttributes>,
     passed_over: IgnoredLdifItemCounts,
     unknown: BTreeSet<String>,
 }
@@ -96,7 +96,7 @@ pub(super) struct LdifAccounts {
     dns: LdifDnIndex,
     /// Names of the attributes whose values refer to accounts.
     references: Vec<String>,
-    maintained: Option<Maintained>,
+    maintained: Option<MaintainedAttributes>,
     replace_passwords: bool,
 }
 
@@ -331,7 +331,7 @@ impl<'e> ParsedLdifEntry<'e> {
 
     /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this
     /// attribute, its value comes first.
-    fn named_by(&self, name: &str) -> Vec<&str> {
+    fn naming_values(&self, name: &str) -> Vec<&str> {
         let own = self.rdn.iter().filter(|rdn| rdn.attribute == name);
         let own = own.map(|rdn| rdn.value.as_str());
         own.chain(self.texts(name)).collect()
@@ -368,7 +368,7 @@ impl<'s> LdifImportConverter<'s> {
         } else {
             Origin::Server
         };
-        self.maintained = Some(Maintained::default());
+        self.maintained = Some(MaintainedAttributes::default());
         self
     }
 
@@ -437,18 +437,19 @@ impl<'s> LdifImportConverter<'s> {
     }
 
     fn group(&mut self, position: FilePosition, parsed: &ParsedLdifEntry<'_>) {
-        let names = parsed.named_by("cn");
+        let names = parsed.naming_values("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
             let why = format!("the group `{}` has no cn to use as its name", parsed.dn);
             return self.account(position, Err(InvalidImportLine::invalid("", why)));
         };
-        let named = ObjectNamedByDn::Group(name.clone());
+        let object = ObjectNamedByDn::Group(name.clone());
         // A server returns a group twice if it also matches the filter for users.
-        if self.names.origin != Origin::File && self.dns.resolve(parsed.dn).as_ref() == Some(&named)
+        if self.names.origin != Origin::File
+            && self.dns.resolve(parsed.dn).as_ref() == Some(&object)
         {
             return;
         }
-        if let Err(why) = self.claim(position.line, parsed, named) {
+        if let Err(why) = self.claim(position.line, parsed, object) {
             let name = format!("group:{name}");
             return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
         }

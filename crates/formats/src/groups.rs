@@ -6,7 +6,7 @@ use quorid_directory::{GROUP_NAME, ObjectKind, Schema, SchemaAttribute};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    column_names::loosely,
+    column_names::loose_name,
     columns::{ImportColumnRules, not_recognised},
     late_attributes::{Origin, is_appended, is_late},
     lines::{
@@ -105,8 +105,8 @@ pub struct GroupFileColumns<'s>(pub ImportColumnRules<'s>);
 impl<'s> GroupFileColumns<'s> {
     /// Field that a column provides. The exact name comes first, and a late attribute last.
     fn field(&self, column: &str, origin: Origin) -> Option<GroupField<'s>> {
-        let similar =
-            GroupField::all(self.0.schema).filter(|field| loosely(field.name()) == loosely(column));
+        let similar = GroupField::all(self.0.schema)
+            .filter(|field| loose_name(field.name()) == loose_name(column));
         similar
             .filter(|field| {
                 field
@@ -135,7 +135,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     const ARRAY_KEYS: &'static [&'static str] = &["data", "groups", "items", "records", "value"];
 
     fn knows(&self, column: &str) -> bool {
-        GroupField::all(self.0.schema).any(|field| loosely(field.name()) == loosely(column))
+        GroupField::all(self.0.schema).any(|field| loose_name(field.name()) == loose_name(column))
     }
 
     fn of_header(&self, cells: &[String]) -> Result<CsvHeader<GroupField<'s>>, String> {
@@ -183,7 +183,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
             // No username has one of these characters.
             GroupField::Members => split_cell(cell, &['\n', ',', ';', '|']),
             GroupField::Attribute(attribute) if attribute.values_max == 1 => {
-                vec![values::usual(attribute, cell)]
+                vec![values::normalize(attribute, cell)]
             }
             GroupField::Attribute(_) | GroupField::MemberGroups => split_cell(cell, &['\n']),
             GroupField::Name | GroupField::Id => vec![cell.to_owned()],
@@ -208,7 +208,11 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         Ok(())
     }
 
-    fn whole(&self, line: ParsedGroup, _has_name_column: bool) -> Result<ParsedGroup, String> {
+    fn finish_line(
+        &self,
+        line: ParsedGroup,
+        _has_name_column: bool,
+    ) -> Result<ParsedGroup, String> {
         Ok(line)
     }
 

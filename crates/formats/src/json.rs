@@ -70,7 +70,7 @@ pub(super) fn line(
     let advice = advice.map_err(bad)?;
     let origin = Origin::detect(|name| members.0.iter().any(|(key, _)| key == name));
     let mut keys = BTreeSet::new();
-    let mut given = BTreeSet::new();
+    let mut provided = BTreeSet::new();
     let mut unknown = Vec::new();
     let mut has_skipped = false;
     let mut has_name_key = false;
@@ -96,14 +96,14 @@ pub(super) fn line(
             put(&mut line, field, key, value, columns).map_err(bad)?;
             has_name_key |= field.name() == "login_name";
             if !value.is_null() {
-                given.insert(field.name());
+                provided.insert(field.name());
             }
         }
     }
     if !unknown.is_empty() {
         return Err(bad(format!("{advice}{}", unknown_names("key", &unknown))));
     }
-    let has = |name: &str| given.contains(name);
+    let has = |name: &str| provided.contains(name);
     let uses_email =
         !has_name_key && !line.account.is_foreign && defaults_to_email(has, has_skipped);
     let line = columns.finish(line, uses_email).map_err(bad)?;
@@ -112,7 +112,7 @@ pub(super) fn line(
     }
     // Only objects without the username key are rejected here. Empty names are left for the server
     // to reject.
-    if line.login_name.is_empty() && !line.has_derived_name && !given.contains("login_name") {
+    if line.login_name.is_empty() && !line.has_derived_name && !provided.contains("login_name") {
         return Err(bad(format!("`login_name` is missing; {DERIVE}")));
     }
     Ok(line)

@@ -99,7 +99,7 @@ pub trait ImportLineParser: Clone {
     ) -> Result<(), String>;
 
     /// Validates a parsed account or group after its last field was added.
-    fn whole(&self, line: Self::Draft, has_name_column: bool) -> Result<Self::Line, String>;
+    fn finish_line(&self, line: Self::Draft, has_name_column: bool) -> Result<Self::Line, String>;
 
     /// Decides on a parsed line whose name could not be derived. `None` for any other line.
     /// `columns` has the names of a CSV file's columns, by field.
@@ -695,7 +695,9 @@ fn csv_line<C: ImportLineParser>(
                 .map_err(bad)?;
         }
     }
-    columns.whole(line, header.name.is_some()).map_err(bad)
+    columns
+        .finish_line(line, header.name.is_some())
+        .map_err(bad)
 }
 
 fn next_json<R: BufRead, C: ImportLineParser>(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
-use super::column_names::loosely;
+use super::column_names::loose_name;
 
 /// A system whose export can be read without `--map`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub enum Preset {
     Workday,
 }
 
-/// Content of a preset's file. Names are compared by [`loosely`]. Those of nested JSON members are
+/// Content of a preset's file. Names are compared by [`loose_name`]. Those of nested JSON members are
 /// paths, such as `work.title`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -54,7 +54,7 @@ impl Preset {
         let mut layout: Layout = toml::from_str(text).expect("a test parses every preset");
         let columns = layout.columns.values_mut().flatten();
         for name in columns.chain(&mut layout.ignore) {
-            *name = loosely(name);
+            *name = loose_name(name);
         }
         layout
     }
@@ -63,14 +63,14 @@ impl Preset {
 impl Layout {
     /// Names of the fields that a column provides.
     pub(crate) fn fields(&self, column: &str) -> impl Iterator<Item = &str> {
-        let column = loosely(column);
+        let column = loose_name(column);
         let fields = self.columns.iter();
         let fields = fields.filter(move |(_, names)| names.contains(&column));
         fields.map(|(field, _)| field.as_str())
     }
 
     pub(crate) fn ignores(&self, column: &str) -> bool {
-        let column = loosely(column);
+        let column = loose_name(column);
         self.ignore.iter().any(|name| match name.strip_suffix('*') {
             Some(prefix) => column.starts_with(prefix),
             None => *name == column,

@@ -6,7 +6,7 @@ use quorid_directory::{AttributeSyntax, is_true};
 use super::{
     ReadOptions,
     account::{ParsedAccount, left_out},
-    column_names::loosely,
+    column_names::loose_name,
     columns::AccountField,
     dates::{Boundary, Calendar},
     presets::Layout,
@@ -48,7 +48,7 @@ impl Conventions {
         });
         let is_inactive = |word: &&String| {
             let mut inactive = options.inactive_statuses.iter();
-            inactive.any(|other| loosely(other) == loosely(word))
+            inactive.any(|other| loose_name(other) == loose_name(word))
         };
         if let Some(word) = options.active_statuses.iter().find(is_inactive) {
             return Err(format!(

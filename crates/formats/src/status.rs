@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::{column_names::loosely, values::flag};
+use super::{column_names::loose_name, values::flag};
 
 /// Users on leave are still employed. Okta users who only need a new password can log in.
 const ACTIVE: &[&str] = &[
@@ -60,13 +60,13 @@ pub(crate) struct StatusWords(HashMap<String, Status>);
 impl StatusWords {
     /// Gives words a meaning, in place of an earlier one.
     pub(crate) fn define(&mut self, words: &[String], status: Status) {
-        let words = words.iter().map(|word| (loosely(word), status));
+        let words = words.iter().map(|word| (loose_name(word), status));
         self.0.extend(words);
     }
 
     /// Parses a value of a column such as `active` or `Status`.
     pub(crate) fn parse(&self, text: &str) -> Result<Status, String> {
-        let word = loosely(text);
+        let word = loose_name(text);
         let is_in = |words: &[&str]| words.contains(&word.as_str());
         match self.0.get(&word) {
             Some(status) => Ok(*status),

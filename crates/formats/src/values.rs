@@ -32,7 +32,7 @@ const FORMULA_PREFIXES: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 /// Converts a value to the spelling that servers accept. A value that has no such spelling is only
 /// trimmed.
-pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
+pub(super) fn normalize(attribute: &SchemaAttribute, text: &str) -> String {
     let text = text.trim();
     let converted = if attribute.syntax == AttributeSyntax::Flag {
         flag(text).map(|flag| flag.to_string())
@@ -114,7 +114,7 @@ mod tests {
             ("title", " '=1 ", "'=1"),
         ] {
             let attribute = Schema::builtin().by_name(name).expect("an attribute");
-            assert_eq!(usual(attribute, text), expected, "{text}");
+            assert_eq!(normalize(attribute, text), expected, "{text}");
         }
     }
 

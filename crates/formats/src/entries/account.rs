@@ -89,8 +89,8 @@ impl<'s> LdifImportConverter<'s> {
                 636 or 389 of a domain controller instead of the global catalog";
             return Err(InvalidImportLine::invalid(&line.login_name, why));
         }
-        let named = ObjectNamedByDn::Account(line.login_name.clone());
-        let claimed = self.claim(position.line, parsed, named);
+        let object = ObjectNamedByDn::Account(line.login_name.clone());
+        let claimed = self.claim(position.line, parsed, object);
         let handle = claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
         self.remember_numbers(position, &line, &handle, primary_group);
         if self.names.reads_windows_attribute("primarygroupid") {

@@ -144,7 +144,7 @@ impl EncodedLine {
     fn into_line(mut self) -> ParsedImportLine {
         if let Ok(account) = &mut self.line.content {
             account.id = self.id.map(uuid::Uuid::from_bytes);
-            account.credentials = self.totp_seed.map(Credentials::of_seed);
+            account.credentials = self.totp_seed.map(Credentials::from_seed);
             for (name, values) in self.attributes {
                 account.attributes.push(Attribute { name, values });
             }
@@ -162,7 +162,7 @@ mod tests {
         let text = |field: &str| format!("{field} \"{number}\"");
         let account = ParsedAccount {
             id: Some(uuid::Uuid::from_u128(number.into())),
-            credentials: Some(Credentials::of_seed(vec![7; 20])),
+            credentials: Some(Credentials::from_seed(vec![7; 20])),
             cleared: Vec::new(),
             has_derived_name: false,
             invalid_attributes: vec![text("invalid")],

@@ -42,13 +42,13 @@ enum StoredDn {
 impl LdifDnIndex {
     /// Records the name of an entry's account or group. Fails if an earlier entry with another DN
     /// has the name.
-    pub(super) fn claim(&mut self, dn: &str, named: ObjectNamedByDn) -> Result<(), String> {
-        let unit = if named_by_uid(dn).as_ref() == Some(&named) {
-            dn.strip_prefix(&named.usual_rdn())
+    pub(super) fn claim(&mut self, dn: &str, object: ObjectNamedByDn) -> Result<(), String> {
+        let unit = if named_by_uid(dn).as_ref() == Some(&object) {
+            dn.strip_prefix(&object.uid_rdn())
         } else {
             None
         };
-        match self.dn_of(&named) {
+        match self.dn_of(&object) {
             Some(owner) if normalize_dn(&owner) == normalize_dn(dn) => return Ok(()),
             Some(owner) => {
                 return Err(format!(
@@ -65,19 +65,19 @@ impl LdifDnIndex {
             let new = unit.map_or_else(full_dn, |unit| StoredDn::Unit(unit.into()));
             self.dns.push(new);
         }
-        self.owners.insert(named.key(), stored);
+        self.owners.insert(object.key(), stored);
         if unit.is_none() {
-            self.by_dn.insert(digest(&normalize_dn(dn)), named);
+            self.by_dn.insert(digest(&normalize_dn(dn)), object);
         }
         Ok(())
     }
 
     /// Makes a DN refer to an object, unless it is the DN of another entry.
-    pub(super) fn link(&mut self, dn: &str, named: ObjectNamedByDn) {
+    pub(super) fn link(&mut self, dn: &str, object: ObjectNamedByDn) {
         let normal = normalize_dn(dn);
         let owner = named_by_uid(dn).and_then(|usual| self.dn_of(&usual));
         if owner.is_none_or(|owner| normalize_dn(&owner) != normal) {
-            self.by_dn.entry(digest(&normal)).or_insert(named);
+            self.by_dn.entry(digest(&normal)).or_insert(object);
         }
     }
 
@@ -85,12 +85,12 @@ impl LdifDnIndex {
     /// contain the username, so the account need not be in the file.
     pub(super) fn resolve(&self, dn: &str) -> Option<ObjectNamedByDn> {
         let normal = normalize_dn(dn);
-        if let Some(named) = self.by_dn.get(&digest(&normal)) {
-            return Some(named.clone());
+        if let Some(object) = self.by_dn.get(&digest(&normal)) {
+            return Some(object.clone());
         }
-        let named = named_by_uid(dn)?;
-        match self.dn_of(&named) {
-            None => Some(named),
+        let object = named_by_uid(dn)?;
+        match self.dn_of(&object) {
+            None => Some(object),
             Some(owner) if normalize_dn(&owner) == normal => named_by_uid(&owner),
             // The file has this username in another unit, which is another user.
             Some(_) => None,
@@ -99,10 +99,10 @@ impl LdifDnIndex {
 
     /// DN of the first LDIF entry with this username or group name. `None` if no entry has the
     /// name.
-    fn dn_of(&self, named: &ObjectNamedByDn) -> Option<String> {
-        let stored = *self.owners.get(&named.key())?;
+    fn dn_of(&self, object: &ObjectNamedByDn) -> Option<String> {
+        let stored = *self.owners.get(&object.key())?;
         Some(match &self.dns[stored as usize] {
-            StoredDn::Unit(unit) => named.usual_rdn() + unit,
+            StoredDn::Unit(unit) => object.uid_rdn() + unit,
             StoredDn::Entry(dn) => dn.to_string(),
         })
     }
@@ -118,7 +118,7 @@ impl ObjectNamedByDn {
     }
 
     /// The first component of the usual DN of an account with this name, with the comma after it.
-    fn usual_rdn(&self) -> String {
+    fn uid_rdn(&self) -> String {
         let (Self::Account(name) | Self::Group(name)) = self;
         format!("uid={},", normal_name(name))
     }

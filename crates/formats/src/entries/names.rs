@@ -4,7 +4,7 @@ use quorid_directory::{ObjectKind, Schema, SchemaAttribute};
 
 use super::{Origin, active_directory::is_windows_only};
 use crate::{
-    column_names::usual_field,
+    column_names::field_for_alias,
     columns::{AccountField, ImportColumnRules},
     ldap::{LdapValueFormat, parse_time},
 };
@@ -187,7 +187,7 @@ impl<'s> AttributeMapping<'s> {
             "unixhomedirectory" if self.is_active_directory() => {
                 self.by_schema("homedirectory", kind)
             }
-            name => match usual_field(name).unwrap_or(name) {
+            name => match field_for_alias(name).unwrap_or(name) {
                 "active" => ImportTarget::Fields(vec![AccountField::Active]),
                 "disabled" => self.by_schema("disabled", kind),
                 _ if self.is_active_directory() && is_windows_only(name) => ImportTarget::Nothing,

@@ -17,9 +17,9 @@ pub const ID_ATTRIBUTES: [&str; 3] = ["objectguid", "nsuniqueid", "entryuuid"];
 /// The attributes that an LDAP server maintains: those that any of its users has. They stand in for
 /// `source_attributes` in an account that does not have it yet.
 #[derive(Default)]
-pub(super) struct Maintained(BTreeSet<String>);
+pub(super) struct MaintainedAttributes(BTreeSet<String>);
 
-impl Maintained {
+impl MaintainedAttributes {
     /// Notes the attributes of a user on which group rules can depend: descriptive ones, such as
     /// the department, and those of the site.
     pub(super) fn add(&mut self, schema: &Schema, account: &ParsedAccount) {

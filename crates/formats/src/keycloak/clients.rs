@@ -88,7 +88,7 @@ pub(super) fn translate(
             continue;
         }
         if [OIDC, SAML].contains(&source.protocol()) {
-            clients.push(Client::new(context, source, names.give(id, "app")));
+            clients.push(Client::new(context, source, names.allocate(id, "app")));
         } else {
             notes.push(format!(
                 "the client `{id}` is left out: its protocol is `{}`",
@@ -240,7 +240,7 @@ impl Client {
     }
 
     fn translate_flow(&mut self, realm: &Realm, source: &realm::Client) {
-        let demand = flows::demand(realm, source);
+        let requirements = flows::requirements(realm, source);
         let record = &mut self.record;
         if record.values(REDIRECT_URI).is_empty()
             && record.values(REDIRECT_PATTERN).is_empty()
@@ -255,7 +255,7 @@ impl Client {
                 Flow::RefreshToken,
             ]
             .map(Flow::as_str);
-            if demand.needs_factor || demand.unknown.is_some() {
+            if requirements.needs_factor || requirements.unknown.is_some() {
                 record
                     .attributes
                     .entry(CLIENT_FLOW)
@@ -264,20 +264,20 @@ impl Client {
             }
             return;
         }
-        if demand.needs_factor {
+        if requirements.needs_factor {
             record.put_flag(NEEDS_SECOND_FACTOR, true);
             record.note("requires MFA, as in Keycloak");
         }
-        if demand.needs_fresh_login {
+        if requirements.needs_fresh_login {
             record.put_flag(NEEDS_FRESH_LOGIN, true);
             record.note("requires re-authentication, because its Keycloak flow does not accept existing sessions");
         }
-        for level in &demand.levels {
+        for level in &requirements.levels {
             record.put(ACR_LEVEL, level);
         }
-        if let Some(why) = demand.unknown {
+        if let Some(why) = requirements.unknown {
             self.restrictions.push(why);
-            self.rules += &demand.digest;
+            self.rules += &requirements.digest;
         }
     }
 
@@ -308,8 +308,8 @@ fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) 
     if !user.attributes.is_empty() {
         record.note("loses the attributes of its service account");
     }
-    let held = context.roles.expand(roles::of_user(user));
-    if held.iter().any(|role| context.roles.administers(role)) {
+    let assigned = context.roles.expand(roles::direct_roles(user));
+    if assigned.iter().any(|role| context.roles.administers(role)) {
         record.note("had admin permissions in Keycloak, but has no role here");
     }
 }

@@ -38,7 +38,7 @@ const STEPS_MAX: usize = 256;
 
 /// The weakest login that a client accepts.
 #[derive(Debug, Default)]
-pub(super) struct Demand {
+pub(super) struct Requirements {
     /// Whether a password is not enough, even if all unknown steps let the user pass.
     pub(super) needs_factor: bool,
     /// Whether a session is not enough.
@@ -51,7 +51,7 @@ pub(super) struct Demand {
     pub(super) digest: String,
 }
 
-pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
+pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirements {
     let overrides = client.rest.get("authenticationFlowBindingOverrides");
     let own = overrides
         .and_then(|flows| flows["browser"].as_str())
@@ -66,20 +66,20 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
     let level = level(realm, client);
     let Some(flow) = flow else {
         let is_built_in = (own, bound) == (None, "browser");
-        return Demand {
+        return Requirements {
             needs_factor: level > 1,
             unknown: (!is_built_in).then(|| "its login flow is not in the export".to_owned()),
-            ..Demand::default()
+            ..Requirements::default()
         };
     };
     let alias = flow["alias"].as_str().unwrap_or_default();
     let mut all = Vec::new();
     if let Err(subflow) = flatten(realm, flow, &mut all) {
-        return Demand {
+        return Requirements {
             unknown: Some(format!(
                 "the flow `{subflow}` within `{alias}` is missing or repeated"
             )),
-            ..Demand::default()
+            ..Requirements::default()
         };
     }
     let passes_with = |level, proof| {
@@ -144,19 +144,19 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
             unknown.join("`, `")
         ))
     };
-    let described = all.iter().map(|step| {
+    let descriptions = all.iter().map(|step| {
         json!([
             step["authenticator"],
             step["requirement"],
             settings(realm, step)
         ])
     });
-    Demand {
+    Requirements {
         needs_factor: !passes(Proof::Password),
         needs_fresh_login: unknown.is_none() && (is_expired || !passes(Proof::Session)),
         levels: levels.collect(),
         unknown,
-        digest: digest(&[&described.collect::<Value>().to_string()], 8),
+        digest: digest(&[&descriptions.collect::<Value>().to_string()], 8),
     }
 }
 

@@ -108,9 +108,9 @@ impl Groups {
     }
 
     fn add_roles(&mut self, realm: &Realm, roles: &Roles<'_>, clients: &[Client], survey: &Survey) {
-        let mut held: Vec<_> = survey.roles.iter().cloned().collect();
-        collect_roles(&realm.groups, &mut held);
-        let held = roles.expand(held.into_iter());
+        let mut assigned: Vec<_> = survey.roles.iter().cloned().collect();
+        collect_roles(&realm.groups, &mut assigned);
+        let assigned = roles.expand(assigned.into_iter());
         for (role, definition) in roles.iter() {
             if roles.administers(role) {
                 self.administrators.insert(role.clone());
@@ -125,7 +125,7 @@ impl Groups {
                     .all(roles::is_own)
             };
             if roles::is_own(role)
-                && (roles.common.contains(role) || !held.contains(role))
+                && (roles.common.contains(role) || !assigned.contains(role))
                 && !grants_custom_roles()
             {
                 self.spare_roles.insert(source_id);
@@ -232,7 +232,7 @@ impl Groups {
             }
         }
         let mut administers = false;
-        for role in roles::of_user(user) {
+        for role in roles::direct_roles(user) {
             administers |= self.administrators.contains(&role);
             groups.extend(self.by_role.get(&role));
         }

@@ -29,7 +29,7 @@ pub(super) fn translate(
         match settings(provider) {
             Ok(settings) => {
                 let source_id = realm.source_id(provider.internal_id.as_deref(), "provider", alias);
-                let mut record = Record::new(source_id, alias, names.give(alias, "provider"));
+                let mut record = Record::new(source_id, alias, names.allocate(alias, "provider"));
                 record.advise(
                     "does not create users yet, and you must register an additional redirect URI \
                      at the identity provider",

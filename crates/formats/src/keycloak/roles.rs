@@ -44,11 +44,13 @@ impl<'a> Roles<'a> {
         for role in roles.expand(survey.roles.iter().cloned()) {
             roles.all.entry(role).or_default();
         }
-        let held = survey
+        let assigned = survey
             .own_roles
             .iter()
-            .map(|held| roles.expand(held.iter().cloned()));
-        roles.common = held.reduce(|one, other| &one & &other).unwrap_or_default();
+            .map(|assigned| roles.expand(assigned.iter().cloned()));
+        roles.common = assigned
+            .reduce(|one, other| &one & &other)
+            .unwrap_or_default();
         roles.common.retain(is_own);
         roles
     }
@@ -150,7 +152,7 @@ pub(super) fn named(client: Option<&str>, name: &str) -> Role {
 }
 
 /// The roles that a user has directly.
-pub(super) fn of_user(user: &User) -> impl Iterator<Item = Role> {
+pub(super) fn direct_roles(user: &User) -> impl Iterator<Item = Role> {
     listed(&user.realm_roles, &user.client_roles).chain(listed(&[], &user.application_roles))
 }
 

@@ -82,12 +82,12 @@ impl Context<'_> {
 /// Allocates usernames for clients and providers.
 pub(super) struct Names<'a> {
     survey: &'a Survey,
-    given: BTreeSet<String>,
+    allocated: BTreeSet<String>,
 }
 
 impl Names<'_> {
     /// Makes a username from an id. It gets the suffix if somebody else in the realm has that name.
-    pub(super) fn give(&mut self, id: &str, suffix: &str) -> String {
+    pub(super) fn allocate(&mut self, id: &str, suffix: &str) -> String {
         let id = id
             .rsplit_once("://")
             .map_or(id, |(_, rest)| rest)
@@ -104,7 +104,7 @@ impl Names<'_> {
         let is_free = |name: &String| {
             Username::parse(name).is_ok()
                 && !self.survey.has_user(name)
-                && self.given.insert(name.clone())
+                && self.allocated.insert(name.clone())
         };
         names.find(is_free).expect("the numbers do not end")
     }
@@ -117,7 +117,7 @@ impl Site {
         let mut notes = Vec::new();
         let mut names = Names {
             survey,
-            given: BTreeSet::new(),
+            allocated: BTreeSet::new(),
         };
         let roles = Roles::new(realm, survey);
         let policies = json!(["clientPolicies", "clientProfiles"].map(|key| realm.rest.get(key)));

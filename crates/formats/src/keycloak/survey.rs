@@ -29,10 +29,10 @@ pub struct Survey {
 impl Survey {
     /// Counts a user.
     pub fn add(&mut self, user: User) {
-        let mut held: BTreeSet<_> = roles::of_user(&user).collect();
-        self.roles.extend(held.iter().cloned());
-        held.retain(roles::is_own);
-        self.own_roles.insert(held);
+        let mut assigned: BTreeSet<_> = roles::direct_roles(&user).collect();
+        self.roles.extend(assigned.iter().cloned());
+        assigned.retain(roles::is_own);
+        self.own_roles.insert(assigned);
         if let Some(client) = user.service_account_client_id.clone() {
             self.service_accounts.insert(client, user);
             return;
