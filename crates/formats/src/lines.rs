@@ -620,7 +620,8 @@ fn check_complete(
     is_strict: bool,
 ) -> Result<(), ImportReadError> {
     let found = record.fields.as_ref().map_or(count, Vec::len);
-    if found >= count || !(record.at_end || is_strict) {
+    let needs_all_fields = record.at_end || is_strict;
+    if found >= count || !needs_all_fields {
         return Ok(());
     }
     let why = if record.at_end {

@@ -25,8 +25,8 @@ pub enum Preset {
     Workday,
 }
 
-/// Content of a preset's file. Names are compared by [`loose_name`]. Those of nested JSON members are
-/// paths, such as `work.title`.
+/// Content of a preset's file. Names are compared by [`loose_name`]. Those of nested JSON members
+/// are paths, such as `work.title`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Layout {

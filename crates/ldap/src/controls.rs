@@ -25,8 +25,8 @@ const SORTED: &str = "1.2.840.113556.1.4.474";
 const ASSERTION: &str = "1.3.6.1.1.12";
 /// OIDs of the LDAP pre-read and post-read controls, which return an entry before and after its
 /// change (RFC 4527).
-const PRE_READ: &str = "1.3.6.1.1.13.1";
-const POST_READ: &str = "1.3.6.1.1.13.2";
+pub(super) const PRE_READ: &str = "1.3.6.1.1.13.1";
+pub(super) const POST_READ: &str = "1.3.6.1.1.13.2";
 /// OID of the LDAP matched values control. Its filter selects the attribute values that a search
 /// returns (RFC 3876).
 const MATCHED_VALUES: &str = "1.2.826.0.1.3344810.2.3";
@@ -286,7 +286,7 @@ impl LdapDereferenceSpec {
     }
 }
 
-fn response_control(oid: &str, value: Tag) -> LdapControl {
+pub(super) fn response_control(oid: &str, value: Tag) -> LdapControl {
     raw_response(oid, ber::to_bytes(value))
 }
 
@@ -313,12 +313,6 @@ pub(super) fn sort_response(code: LdapResultCode, attribute: Option<&str>) -> Ld
     let code = ber::enumerated(code as i64);
     let parts = [code].into_iter().chain(attribute).collect();
     response_control(SORTED, ber::sequence(parts))
-}
-
-/// Creates the LDAP response control with an entry before or after its change (pre-read or
-/// post-read).
-pub(super) fn entry_read(is_after: bool, entry: Tag) -> LdapControl {
-    response_control(if is_after { POST_READ } else { PRE_READ }, entry)
 }
 
 /// Creates the LDAP response control for dereferencing. `values` holds the encoded attributes of

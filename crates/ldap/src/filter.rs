@@ -48,6 +48,7 @@ enum Comparison {
 }
 
 impl Comparison {
+    /// The range that matches a value which spans `first` to `last`, within all possible values.
     fn range<T: Copy>(self, (first, last): (T, T), (lowest, highest): (T, T)) -> RangeInclusive<T> {
         match self {
             Self::Equal => first..=last,

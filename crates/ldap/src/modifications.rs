@@ -202,7 +202,8 @@ impl<'a> LdapEntryDraft<'a> {
         match action {
             LdapModificationKind::Replace if is_blank && row.required => {}
             LdapModificationKind::Replace => {
-                (attribute.values, attribute.default) = (requested, None)
+                attribute.values = requested;
+                attribute.default = None;
             }
             LdapModificationKind::Add => {
                 for value in requested {

@@ -8,7 +8,7 @@ use quorid_directory::{DirectoryObject, ObjectSelector, Revision};
 use quorid_service::Reader;
 
 use super::{
-    controls::{LdapRequestControls, entry_read},
+    controls::{LdapRequestControls, POST_READ, PRE_READ, response_control},
     entry::{AttributeSelection, entry},
     results::LdapError,
     search::{assert, find_object},
@@ -47,9 +47,8 @@ impl LdapServerSession {
         selector: &ObjectSelector,
         request_controls: &LdapRequestControls,
     ) -> Result<ReadControlState, Failure> {
-        let selection = [&request_controls.before, &request_controls.after];
-        if request_controls.assertion.is_none() && selection.iter().all(|control| control.is_none())
-        {
+        let LdapRequestControls { before, after, .. } = request_controls;
+        if request_controls.assertion.is_none() && before.is_none() && after.is_none() {
             return Ok(ReadControlState::default());
         }
         let reader = self.reading().await?;
@@ -60,22 +59,24 @@ impl LdapServerSession {
             assert(&reader, tree, &target, condition.clone()).await?;
         }
         let mut controls = Vec::new();
-        for (is_after, selection) in [false, true].into_iter().zip(selection) {
+        for (oid, selection) in [(PRE_READ, before), (POST_READ, after)] {
             let Some(selection) = selection else { continue };
             // The server also tries the post-read control before the change, because an error after
             // the change could no longer stop the change.
-            let control = self.entry_control(&reader, &object, selection, is_after)?;
+            let control = self.entry_control(&reader, &object, selection, oid)?;
             let control = control.ok_or_else(|| {
                 let why =
                     "the group has too many members for a pre-read or post-read control: use a search instead";
                 LdapError::new(LdapResultCode::AdminLimitExceeded, why)
             })?;
-            controls.extend((!is_after).then_some(control));
+            if oid == PRE_READ {
+                controls.push(control);
+            }
         }
         Ok(ReadControlState {
             version: Some(object.version),
             controls,
-            after: request_controls.after.clone(),
+            after: after.clone(),
         })
     }
 
@@ -89,7 +90,7 @@ impl LdapServerSession {
         let mut controls = before.controls;
         if let Some(selection) = before.after
             && let Ok(reader) = self.reading().await
-            && let Ok(control) = self.entry_control(&reader, object, &selection, true)
+            && let Ok(control) = self.entry_control(&reader, object, &selection, POST_READ)
         {
             controls.extend(control);
         }
@@ -103,11 +104,11 @@ impl LdapServerSession {
         reader: &Reader,
         object: &DirectoryObject,
         selection: &AttributeSelection,
-        is_after: bool,
+        oid: &str,
     ) -> Result<Option<LdapControl>, Failure> {
         let found = entry(reader, &self.ldap.settings.tree, object, selection)?;
         let entry = LdapOp::SearchResultEntry(found.entry).into();
         let is_complete = found.lists.is_empty();
-        Ok(is_complete.then(|| entry_read(is_after, entry)))
+        Ok(is_complete.then(|| response_control(oid, entry)))
     }
 }

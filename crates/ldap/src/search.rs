@@ -316,6 +316,8 @@ impl LdapSearchResponder<'_> {
         Ok(controls)
     }
 
+    /// Sends the entries in order. The inner error means that there are too many to sort, and
+    /// that none was sent.
     async fn try_send_sorted(
         &mut self,
         scope: &mut EntriesInScope,
@@ -326,6 +328,8 @@ impl LdapSearchResponder<'_> {
         let limit = page
             .as_ref()
             .map_or(size_limit, |page| page.size.min(size_limit));
+        // A cookie of one byte means that all objects were sent, and counts the other entries that
+        // were. A longer one is the sort position of the last object.
         let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None | Some([]) => (0, None),
             Some([count]) => {
@@ -344,9 +348,8 @@ impl LdapSearchResponder<'_> {
             None => (Vec::new(), false),
         };
         if has_more && page.is_none() && count < size_limit {
-            let code = LdapResultCode::AdminLimitExceeded;
             return Ok(Err(LdapSortError {
-                code,
+                code: LdapResultCode::AdminLimitExceeded,
                 attribute: None,
             }));
         }

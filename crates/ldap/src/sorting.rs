@@ -94,9 +94,8 @@ impl LdapSortControl {
     /// Checks that this server can sort by the requested attributes and matching rules.
     pub(super) fn check(&self, schema: &Schema) -> Result<(), LdapSortError> {
         if !(1..=KEYS_MAX).contains(&self.keys.len()) {
-            let code = LdapResultCode::UnwillingToPerform;
             return Err(LdapSortError {
-                code,
+                code: LdapResultCode::UnwillingToPerform,
                 attribute: None,
             });
         }

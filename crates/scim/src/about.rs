@@ -139,7 +139,7 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec
             .find(|attribute| attribute["name"] == path.attribute);
         match parent.and_then(|parent| parent["subAttributes"].as_array_mut()) {
             Some(parts) => parts.push(part),
-            None => attributes.push(complex(path.attribute, false, "readWrite", &[part])),
+            None => attributes.push(complex(path.attribute, "readWrite", &[part])),
         }
     }
     if id == ScimResourceType::User.core() {
@@ -149,12 +149,12 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec
         let mut parts = reference("readOnly", &["Group"]);
         parts.push(simple("display", "string", "readOnly"));
         parts.push(one_of("type", "readOnly", &["direct", "indirect"]));
-        attributes.push(complex("groups", true, "readOnly", &parts));
+        attributes.push(complex_list("groups", "readOnly", &parts));
     }
     if id == ScimResourceType::Group.core() {
         let mut parts = reference("immutable", &["User", "Group"]);
         parts.push(one_of("type", "immutable", &["User", "Group"]));
-        attributes.push(complex("members", true, "readWrite", &parts));
+        attributes.push(complex_list("members", "readWrite", &parts));
     }
     attributes
 }
@@ -165,11 +165,13 @@ fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name:
         let value = simple(VALUE, "string", "readWrite");
         let kind = one_of("type", "readWrite", &["work", "other"]);
         let primary = simple("primary", "boolean", "readWrite");
-        return complex(name, true, "readWrite", &[value, kind, primary]);
+        return complex_list(name, "readWrite", &[value, kind, primary]);
     }
     if row.syntax == AttributeSyntax::Reference {
         let parts = reference("readWrite", &["User"]);
-        return complex(name, is_multi_valued, "readWrite", &parts);
+        let mut attribute = complex(name, "readWrite", &parts);
+        attribute["multiValued"] = is_multi_valued.into();
+        return attribute;
     }
     let kind = match row.syntax {
         AttributeSyntax::Flag => "boolean",
@@ -234,9 +236,14 @@ fn one_of(name: &str, mutability: &str, words: &[&str]) -> Json {
     attribute
 }
 
-fn complex(name: &str, is_multi_valued: bool, mutability: &str, parts: &[Json]) -> Json {
+fn complex_list(name: &str, mutability: &str, parts: &[Json]) -> Json {
+    let mut attribute = complex(name, mutability, parts);
+    attribute["multiValued"] = true.into();
+    attribute
+}
+
+fn complex(name: &str, mutability: &str, parts: &[Json]) -> Json {
     let mut attribute = simple(name, "complex", mutability);
-    attribute["multiValued"] = is_multi_valued.into();
     attribute["subAttributes"] = parts.into();
     attribute
 }

@@ -19,7 +19,7 @@ use tracing::warn;
 use super::{
     ScimRequest,
     attribute_paths::ScimResourceType,
-    draft::{PatchKind, ScimDraftChanges, ScimResourceDraft},
+    draft::{PatchKind, PathOrigin, ScimDraftChanges, ScimResourceDraft},
     entry::{part, text},
     errors::ScimError,
     filter,
@@ -99,7 +99,7 @@ fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), 
     let value = part(operation, "value");
     let path = part(operation, "path").map(text).unwrap_or_default();
     if !path.is_empty() {
-        return draft.apply(action, &filter::path(&path)?, value, true);
+        return draft.apply(action, &filter::path(&path)?, value, PathOrigin::Operation);
     }
     match (action, value) {
         (PatchKind::Remove, _) => {

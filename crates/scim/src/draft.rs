@@ -31,6 +31,15 @@ pub(super) enum PatchKind {
     Remove,
 }
 
+/// How a request names an attribute.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PathOrigin {
+    /// By the `path` of a PATCH operation. An unknown or read-only attribute is an error.
+    Operation,
+    /// By a key of a JSON object. An unknown or read-only attribute is ignored.
+    Key,
+}
+
 /// SCIM user or group that a request creates or changes.
 pub(super) struct ScimResourceDraft<'a> {
     schema: &'a Schema,
@@ -117,7 +126,7 @@ impl<'a> ScimResourceDraft<'a> {
             } else {
                 AttributePath::plain(name)
             };
-            self.apply(action, &path, Some(value), false)?;
+            self.apply(action, &path, Some(value), PathOrigin::Key)?;
         }
         Ok(())
     }
@@ -136,19 +145,17 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    /// Applies one operation to the attribute at a SCIM path. `is_explicit` tells whether the
-    /// client gave this path explicitly: an unknown or read-only attribute is an error then, and is
-    /// ignored otherwise.
+    /// Applies one operation to the attribute at a SCIM path.
     pub(super) fn apply(
         &mut self,
         action: PatchKind,
         path: &AttributePath,
         value: Option<&Json>,
-        is_explicit: bool,
+        origin: PathOrigin,
     ) -> Result<(), ScimError> {
         let value = value.filter(|value| !value.is_null());
         let Some(target) = SelectedAttribute::resolve(self.schema, self.resource_type, path) else {
-            if !is_explicit {
+            if origin == PathOrigin::Key {
                 return Ok(());
             }
             return Err(ScimError::invalid_path(format!(
@@ -158,7 +165,7 @@ impl<'a> ScimResourceDraft<'a> {
             )));
         };
         let read_only = || {
-            if !is_explicit {
+            if origin == PathOrigin::Key {
                 return Ok(());
             }
             let why = format!("{} is read-only", path.attribute);
@@ -195,7 +202,7 @@ impl<'a> ScimResourceDraft<'a> {
                     Ok(())
                 }
                 (_, Some(Json::Object(parts))) => parts.iter().try_for_each(|(name, value)| {
-                    self.apply(action, &sub_path(path, name), Some(value), false)
+                    self.apply(action, &sub_path(path, name), Some(value), PathOrigin::Key)
                 }),
                 (_, Some(_)) => Err(ScimError::invalid_value(format!(
                     "{} has sub-attributes: send an object",

@@ -91,7 +91,8 @@ impl ListEntry<'_> {
                 let Some(actual) = self.sub_attribute(&path.attribute) else {
                     return *op == CompareOp::NotEqual;
                 };
-                let (actual, value) = (actual.to_lowercase(), text(value).to_lowercase());
+                let actual = actual.to_lowercase();
+                let value = text(value).to_lowercase();
                 match op {
                     CompareOp::Equal => actual == value,
                     CompareOp::NotEqual => actual != value,

@@ -102,7 +102,9 @@ pub(super) async fn search(
         }
         (ScimPageStart::Index(start), None) => {
             let (ids, total) = reader.page_by_index(search, start - 1, count).await?;
-            (found.ids, found.total, found.start) = (ids, Some(total), Some(start));
+            found.ids = ids;
+            found.total = Some(total);
+            found.start = Some(start);
         }
         (ScimPageStart::Index(start), Some((criterion, descending))) => {
             let mut all = Vec::new();
@@ -120,7 +122,8 @@ pub(super) async fn search(
             if descending {
                 all.reverse();
             }
-            (found.total, found.start) = (Some(all.len()), Some(start));
+            found.total = Some(all.len());
+            found.start = Some(start);
             let page = all.into_iter().skip(start - 1).take(count);
             found.ids = page.map(|key| key.id).collect();
         }

@@ -59,11 +59,10 @@ impl ScimAttributeSelection {
             .iter()
             .filter_map(|name| attributes.remove_entry(*name))
             .collect();
-        if self.only.is_empty() {
-            filter_attributes(attributes, &slices(&self.without), false)
-        } else {
-            filter_attributes(attributes, &slices(&self.only), true)
-        }
+        let keep = self.lists_attributes();
+        let paths = if keep { &self.only } else { &self.without };
+        let paths: Vec<_> = paths.iter().map(Vec::as_slice).collect();
+        filter_attributes(attributes, &paths, keep);
         attributes.extend(always);
     }
 }
@@ -84,10 +83,6 @@ fn json_keys(resource_type: ScimResourceType, path: AttributePath) -> Vec<String
         keys.push(String::new());
     }
     keys
-}
-
-fn slices(all: &[Vec<String>]) -> Vec<&[String]> {
-    all.iter().map(Vec::as_slice).collect()
 }
 
 /// Filters the attributes of a SCIM resource: keeps only the attributes in `named` if `keep` is

@@ -108,7 +108,7 @@ impl Client {
             record: Record::new(source_id, id, name),
             alias: None,
             secret: Secret::None,
-            is_disabled: !source.flag("enabled", true),
+            is_disabled: !source.flag_or("enabled", true),
             restrictions: context.restrictions.clone(),
             rules: context.rules.clone(),
             has_logins: false,
@@ -121,7 +121,7 @@ impl Client {
             .put(APP_NAME, if title.starts_with("${") { "" } else { title });
         client
             .record
-            .put_flag(ASKS_CONSENT, source.flag("consentRequired", false));
+            .put_flag(ASKS_CONSENT, source.flag_or("consentRequired", false));
         client.has_logins = if source.protocol() == SAML {
             saml::translate(source, &mut client.record);
             // Without its entity id, it would be a client of OAuth.
@@ -163,16 +163,16 @@ impl Client {
                 "",
             ),
         }
-        let is_api = source.flag("bearerOnly", false);
-        let is_public = source.flag("publicClient", false);
+        let is_api = source.flag_or("bearerOnly", false);
+        let is_public = source.flag_or("publicClient", false);
         let user = context.survey.service_accounts.get(&source.client_id);
-        let is_direct_only = source.flag("directGrantsOnly", false);
-        let has_codes = !is_api && source.flag("standardFlowEnabled", !is_direct_only);
+        let is_direct_only = source.flag_or("directGrantsOnly", false);
+        let has_codes = !is_api && source.flag_or("standardFlowEnabled", !is_direct_only);
         let has_devices = !is_api && source.has("oauth2.device.authorization.grant.enabled");
         let has_logins = has_codes || has_devices;
         self.is_machine = !is_api
             && !is_public
-            && source.flag("serviceAccountsEnabled", false)
+            && source.flag_or("serviceAccountsEnabled", false)
             && user.is_none_or(|user| user.enabled);
         let refresh_setting = source.attribute("use.refresh.tokens");
         let has_refresh_tokens = has_logins && !refresh_setting.eq_ignore_ascii_case("false");
@@ -416,7 +416,7 @@ fn credential(source: &realm::Client, record: &mut Record) -> Secret {
             source.seconds("client.secret.expiration.time"),
         );
     }
-    if !source.flag("bearerOnly", false) {
+    if !source.flag_or("bearerOnly", false) {
         let why = if is_hidden {
             "the export does not include the original"
         } else {

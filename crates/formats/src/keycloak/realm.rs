@@ -231,8 +231,8 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// A boolean member, which has this value if it is absent.
-    pub(super) fn flag(&self, key: &str, default: bool) -> bool {
+    /// A boolean member, or `default` if it is absent.
+    pub(super) fn flag_or(&self, key: &str, default: bool) -> bool {
         match self.rest.get(key) {
             Some(Value::Bool(flag)) => *flag,
             Some(Value::String(text)) if !text.is_empty() => text.eq_ignore_ascii_case("true"),

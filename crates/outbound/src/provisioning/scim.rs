@@ -58,6 +58,13 @@ struct Task {
 
 type Queue = VecDeque<Task>;
 
+/// Normal work gives way to urgent changes, which take access away.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Priority {
+    Normal,
+    Urgent,
+}
+
 impl Task {
     fn changed(id: ObjectId) -> Self {
         Self {
@@ -120,15 +127,15 @@ impl Schedule<'_> {
         turn(&SEARCHES, None).await;
         self.read_urgent()?;
         if !self.urgent.is_empty() {
-            return self.sender.send(&mut self.urgent, true).await;
+            return self.sender.send(&mut self.urgent, Priority::Urgent).await;
         }
         self.sender.worker.yield_to_burst().await;
         let has_changes = self.send_changes().await?;
         let next_retry = self.send_retries().await?;
         let is_comparing = self.comparison.step(&mut self.sender).await?;
         self.sender.worker.report_if_due().await?;
-        if !has_changes && !is_comparing && !next_retry.is_zero() && !self.sender.must_yield(false)
-        {
+        let has_work = has_changes || is_comparing || next_retry.is_zero();
+        if !has_work && !self.sender.must_yield(Priority::Normal) {
             self.sender.worker.idle(next_retry).await;
         }
         Ok(())
@@ -179,7 +186,9 @@ impl Schedule<'_> {
         if self.changes.is_empty() && !self.read_changes()? {
             return Ok(false);
         }
-        self.sender.send(&mut self.changes, false).await?;
+        self.sender
+            .send(&mut self.changes, Priority::Normal)
+            .await?;
         if self.changes.is_empty() {
             let progress = &mut self.sender.worker.progress;
             progress.cursor = self.read_until;
@@ -224,7 +233,9 @@ impl Schedule<'_> {
                 }));
             }
         }
-        self.sender.send(&mut self.retries, false).await?;
+        self.sender
+            .send(&mut self.retries, Priority::Normal)
+            .await?;
         Ok(Duration::ZERO)
     }
 }

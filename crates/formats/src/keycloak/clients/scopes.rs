@@ -24,7 +24,10 @@ const OPTIONAL_NAMES: [&str; 4] = ["offline_access", "phone", "address", "microp
 
 pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, client: &mut Client) {
     let id = &source.client_id;
-    let is_full = source.flag("fullScopeAllowed", !source.flag("consentRequired", false));
+    let is_full = source.flag_or(
+        "fullScopeAllowed",
+        !source.flag_or("consentRequired", false),
+    );
     let roles = context.roles;
     let visible_roles = if is_full {
         client.record.put(ROLE_FILTER, ALL_ROLES);

@@ -12,7 +12,7 @@ use quorid_directory::{
 };
 use tracing::{info, warn};
 
-use super::{PAGE, Queue, Task, is_unknown, lists::Lists, round::Sender};
+use super::{PAGE, Priority, Queue, Task, is_unknown, lists::Lists, round::Sender};
 use crate::provisioning::worker::Stop;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -95,7 +95,9 @@ impl Comparison {
             if self.leavers.queue.is_empty() {
                 self.find_leavers(sender)?;
             }
-            sender.send(&mut self.leavers.queue, false).await?;
+            sender
+                .send(&mut self.leavers.queue, Priority::Normal)
+                .await?;
         } else if let Some(lists) = &mut self.lists {
             if lists.step(sender).await? {
                 self.lists = None;
@@ -106,7 +108,9 @@ impl Comparison {
             if self.others.queue.is_empty() {
                 self.find_others(sender)?;
             }
-            sender.send(&mut self.others.queue, false).await?;
+            sender
+                .send(&mut self.others.queue, Priority::Normal)
+                .await?;
         } else {
             let progress = &mut sender.worker.progress;
             let app = &sender.worker.app;

@@ -337,8 +337,8 @@ impl Sender<'_> {
         Ok(false)
     }
 
-    /// The users with one of these names or addresses. `own_name` is a user name that is known to have
-    /// no other user, and `is_expected` means that a match was seen before.
+    /// The users with one of these names or addresses. `own_name` is a username that no other
+    /// user can have, and `is_expected` means that a match was seen before.
     pub(super) async fn find_by_names(
         &mut self,
         names: &[String],

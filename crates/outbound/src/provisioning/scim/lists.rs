@@ -13,7 +13,7 @@ use quorid_service::{Fault, provisioning::TargetView};
 use tracing::warn;
 
 use super::{
-    PAGE,
+    PAGE, Priority,
     identity::Error,
     is_unknown,
     remote::Kind,
@@ -21,10 +21,7 @@ use super::{
     round::Sender,
     search::{Listing, Lookup},
 };
-use crate::provisioning::{
-    failure::{Blame, Failure},
-    worker::Stop,
-};
+use crate::provisioning::{failure::Blame, worker::Stop};
 
 /// Number of consecutive failures after which the scan is abandoned.
 const FAILURES_MAX: u32 = 3;
@@ -73,7 +70,7 @@ impl Lists {
 
     /// Sends one request, or checks one page of copies. Returns whether the scan has ended.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
-        if sender.must_yield(false) {
+        if sender.must_yield(Priority::Normal) {
             return Ok(false);
         }
         sender.worker.service.deliveries().check_leader()?;

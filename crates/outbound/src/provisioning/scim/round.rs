@@ -18,7 +18,7 @@ use tokio::{sync::mpsc, time::sleep_until};
 use tracing::warn;
 
 use super::{
-    Queue, Task,
+    Priority, Queue, Task,
     creation::Creations,
     identity::Error,
     is_unknown,
@@ -112,13 +112,14 @@ impl<'a> Sender<'a> {
     }
 
     /// Whether the target must not get a request now, or more urgent work waits.
-    pub(super) fn must_yield(&self, is_urgent: bool) -> bool {
-        self.worker.is_paused() || (!is_urgent && !self.urgent_changes.is_empty())
+    pub(super) fn must_yield(&self, priority: Priority) -> bool {
+        let has_urgent_work = !self.urgent_changes.is_empty();
+        self.worker.is_paused() || (priority == Priority::Normal && has_urgent_work)
     }
 
     /// Sends the first objects of a queue. Those that the round does not reach stay in it.
-    pub(super) async fn send(&mut self, queue: &mut Queue, is_urgent: bool) -> Result<(), Stop> {
-        if queue.is_empty() || self.must_yield(is_urgent) {
+    pub(super) async fn send(&mut self, queue: &mut Queue, priority: Priority) -> Result<(), Stop> {
+        if queue.is_empty() || self.must_yield(priority) {
             return Ok(());
         }
         let mut tasks = Vec::new();
@@ -142,8 +143,8 @@ impl<'a> Sender<'a> {
             self.announce(&tasks, &mut round).await?;
         }
         round.revision = self.worker.view()?.revision()?;
-        self.send_objects(&mut round, is_urgent).await?;
-        self.send_members(&mut round, is_urgent).await?;
+        self.send_objects(&mut round, priority).await?;
+        self.send_members(&mut round, priority).await?;
         self.postpone_members(&mut round);
         self.remote.save(&mut self.worker.progress);
         let is_open = |task: &&Task| {
@@ -212,18 +213,18 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    async fn send_objects(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
+    async fn send_objects(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
         let mut steps = round.open_steps(|item| item.group.is_none());
         steps.sort_by_key(|step| !step.revokes());
         let mut remaining = steps.len();
         for step in steps {
             remaining -= 1;
-            if !self.may_send(is_urgent).await? {
+            if !self.may_send(priority).await? {
                 break;
             }
             let mut copy = copy_with_ids(&step);
             let previous_id = copy.id.clone();
-            let interruption = self.interruption(is_urgent && remaining > 0);
+            let interruption = self.interruption(priority == Priority::Urgent && remaining > 0);
             let sent = tokio::select! {
                 biased;
                 sent = self.send_object(&step, &mut copy) => sent,
@@ -234,7 +235,7 @@ impl<'a> Sender<'a> {
             {
                 self.check_groups().await;
             }
-            let sent = self.assign_blame(&step, sent, is_urgent).await;
+            let sent = self.assign_blame(&step, sent, priority).await;
             let is_new = copy.id != previous_id && !copy.id.is_empty();
             if is_new && copy.is_group {
                 self.needs_comparison = true;
@@ -291,7 +292,8 @@ impl<'a> Sender<'a> {
         }
     }
 
-    async fn send_members(&mut self, round: &mut Round, is_urgent: bool) -> Result<(), Stop> {
+    async fn send_members(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
+        // Members by whether they are added, and by the target's id of their group.
         let mut batches: BTreeMap<(bool, String), Vec<(Step, RemoteCopy)>> = BTreeMap::new();
         for mut step in round.open_steps(|item| item.group.is_some()) {
             let own = Item::from(step.item.object);
@@ -333,7 +335,7 @@ impl<'a> Sender<'a> {
         for ((is_added, group), members) in batches {
             let mut chunks: Vec<_> = members.chunks(MEMBERS_MAX).collect();
             while let Some(chunk) = chunks.pop() {
-                if !self.may_send(is_urgent).await? {
+                if !self.may_send(priority).await? {
                     return Ok(());
                 }
                 let ids: Vec<_> = chunk.iter().map(|(_, copy)| copy.id.as_str()).collect();
@@ -355,7 +357,7 @@ impl<'a> Sender<'a> {
                 } else {
                     self.remote.remove_members(&group, &ids).await
                 };
-                let sent = self.assign_blame(first_step, sent, is_urgent).await;
+                let sent = self.assign_blame(first_step, sent, priority).await;
                 if chunk.len() > 1
                     && sent.as_ref().is_err_and(|failure| {
                         failure.blame != Blame::Target
@@ -374,12 +376,12 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    async fn may_send(&mut self, is_urgent: bool) -> Result<bool, Stop> {
-        if !is_urgent && !self.must_yield(false) {
+    async fn may_send(&mut self, priority: Priority) -> Result<bool, Stop> {
+        if priority == Priority::Normal && !self.must_yield(priority) {
             self.worker.yield_to_burst().await;
         }
         self.worker.service.deliveries().check_leader()?;
-        Ok(!self.must_yield(is_urgent))
+        Ok(!self.must_yield(priority))
     }
 
     /// Decides whether the object or the target is at fault. An unclear failure is blamed on the
@@ -388,7 +390,7 @@ impl<'a> Sender<'a> {
         &mut self,
         step: &Step,
         sent: Result<(), Failure>,
-        is_urgent: bool,
+        priority: Priority,
     ) -> Result<(), Failure> {
         let mut failure = match sent {
             Err(failure) if failure.blame == Blame::Interrupted => return Err(failure),
@@ -401,7 +403,7 @@ impl<'a> Sender<'a> {
             }
         };
         if failure.blame == Blame::Unclear {
-            if self.must_yield(is_urgent) {
+            if self.must_yield(priority) {
                 return Err(failure);
             }
             match self.remote.probe(Kind::User).await {
