@@ -23,7 +23,7 @@ mod members;
 mod query;
 mod resource;
 mod search;
-mod wanted;
+mod selection;
 
 use std::{sync::Arc, time::Duration};
 

@@ -5,7 +5,7 @@ use serde_json::{Map, Value as Json};
 
 use super::{
     attribute_paths::ScimResourceType, entry::text, errors::ScimError,
-    wanted::ScimAttributeSelection,
+    selection::ScimAttributeSelection,
 };
 
 /// Maximum number of resources in a SCIM response.

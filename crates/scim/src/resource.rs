@@ -8,7 +8,7 @@ use serde_json::{Map, Value as Json, json};
 use super::{
     attribute_paths::{ScimAttributePath, ScimResourceType, VALUE},
     entry::{ListEntry, to_json},
-    wanted::ScimAttributeSelection,
+    selection::ScimAttributeSelection,
 };
 
 /// User or group in a SCIM response.
