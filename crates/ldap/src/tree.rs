@@ -108,7 +108,7 @@ impl LdapTreeLayout {
         self.base
             .parts()
             .first()
-            .expect("`below` rejects an empty base")
+            .expect("the constructor rejects an empty base")
     }
 
     pub(super) fn unit(&self, unit: OrgUnit) -> String {
