@@ -12,9 +12,8 @@ use tokio::{
 use tracing::{info, warn};
 
 use super::{
-    election::leader_contact::LastLeaderContact,
-    metrics::{Pick as _, RoleWatch},
-    replication::lag::followers::FollowerLags,
+    NodeParts,
+    metrics::Pick as _,
     types::{RaftEngine, TypeConfig},
 };
 
@@ -132,29 +131,20 @@ impl RaftRole {
     }
 }
 
-/// Time limits for detecting a lost leader or a lost majority.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct LossTimeouts {
-    /// Time after which a leader that no majority has answered stops serving.
-    pub(super) lease: Duration,
-    /// Time without a message after which a follower considers its leader lost. By then, another
-    /// server could have been elected.
-    pub(super) silence: Duration,
-    /// Interval of the checks for a lost leader or a lost majority.
-    pub(super) every: Duration,
-}
-
 /// Updates `state` from the metrics of the Raft engine until the engine stops. Writes a log line
 /// for each election, step-down, lost majority and change of members.
 pub(super) async fn watch_cluster(
-    raft: RaftEngine,
-    mut metrics: RoleWatch,
-    contact: Arc<LastLeaderContact>,
-    followers: Arc<FollowerLags>,
-    cluster_id: String,
-    lease: LossTimeouts,
+    parts: Arc<NodeParts>,
     state: watch::Sender<Arc<ObservedCluster>>,
 ) {
+    // A leader that no majority has answered for this long stops serving.
+    let lease = parts.config.timing.lease();
+    // A follower considers its leader lost after this long. By then, another server could have
+    // been elected.
+    let silence_max = 2 * lease;
+    let contact = &parts.local.contact;
+    let cluster_id = state.borrow().cluster_id.clone();
+    let mut metrics = parts.role.clone();
     let mut role = None;
     // Raft term and time of the last election that this server won.
     let mut elected: Option<(u64, Instant)> = None;
@@ -162,33 +152,35 @@ pub(super) async fn watch_cluster(
         let now = metrics.pick(Clone::clone);
         let mut new = ObservedCluster::from_metrics(&cluster_id, &now);
         let new_role = RaftRole::from_state(now.state);
-        let mut pause = lease.every;
+        let mut pause = parts.config.timing.heartbeat();
         if new.leads() {
-            let since = match elected {
-                Some((term, since)) if term == new.term => since,
+            let elected_at = match elected {
+                Some((term, elected_at)) if term == new.term => elected_at,
                 Some(_) | None => Instant::now(),
             };
-            elected = Some((new.term, since));
+            elected = Some((new.term, elected_at));
             if new.votes_alone() {
-                pause = lease.silence;
+                pause = silence_max;
             } else {
-                let lease_left = lease.lease.saturating_sub(majority_silence(&raft, since));
+                let lease_left = lease.saturating_sub(majority_silence(&parts.raft, elected_at));
                 if lease_left.is_zero() {
                     new.leader = None
                 } else {
                     pause = pause.min(lease_left)
                 }
             }
-        } else if contact.silence() >= lease.silence {
+        } else if contact.silence() >= silence_max {
             new.leader = None;
         } else {
-            pause = lease.silence.saturating_sub(contact.silence());
+            pause = silence_max.saturating_sub(contact.silence());
         }
         if new.leads()
-            && let Some((_, since)) = elected
+            && let Some((_, elected_at)) = elected
         {
             contact.tracker().record_majority();
-            followers.record_leadership(since, now.membership_config.voter_ids().collect());
+            let voters = now.membership_config.voter_ids().collect();
+            let followers = parts.peers.followers();
+            followers.record_leadership(elected_at, voters);
         }
         let before = Arc::clone(&state.borrow());
         log_role_change(&before, &new, role, new_role, || contact.handed_over());

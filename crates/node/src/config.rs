@@ -23,6 +23,19 @@ pub struct Timing {
 }
 
 impl Timing {
+    pub(crate) fn heartbeat(self) -> Duration {
+        Duration::from_millis(self.heartbeat_ms)
+    }
+
+    pub(crate) fn election_min(self) -> Duration {
+        Duration::from_millis(self.election_min_ms)
+    }
+
+    /// Length of the leader's lease, which equals the maximum election time-out.
+    pub(crate) fn lease(self) -> Duration {
+        Duration::from_millis(self.election_max_ms)
+    }
+
     /// Recommends a preset if these timeouts are too short for the round-trip time: the first
     /// preset that is long enough, or else the longest. `None` if that preset is no longer than
     /// these timeouts.

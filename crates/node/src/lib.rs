@@ -55,7 +55,7 @@ use quorid_runtime::{
     traces::{self, TwoStageTraceSpan},
 };
 use quorid_state::{DirectoryStore, ReadView, encode_command_for};
-use quorid_storage::{DurableRaftLog, Fault};
+use quorid_storage::{Disk, DurableRaftLog, Fault};
 use tokio::{
     sync::watch,
     task::AbortHandle,
@@ -101,27 +101,21 @@ pub use self::{
     unavailable::ServerUnavailable,
 };
 use self::{
-    election::{
-        compare_clocks::LatestClockSkewStatus, leader_contact::LastLeaderContact,
-        leader_death::LeaderDeathDetector,
-    },
+    election::compare_clocks::LatestClockSkewStatus,
     forwarding::{
         answer_followers::PasswordAttemptCallback, leader_channel::RequestToLeaderForwarder,
     },
-    membership::member_registry::ClusterMemberRegistry,
-    metrics::Pick as _,
+    metrics::{Pick as _, RoleWatch},
     peer::{
-        dialer::PeerDialer, network::PeerClientFactory, peer_logins::LoginsCallback, round_trips,
+        dialer::PeerDialer, network::PeerClientFactory, peer_logins::LoginsCallback,
+        peer_service::LocalState, round_trips::RoundTrips,
     },
     reads::{
         read_barrier::{ReadBarrier, Witness},
         read_lease::Leases,
         revision_waiters::SharedRevisionWaiterQueue,
     },
-    replication::{
-        checkpoints::CheckpointWriter, compare_sums::ChecksumStatus,
-        disk_space::FreeDiskSpaceMonitor,
-    },
+    replication::{checkpoints::CheckpointWriter, compare_sums::ChecksumStatus},
     secrets::secret_store::ClusterSecretStore,
     types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
 };
@@ -224,42 +218,53 @@ pub struct RaftNode {
     inner: Arc<RunningRaftNodeInner>,
 }
 
-struct RunningRaftNodeInner {
+/// The parts of a node that its requests and its background tasks share.
+struct NodeParts {
     config: ClusterNodeConfig,
     raft: RaftEngine,
+    role: RoleWatch,
     store: Arc<DirectoryStore>,
     log: Arc<dyn DurableRaftLog>,
     checkpoints: CheckpointWriter,
+    disk: Arc<dyn Disk>,
     threads: Arc<dyn Executor>,
-    dialer: PeerDialer,
     peers: PeerClientFactory,
-    compared: Arc<ChecksumStatus>,
-    is_stalled: AtomicBool,
-    damaged_log_files: Arc<AtomicU64>,
-    roll: Arc<ClusterMemberRegistry>,
-    own_clock: Arc<LatestClockSkewStatus>,
-    round_trips: Arc<round_trips::RoundTrips>,
-    own_room: Arc<FreeDiskSpaceMonitor>,
-    shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
+    local: Arc<LocalState>,
     secrets: Arc<ClusterSecretStore>,
-    deaths: Arc<LeaderDeathDetector>,
-    contact: Arc<LastLeaderContact>,
+    leases: Arc<Leases>,
+    own_clock: LatestClockSkewStatus,
+    round_trips: RoundTrips,
+    checksums: ChecksumStatus,
+    damaged_log_files: AtomicU64,
+    /// Locked while the cluster's membership is changed, so that only one change runs at a time.
+    changing: Arc<tokio::sync::Mutex<()>>,
+    /// The reason why the server cannot continue, once there is one.
+    fault: watch::Sender<Option<Fault>>,
+}
+
+impl NodeParts {
+    /// Stops the server, by completing [`RaftNode::fatal`].
+    fn fail(&self, fault: Fault) {
+        self.fault.send_replace(Some(fault));
+    }
+}
+
+/// The state of a node's requests. Background tasks do not keep it alive.
+struct RunningRaftNodeInner {
+    parts: Arc<NodeParts>,
+    is_stalled: AtomicBool,
+    shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
     /// Grows after slow writes. With a fixed timeout, a retry would append its command again and
     /// time out as well.
     write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
     barrier: ReadBarrier,
-    leases: Arc<Leases>,
     leader: RequestToLeaderForwarder,
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
     logins: OnceLock<LoginsCallback>,
     waiting: Arc<SharedRevisionWaiterQueue>,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
-    /// Locked while the cluster's membership is changed, so that only one change runs at a time.
-    changing: Arc<tokio::sync::Mutex<()>>,
-    level_hold: membership::levels::LevelHold,
     may_have_old_data: bool,
-    fault: watch::Receiver<Option<Fault>>,
     /// The task that runs all other tasks of this node. They end when it is aborted.
     supervisor: AbortHandle,
 }
@@ -297,7 +302,7 @@ impl RaftNode {
 
     async fn write(&self, command: Bytes) -> Result<AppliedLogEntryResult, ServerUnavailable> {
         self.check_leader()?;
-        let write = self.inner.raft.client_write(EncodedLogCommand(command));
+        let write = self.raft().client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
         match self.timed_write(|until| timeout_at(until, write)).await {
             Ok(Err(lost)) => Err(lost),
@@ -327,10 +332,9 @@ impl RaftNode {
         if state.leads() {
             return Ok(());
         }
-        let elected = RaftRole::from_state(self.inner.raft.server_metrics().pick(|now| now.state))
-            == RaftRole::Leader;
+        let role = RaftRole::from_state(self.raft().server_metrics().pick(|now| now.state));
         Err(match state.leader {
-            None if elected => ServerUnavailable::NoQuorum,
+            None if role == RaftRole::Leader => ServerUnavailable::NoQuorum,
             Some(_) | None => self.not_leader(None),
         })
     }
@@ -367,10 +371,8 @@ impl RaftNode {
         let pass = self.while_leader_known(self.inner.barrier.pass_with(witness), || {
             ServerUnavailable::NoQuorum
         });
-        match pass.await? {
-            Ok(()) => Ok(()),
-            Err(error) => Err(error.unavailable(|| self.not_leader(None))),
-        }
+        pass.await?
+            .map_err(|error| error.unavailable(|| self.not_leader(None)))
     }
 
     /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had
@@ -390,7 +392,7 @@ impl RaftNode {
     /// Whether this server's own disk has too little free space.
     #[must_use]
     pub fn is_disk_low(&self) -> bool {
-        self.inner.own_room.found().is_low
+        self.parts().local.disk_space.status().is_low
     }
 
     /// Waits until [`read`](Self::read) shows at least this revision. Returns an error after a
@@ -405,7 +407,7 @@ impl RaftNode {
         let mut reader = joined.ok_or_else(|| behind(applied))?;
         if self.inner.waiting.start_following() {
             tokio::spawn(wake_readers(
-                self.inner.raft.metrics(),
+                self.raft().metrics(),
                 Arc::clone(&self.inner.waiting),
             ));
         }
@@ -414,7 +416,7 @@ impl RaftNode {
         if self.applied() >= wanted {
             return Ok(());
         }
-        match timeout(self.inner.config.write_timeout, reader.woken()).await {
+        match timeout(self.config().write_timeout, reader.woken()).await {
             Ok(true) => Ok(()),
             Ok(false) => Err(ServerUnavailable::ShuttingDown),
             Err(_) => Err(behind(self.applied())),
@@ -424,18 +426,18 @@ impl RaftNode {
     /// The last revision that this server has applied. [`read`](Self::read) shows this revision or
     /// a later one.
     pub fn applied(&self) -> Revision {
-        self.inner.raft.metrics().pick(applied_in)
+        self.raft().metrics().pick(applied_in)
     }
 
     /// An upper bound for every revision that this server has exposed to a reader or in a response.
     /// [`applied`](Self::applied) may lag behind it. This does not wait for the disk.
     pub fn written(&self) -> Revision {
-        Revision(self.inner.store.last_sum().map_or(0, |(index, _)| index))
+        Revision(self.parts().store.last_sum().map_or(0, |(index, _)| index))
     }
 
     /// Waits until [`read`](Self::read) shows a later revision than this one, without a time-out.
     pub async fn wait_beyond(&self, revision: Revision) -> Result<(), ServerUnavailable> {
-        let mut metrics = self.inner.raft.metrics();
+        let mut metrics = self.raft().metrics();
         while metrics.pick(applied_in) <= revision {
             if metrics.changed().await.is_err() {
                 return Err(ServerUnavailable::ShuttingDown);
@@ -446,14 +448,14 @@ impl RaftNode {
 
     /// Opens a read transaction on this server's state, which may be behind the leader's.
     pub fn read(&self) -> Result<ReadView, Fault> {
-        self.inner.store.read()
+        self.parts().store.read()
     }
 
     /// Returns true if a TLS certificate is revoked, according to the log entries that this server
     /// has applied.
     #[must_use]
     pub fn has_revoked(&self, certificate: &Issuance) -> bool {
-        self.inner.dialer.revoked().has(certificate)
+        self.dialer().revoked().has(certificate)
     }
 
     /// Computes the digest of the directory's whole state in hexadecimal. Returns it with the
@@ -461,19 +463,19 @@ impl RaftNode {
     pub async fn digest(&self) -> Result<(String, Revision), Fault> {
         let view = self.read()?;
         let work = move || Ok((view.digest_text()?, view.revision()?));
-        self.inner.threads.run_in_pool(work).await?
+        self.parts().threads.run_in_pool(work).await?
     }
 
     /// The checksum over all rows of the state at this revision, in hexadecimal. `None` if the
     /// revision is not among the last few thousand.
     pub fn row_sum(&self, revision: Revision) -> Option<String> {
-        let sum = self.inner.store.sum_at(revision.0)?;
+        let sum = self.parts().store.sum_at(revision.0)?;
         Some(sum.to_string())
     }
 
     /// The current schema: built-in attributes and the attributes that admins have added.
     pub fn schema(&self) -> Schema {
-        self.inner.store.schema()
+        self.parts().store.schema()
     }
 
     /// The leader and the members of the cluster, as this server knows them. The receiver is
@@ -486,27 +488,25 @@ impl RaftNode {
     /// Whether this cluster was restored as a drill.
     #[must_use]
     pub fn is_drill(&self) -> watch::Receiver<bool> {
-        self.inner.store.is_drill()
+        self.parts().store.is_drill()
     }
 
     /// The threads of this server.
     #[must_use]
     pub fn threads(&self) -> Arc<dyn Executor> {
-        Arc::clone(&self.inner.threads)
+        Arc::clone(&self.parts().threads)
     }
 
     /// The status of this server.
     pub fn status(&self) -> Result<ServerStatus, Fault> {
-        let metrics = self.inner.raft.metrics().pick(Clone::clone);
+        let metrics = self.raft().metrics().pick(Clone::clone);
         let index = |id: Option<types::RaftLogId>| id.map_or(0, |id| id.index);
         let view = self.read()?;
         let (accounts, groups) = view.count_accounts_and_groups()?;
         let (changes, changes_bytes) = view.count_changes()?;
-        let round_trip_ms = self
-            .inner
-            .round_trips
-            .longest()
-            .map(|duration| duration.as_millis() as u64);
+        let parts = self.parts();
+        let round_trip = parts.round_trips.longest();
+        let round_trip_ms = round_trip.map(|duration| duration.as_millis() as u64);
         Ok(ServerStatus {
             role: RaftRole::from_state(metrics.state),
             term: metrics.current_term,
@@ -514,10 +514,10 @@ impl RaftNode {
             last_log: metrics.last_log_index.unwrap_or(0),
             committed: index(metrics.local_committed),
             applied: index(metrics.last_applied),
-            apply_lag: self.inner.contact.tracker().lag().time,
+            apply_lag: parts.local.contact.tracker().lag().time,
             write_delay: self.write_delay(),
             is_ready: self.check_ready().is_ok(),
-            checkpoint: self.inner.store.durable().applied.map_or(0, |at| at.index),
+            checkpoint: parts.store.durable().applied.map_or(0, |at| at.index),
             purged: index(metrics.purged),
             accounts,
             groups,
@@ -525,27 +525,27 @@ impl RaftNode {
             changes,
             changes_bytes,
             staged_changes: view.staged_changes()?.len() as u64,
-            rows_read: self.inner.store.rows_read(),
-            search_index_bytes: self.inner.store.search_index_bytes() as u64,
-            disk_bytes: self.inner.store.disk_bytes() + self.inner.log.disk_bytes(),
-            leader_probes: self.inner.deaths.probe_count(),
-            leader_deaths: self.inner.deaths.death_count(),
+            rows_read: parts.store.rows_read(),
+            search_index_bytes: parts.store.search_index_bytes() as u64,
+            disk_bytes: parts.store.disk_bytes() + parts.log.disk_bytes(),
+            leader_probes: parts.local.deaths.probe_count(),
+            leader_deaths: parts.local.deaths.death_count(),
             forwarded: self.inner.leader.forwarded(),
-            comparisons: self.inner.compared.count(),
-            damaged_log_files: self.inner.damaged_log_files.load(Ordering::Relaxed),
-            differs: self.inner.compared.differs(),
-            clock_ahead_ms: self.inner.own_clock.ahead_ms(),
-            clock_is_wrong: self.inner.own_clock.is_wrong(),
+            comparisons: parts.checksums.count(),
+            damaged_log_files: parts.damaged_log_files.load(Ordering::Relaxed),
+            differs: parts.checksums.differs(),
+            clock_ahead_ms: parts.own_clock.ahead_ms(),
+            clock_is_wrong: parts.own_clock.is_wrong(),
             round_trip_ms,
-            advised_timing: round_trip_ms.and_then(|ms| self.inner.config.timing.advice(ms)),
-            read_lease: self.inner.leases.length(),
+            advised_timing: round_trip_ms.and_then(|ms| self.config().timing.advice(ms)),
+            read_lease: parts.leases.length(),
             holds_read_lease: self.lease_floor().is_some(),
-            disk: self.inner.own_room.found(),
+            disk: parts.local.disk_space.status(),
             shortage: self.shortage(),
             level: view.level()?,
-            supports: self.inner.config.supports,
-            level_hold: self.inner.level_hold.remaining(),
-            acknowledged: self.inner.roll.acknowledged(),
+            supports: self.config().supports,
+            level_hold: parts.local.level_hold.remaining(),
+            acknowledged: parts.local.roll.acknowledged(),
         })
     }
 
@@ -559,7 +559,7 @@ impl RaftNode {
             }
             // Writing a checkpoint before the handover makes the one at shutdown small, so that no
             // large write delays the first commits of the new leader.
-            if let Err(fault) = self.inner.checkpoints.write().await {
+            if let Err(fault) = self.parts().checkpoints.write().await {
                 warn!("could not write a checkpoint before handing over leadership: {fault}");
             }
             if let Some(successor) = self.successor()
@@ -581,10 +581,10 @@ impl RaftNode {
             // wait for that.
             let mut cluster = self.cluster();
             while cluster.changed().await.is_ok() {}
-            if self.inner.raft.shutdown().await.is_err() {
+            if self.raft().shutdown().await.is_err() {
                 warn!("the consensus engine had already stopped");
             }
-            let durable = self.inner.checkpoints.write().await?;
+            let durable = self.parts().checkpoints.write().await?;
             let revision = durable.applied.map_or(0, |at| at.index);
             info!(
                 event = "checkpoint",
@@ -597,33 +597,27 @@ impl RaftNode {
     /// Completes when the node cannot continue, because of a disk error or a bug. The process
     /// should end then: its log on disk has everything that the server acknowledged.
     pub fn fatal(&self) -> impl Future<Output = Fault> + Send + 'static {
-        let mut faults = self.inner.fault.clone();
-        async move {
-            loop {
-                if let Some(fault) = faults.borrow_and_update().clone() {
-                    return fault;
-                }
-                if faults.changed().await.is_err() {
-                    std::future::pending::<()>().await;
-                }
-            }
-        }
+        tasks::first_value(self.parts().fault.subscribe())
     }
 
     fn state(&self) -> Arc<ObservedCluster> {
         Arc::clone(&self.inner.cluster.borrow())
     }
 
+    fn parts(&self) -> &NodeParts {
+        &self.inner.parts
+    }
+
     fn raft(&self) -> &RaftEngine {
-        &self.inner.raft
+        &self.parts().raft
     }
 
     fn config(&self) -> &ClusterNodeConfig {
-        &self.inner.config
+        &self.parts().config
     }
 
     fn dialer(&self) -> &PeerDialer {
-        &self.inner.dialer
+        self.parts().peers.standing().dialer()
     }
 
     fn not_leader(&self, leader: Option<u64>) -> ServerUnavailable {

@@ -10,29 +10,24 @@ pub(crate) mod start_refusal;
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},
-    time::Duration,
 };
 
 use openraft::errors::{InitializeError, RaftError};
 use quorid_directory::FeatureLevel;
 use quorid_net::tls::PeerTlsClientConfig;
-use quorid_oidc::ClusterSecret;
-use quorid_runtime::seams::{BoxFuture, Clock, Seams};
+use quorid_runtime::seams::{BoxFuture, Seams};
 use quorid_state::DirectoryStore;
 use quorid_storage::{
-    Disk, DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
+    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
 };
 use tokio::{sync::watch, task::JoinSet};
 use tracing::{info, warn};
 
 use self::{own_identity::OwnServerIdentityStore, start_refusal::StartRefusal};
 use super::{
-    ClusterNodeConfig, ObservedCluster, RaftNode, RunningRaftNodeInner,
-    cluster::{LossTimeouts, watch_cluster},
-    election::{
-        compare_clocks::{self, LatestClockSkewStatus},
-        handover, leader_death, leader_silence, stall,
-    },
+    ClusterNodeConfig, NodeParts, ObservedCluster, RaftNode, RunningRaftNodeInner,
+    cluster::watch_cluster,
+    election::{compare_clocks, handover, leader_death, leader_silence, stall},
     forwarding::{answer_followers::WeakRaftNodeHandle, leader_channel::RequestToLeaderForwarder},
     membership::{
         joint_consensus,
@@ -40,17 +35,18 @@ use super::{
     },
     metrics::{Pick as _, RoleWatch},
     peer::{
-        dialer::PeerDialer, greetings, network::PeerClientFactory, peer_service::PeerService,
-        round_trips::RoundTrips,
+        dialer::PeerDialer,
+        greetings,
+        network::PeerClientFactory,
+        peer_service::{LocalState, PeerService},
     },
     reads::{
-        last_vote::LastRaftVoteToPersist,
         read_barrier::ReadBarrier,
         read_lease::{self, Leases},
     },
     replication::{
-        checkpoints::CheckpointWriter, compare_sums, disk_space, log_scrub,
-        log_store::RaftLogStore, state_machine::DirectoryRaftStateMachine,
+        compare_sums, disk_space, log_scrub, log_store::RaftLogStore,
+        state_machine::DirectoryRaftStateMachine,
     },
     secrets::{
         secret_store::{self, ClusterSecretStore},
@@ -182,41 +178,44 @@ impl StartingClusterNode {
             is_empty: _,
         } = self;
         let revoked = peer_tls.revoked.clone();
-        let dialer = PeerDialer::new(
-            Arc::clone(&seams.network),
-            peer_tls,
-            Duration::from_millis(config.timing.election_max_ms),
-        );
-        let known = service.identity().known().clone();
-        let (has_identity, is_alone) = (
-            known.is_some(),
-            known.is_some_and(|identity| identity.is_alone()),
-        );
+        let dialer = PeerDialer::new(Arc::clone(&seams.network), peer_tls, config.timing.lease());
+        let local = &service.local;
+        let known = local.identity.known().clone();
+        let has_identity = known.is_some();
+        let is_alone = known.is_some_and(|identity| identity.is_alone());
         // The log and the state are opened in the thread pool. Reading a long log, or checking or
         // compacting a large state, may take so long that the service manager would consider a
         // blocked main thread dead.
-        let (disk, options) = (Arc::clone(&seams.disk), config.log.clone());
+        let disk = Arc::clone(&seams.disk);
+        let options = config.log.clone();
         let log = seams.threads.run_in_pool(move || disk.open_log(&options));
         let log = log
             .await?
             .map_err(|error| ServerStartError::Log { error, is_alone })?;
         let state = log.state();
-        let empty = state.last.is_none() && state.vote.is_none();
-        if !has_identity && !empty {
+        let is_log_empty = state.last.is_none() && state.vote.is_none();
+        if !has_identity && !is_log_empty {
             return Err(StartRefusal::IdentityGone.into());
         }
-        let start =
-            bootstrap::find_cluster(service.identity(), &config, &dialer, &*seams.entropy, empty)
-                .await?;
+        let start = bootstrap::find_cluster(
+            &local.identity,
+            &config,
+            &dialer,
+            &*seams.entropy,
+            is_log_empty,
+        )
+        .await?;
         let identity = start.identity;
-        let (disk, options) = (Arc::clone(&seams.disk), config.store.clone());
+        let disk = Arc::clone(&seams.disk);
+        let options = config.store.clone();
         let open = move || fetch_state::open(&disk, &options);
         let store = Arc::new(seams.threads.run_in_pool(open).await??);
         store.register_revocations(&revoked)?;
         let disk = Arc::clone(&seams.disk);
         let read = move || secret_store::read(&*disk);
         let secrets = seams.threads.run_in_pool(read).await?;
-        let (level, supports) = (store.level()?, config.supports);
+        let level = store.level()?;
+        let supports = config.supports;
         if store.durable().applied.is_some() && level > supports {
             return Err(ServerStartError::Level { level, supports });
         }
@@ -232,32 +231,27 @@ impl StartingClusterNode {
             );
         }
         StartRefusal::check_log(&identity, &state, &store.durable())?;
-        warn_of_repeated_replay(service.identity(), &state, &store)?;
-        let roll = Arc::clone(service.roll());
+        warn_of_repeated_replay(&local.identity, &state, &store)?;
+        let roll = &local.roll;
         roll.begin(OwnClusterMemberIdentity {
             cluster_id: identity.cluster_id.clone(),
             id: identity.server_id,
             server: config.own.clone(),
-            starts: service.identity().begin(roll.mark())?,
-            kept: progress_reader(
-                Arc::clone(&log),
-                Arc::clone(&store),
-                Arc::clone(service.given()),
-            ),
+            starts: local.identity.begin(roll.mark())?,
+            kept: progress_reader(Arc::clone(&log), Arc::clone(&store), local),
         });
-        let network = PeerClientFactory::new(
+        let peers = PeerClientFactory::new(
             dialer,
             Arc::clone(&seams.threads),
-            Arc::clone(&roll),
-            Duration::from_millis(config.timing.election_max_ms),
-            Arc::clone(service.succession()),
+            Arc::clone(roll),
+            config.timing.lease(),
+            Arc::clone(&local.succession),
         );
-        bootstrap::check_address(&config, &identity, &network).await?;
+        bootstrap::check_address(&config, &identity, &peers).await?;
         let engine = config
             .engine(&identity.cluster_id)
             .validate()
             .or_fault("configuring the engine")?;
-        let peers = network.clone();
         tokio::select! {
             completed = fetch_state::complete(&config, &identity, &state, &store, &peers) => completed?,
             // If this server was removed or has lost data, no member will send it a snapshot, so
@@ -270,7 +264,7 @@ impl StartingClusterNode {
         let may_have_old_data = match old_data::stored_level(&store, &log, &seams.threads).await? {
             Some(level) => level < config.oldest_served(),
             // The state will come from an existing cluster, which may have any level.
-            None => config.join || service.identity().has_found_formed(),
+            None => config.join || local.identity.has_found_formed(),
         };
         if may_have_old_data {
             old_data::check_peers(&config, &identity, peers.standing().dialer()).await?;
@@ -281,19 +275,18 @@ impl StartingClusterNode {
         let fault = watch::Sender::new(None);
         let log_store = RaftLogStore::new(
             Arc::clone(&log),
-            Arc::clone(service.given()),
-            Arc::clone(service.leader().tracker()),
+            Arc::clone(&local.given),
+            Arc::clone(local.contact.tracker()),
             Arc::clone(&seams.threads),
             fault.clone(),
         );
         let flushed = log_store.flushed().clone();
-        let (state, threads) = (Arc::clone(&store), Arc::clone(&seams.threads));
         let leases = Leases::new(Arc::clone(&seams.clock));
         leases.opened(&store)?;
         let state_machine = DirectoryRaftStateMachine::new(
             Some(log_store.clone()),
-            state,
-            threads,
+            Arc::clone(&store),
+            Arc::clone(&seams.threads),
             flushed,
             supports,
             Arc::clone(&leases),
@@ -302,7 +295,7 @@ impl StartingClusterNode {
         let raft = RaftEngine::new(
             identity.server_id,
             Arc::new(engine),
-            network,
+            peers.clone(),
             log_store,
             state_machine,
         )
@@ -316,28 +309,40 @@ impl StartingClusterNode {
             Arc::clone(&seams.threads),
         );
 
-        if empty && let Some(members) = start.initial_members {
+        if is_log_empty && let Some(members) = start.initial_members {
             form(&raft, &identity.cluster_id, members).await?;
         }
-        let engine = Engine {
+        let secrets = ClusterSecretStore::new(
+            Arc::clone(&seams.disk),
+            Arc::clone(&seams.threads),
+            secrets,
+            store.current_secret(),
+            fault.clone(),
+        );
+        let (role, role_filter) = RoleWatch::new(&raft);
+        let parts = Arc::new(NodeParts {
+            config,
             raft,
+            role,
             store,
             log,
             checkpoints,
             disk: seams.disk,
-            secrets,
-            clock: seams.clock,
-            leases,
-            fault,
-            may_have_old_data,
-        };
-        Ok(RaftNode::run(
-            config,
-            engine,
+            threads: seams.threads,
             peers,
-            &identity.cluster_id,
-            &service,
-        ))
+            local: Arc::clone(local),
+            secrets: Arc::new(secrets),
+            leases,
+            own_clock: Default::default(),
+            round_trips: Default::default(),
+            checksums: Default::default(),
+            damaged_log_files: Default::default(),
+            changing: Default::default(),
+            fault,
+        });
+        let node = RaftNode::run(parts, role_filter, &identity.cluster_id, may_have_old_data);
+        service.lead(&node);
+        Ok(node)
     }
 }
 
@@ -371,8 +376,9 @@ fn warn_of_repeated_replay(
 fn progress_reader(
     log: Arc<dyn DurableRaftLog>,
     store: Arc<DirectoryStore>,
-    given: Arc<LastRaftVoteToPersist>,
+    local: &LocalState,
 ) -> Box<dyn Fn() -> DurableProgress + Send + Sync> {
+    let given = Arc::clone(&local.given);
     // Term of the last Raft vote that the server gave before this start.
     let term = log.state().vote.map_or(0, |vote| vote.term);
     Box::new(move || {
@@ -389,22 +395,6 @@ fn progress_reader(
             entry_term: term_of(log.last).min(term).max(term_of(applied)),
         }
     })
-}
-
-/// The running Raft engine with its log and state storage.
-struct Engine {
-    raft: RaftEngine,
-    store: Arc<DirectoryStore>,
-    log: Arc<dyn DurableRaftLog>,
-    checkpoints: CheckpointWriter,
-    disk: Arc<dyn Disk>,
-    /// The cluster secrets that are on the disk.
-    secrets: Vec<Arc<ClusterSecret>>,
-    clock: Arc<dyn Clock>,
-    leases: Arc<Leases>,
-    /// Gets the reason why the server cannot continue.
-    fault: watch::Sender<Option<Fault>>,
-    may_have_old_data: bool,
 }
 
 /// Starts the Raft log of a new cluster with its initial members.
@@ -428,221 +418,65 @@ async fn form(
 }
 
 impl RaftNode {
+    /// Starts the background tasks. `role_filter` is the future from [`RoleWatch::new`].
     fn run(
-        config: ClusterNodeConfig,
-        engine: Engine,
-        peers: PeerClientFactory,
+        parts: Arc<NodeParts>,
+        role_filter: impl Future<Output = ()> + Send + 'static,
         cluster_id: &str,
-        service: &PeerService,
+        may_have_old_data: bool,
     ) -> Self {
-        let Engine {
-            raft,
-            store,
-            log,
-            checkpoints,
-            disk,
-            secrets,
-            clock,
-            leases,
-            fault,
-            may_have_old_data,
-        } = engine;
-        let state =
-            ObservedCluster::from_metrics(cluster_id, &raft.server_metrics().pick(Clone::clone));
+        let metrics = parts.raft.server_metrics().pick(Clone::clone);
+        let state = ObservedCluster::from_metrics(cluster_id, &metrics);
         let (state, cluster) = watch::channel(Arc::new(state));
-        let faults = fault.subscribe();
-        let dialer = peers.standing().dialer().clone();
-        let threads = Arc::clone(peers.threads());
-        let lease = LossTimeouts {
-            lease: Duration::from_millis(config.timing.election_max_ms),
-            silence: Duration::from_millis(2 * config.timing.election_max_ms),
-            every: Duration::from_millis(config.timing.heartbeat_ms),
-        };
-        let own_clock = Arc::<LatestClockSkewStatus>::default();
-        let round_trips = Arc::<RoundTrips>::default();
+        let (shortage_sender, shortage) = watch::channel(None);
         let mut tasks = JoinSet::new();
-        let (role, role_filter) = RoleWatch::new(&raft);
-        tasks.spawn(watch_cluster(
-            raft.clone(),
-            role.clone(),
-            Arc::clone(service.leader()),
-            Arc::clone(peers.followers()),
-            cluster_id.to_owned(),
-            lease,
-            state,
-        ));
-        tasks.spawn(leader_silence::watch_for_silence(
-            raft.clone(),
-            Arc::clone(service.leader()),
-            (lease.lease, lease.every),
-            Arc::clone(service.succession()),
-            Arc::clone(&own_clock),
-            Arc::clone(&round_trips),
-        ));
-        tasks.spawn(leader_death::watch_for_deaths(
-            raft.clone(),
-            Arc::clone(service.deaths()),
-            Arc::clone(service.leader().tracker()),
-            Arc::clone(dialer.network()),
-            Arc::clone(service.succession()),
-            Arc::clone(&own_clock),
-            Arc::clone(&round_trips),
-        ));
-        tasks.spawn(greetings::greet(
-            peers.clone(),
-            config.clone(),
-            Arc::clone(&round_trips),
-        ));
-        tasks.spawn(tasks::note_members(
-            raft.clone(),
-            role.clone(),
-            Arc::clone(service.identity()),
-            Arc::clone(service.roll()),
-            (config.own.clone(), config.compare_interval),
-            Arc::clone(&threads),
-            fault.clone(),
-        ));
-        tasks.spawn(tasks::note_moves(
-            raft.clone(),
-            role.clone(),
-            Arc::clone(service.roll()),
-        ));
-        let changing = Arc::default();
-        tasks.spawn(joint_consensus::complete_changes(
-            raft.clone(),
-            role.clone(),
-            Arc::clone(&changing),
-        ));
-        tasks.spawn(tasks::watch_membership(
-            Arc::clone(service.identity()),
-            Arc::clone(service.roll()),
-            fault.clone(),
-        ));
-        tasks.spawn(tasks::watch_engine(
-            raft.clone(),
-            role_filter,
-            Arc::clone(&store),
-            fault.clone(),
-        ));
-        tasks.spawn(tasks::make_checkpoints(
-            Arc::clone(&store),
-            checkpoints.clone(),
-            raft.clone(),
-            config.checkpoint_interval,
-            Arc::clone(&threads),
-            fault.clone(),
-        ));
-        tasks.spawn(tasks::scrub(Arc::clone(&store), Arc::clone(&threads)));
-        let damaged_log_files = Arc::default();
-        tasks.spawn(log_scrub::run(
-            config.compare_interval,
-            raft.clone(),
-            Arc::clone(&log),
-            Arc::clone(&threads),
-            Arc::clone(&damaged_log_files),
-        ));
-        tasks.spawn(tasks::watch_data_directory(
-            Arc::clone(&disk),
-            Arc::clone(&threads),
-            fault.clone(),
-        ));
-        tasks.spawn(tasks::watch_state(
-            Arc::clone(&store),
-            Arc::clone(&disk),
-            fault.clone(),
-        ));
-        tasks.spawn(compare_clocks::compare(
-            config.compare_interval,
-            raft.clone(),
-            role,
-            clock,
-            peers.clone(),
-            Arc::clone(&own_clock),
-        ));
-        let (shortage, shortages) = watch::channel(None);
-        tasks.spawn(disk_space::watch_room(
-            raft.clone(),
-            peers.clone(),
-            Arc::clone(service.room()),
-            shortage,
-        ));
-        let secrets = Arc::new(ClusterSecretStore::new(
-            Arc::clone(&disk),
-            Arc::clone(&threads),
-            secrets,
-            store.current_secret(),
-            fault.clone(),
-        ));
-        tasks.spawn(share_secrets::fetch_current(
-            raft.clone(),
-            peers.clone(),
-            Arc::clone(&secrets),
-        ));
-        let compared = Arc::default();
-        tasks.spawn(compare_sums::compare(
-            config.compare_interval,
-            raft.clone(),
-            Arc::clone(&store),
-            peers.clone(),
-            Arc::clone(&compared),
-            (disk, fault.clone()),
-        ));
-        let leader = RequestToLeaderForwarder::new(peers.clone(), Arc::clone(service.given()));
-        let (given, asked) = (Arc::clone(service.given()), peers.clone());
-        let (barrier, rounds) = ReadBarrier::new(raft.clone(), given, asked, config.timing);
+        tasks.spawn(watch_cluster(Arc::clone(&parts), state));
+        tasks.spawn(leader_silence::watch_for_silence(Arc::clone(&parts)));
+        tasks.spawn(leader_death::watch_for_deaths(Arc::clone(&parts)));
+        tasks.spawn(greetings::greet(Arc::clone(&parts)));
+        tasks.spawn(tasks::note_members(Arc::clone(&parts)));
+        tasks.spawn(tasks::note_moves(Arc::clone(&parts)));
+        tasks.spawn(joint_consensus::complete_changes(Arc::clone(&parts)));
+        tasks.spawn(tasks::watch_membership(Arc::clone(&parts)));
+        tasks.spawn(tasks::watch_engine(Arc::clone(&parts), role_filter));
+        tasks.spawn(tasks::make_checkpoints(Arc::clone(&parts)));
+        tasks.spawn(tasks::scrub(Arc::clone(&parts)));
+        tasks.spawn(log_scrub::run(Arc::clone(&parts)));
+        tasks.spawn(tasks::watch_data_directory(Arc::clone(&parts)));
+        tasks.spawn(tasks::watch_state(Arc::clone(&parts)));
+        tasks.spawn(compare_clocks::compare(Arc::clone(&parts)));
+        tasks.spawn(disk_space::watch_room(Arc::clone(&parts), shortage_sender));
+        tasks.spawn(share_secrets::fetch_current(Arc::clone(&parts)));
+        tasks.spawn(compare_sums::compare(Arc::clone(&parts)));
+        let leader =
+            RequestToLeaderForwarder::new(parts.peers.clone(), Arc::clone(&parts.local.given));
+        let (barrier, rounds) = ReadBarrier::new(&parts);
         // The task that asks voters runs on a thread for client connections, so that readers on
         // that thread need not wait for another thread.
-        tasks.spawn_on(rounds, &threads.connection_runtime());
+        tasks.spawn_on(rounds, &parts.threads.connection_runtime());
         let inner = Arc::new_cyclic(|node| {
-            tasks.spawn(stall::watch(WeakRaftNodeHandle(node.clone())));
-            tasks.spawn(handover::yield_if_behind(
-                WeakRaftNodeHandle(node.clone()),
-                cluster.clone(),
-            ));
-            tasks.spawn(read_lease::renew(
-                WeakRaftNodeHandle(node.clone()),
-                Arc::clone(&leases),
-                cluster.clone(),
-            ));
-            let supervisor = tokio::spawn(tasks::supervise(tasks, fault)).abort_handle();
+            let weak = || WeakRaftNodeHandle(node.clone());
+            tasks.spawn(stall::watch(weak()));
+            tasks.spawn(handover::yield_if_behind(weak(), cluster.clone()));
+            let leases = Arc::clone(&parts.leases);
+            tasks.spawn(read_lease::renew(weak(), leases, cluster.clone()));
+            let supervisor = tokio::spawn(tasks::supervise(tasks, parts.fault.clone()));
             RunningRaftNodeInner {
+                parts,
+                is_stalled: Default::default(),
+                shortage,
                 write_timeout: Default::default(),
-                config,
-                raft,
-                store,
-                log,
-                checkpoints,
-                threads,
-                dialer,
-                peers,
-                compared,
-                damaged_log_files,
-                roll: Arc::clone(service.roll()),
-                own_clock,
-                round_trips,
-                own_room: Arc::clone(service.room()),
-                shortage: shortages,
-                secrets,
-                deaths: Arc::clone(service.deaths()),
-                contact: Arc::clone(service.leader()),
                 barrier,
-                leases,
                 leader,
                 guesses: OnceLock::new(),
                 describe: OnceLock::new(),
                 logins: OnceLock::new(),
                 waiting: Arc::default(),
                 cluster,
-                changing,
-                level_hold: service.level_hold(),
                 may_have_old_data,
-                fault: faults,
-                supervisor,
-                is_stalled: Default::default(),
+                supervisor: supervisor.abort_handle(),
             }
         });
-        let node = Self { inner };
-        service.lead(&node);
-        node
+        Self { inner }
     }
 }

@@ -7,22 +7,18 @@ use openraft::{
     ChangeMembers, ServerState, async_runtime::watch::WatchReceiver as _, errors::Fatal,
 };
 use quorid_net::named_server::NamedServer;
-use quorid_runtime::seams::Executor;
-use quorid_state::DirectoryStore;
-use quorid_storage::{Disk, Fault, IntoStorageFault as _, StateScrubProgress, StateStore};
+use quorid_storage::{Fault, IntoStorageFault as _, StateScrubProgress, StateStore};
 use tokio::{
     sync::watch,
     task::{JoinError, JoinSet},
-    time::{MissedTickBehavior, interval, timeout},
+    time::{Interval, MissedTickBehavior, interval, timeout},
 };
 use tracing::{debug, error, info, warn};
 
 use super::{
-    membership::member_registry::ClusterMemberRegistry,
-    metrics::{Pick as _, RoleWatch},
-    replication::checkpoints::CheckpointWriter,
-    start::own_identity::OwnServerIdentityStore,
-    types::{RaftEngine, RaftMember, TypeConfig},
+    NodeParts,
+    metrics::Pick as _,
+    types::{RaftMember, TypeConfig},
 };
 
 /// Number of bytes that the server reads from its state at a time to find disk damage. With the
@@ -36,35 +32,45 @@ const MOVES_RETRY: Duration = Duration::from_secs(1);
 /// Interval at which a server checks that its data directory was not removed or replaced.
 const DATA_DIR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Writes checkpoints of the directory's state: at the latest `every` after a change, and earlier
-/// after many changes. They continue until no rows are deferred, because their journal may have
-/// purged values.
-pub(super) async fn make_checkpoints(
-    store: Arc<DirectoryStore>,
-    checkpoints: CheckpointWriter,
-    raft: RaftEngine,
-    every: Duration,
-    threads: Arc<dyn Executor>,
-    fault: watch::Sender<Option<Fault>>,
-) {
-    let mut timer = interval(every);
+/// Creates a timer that does not catch up on the ticks that it has missed.
+pub(crate) fn ticker(period: Duration) -> Interval {
+    let mut timer = interval(period);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    timer
+}
+
+/// Waits until a channel has a value. Never completes if the channel is closed without one.
+pub(crate) async fn first_value<T: Clone>(mut channel: watch::Receiver<Option<T>>) -> T {
+    loop {
+        if let Some(value) = channel.borrow_and_update().clone() {
+            return value;
+        }
+        if channel.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+/// Writes checkpoints of the directory's state: at the latest `checkpoint_interval` after a change,
+/// and earlier after many changes. They continue until no rows are deferred, because the journal of
+/// deferred rows may still contain values that were purged.
+pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
+    let store = &parts.store;
+    let mut timer = ticker(parts.config.checkpoint_interval);
     loop {
         tokio::select! {
             _ = timer.tick() => {}
             () = store.checkpoint_due() => timer.reset(),
         }
-        let applied = raft
-            .metrics()
-            .pick(|now| now.last_applied)
-            .map(|last| last.index);
-        if applied <= store.durable().applied.map(|at| at.index) {
-            let store = Arc::clone(&store);
-            if let Ok(false) = threads.run_in_pool(move || store.has_deferred_rows()).await {
+        let applied = parts.raft.metrics().pick(|now| now.last_applied);
+        if applied.map(|last| last.index) <= store.durable().applied.map(|at| at.index) {
+            let store = Arc::clone(store);
+            let has_deferred_rows = move || store.has_deferred_rows();
+            if let Ok(false) = parts.threads.run_in_pool(has_deferred_rows).await {
                 continue;
             }
         }
-        match checkpoints.write().await {
+        match parts.checkpoints.write().await {
             Ok(durable) => {
                 let revision = durable.applied.map_or(0, |at| at.index);
                 debug!(
@@ -76,7 +82,7 @@ pub(super) async fn make_checkpoints(
             Err(_) if store.damaged().now_or_never().is_some() => return,
             Err(error) => {
                 error!(event = "fault", %error, "a checkpoint failed");
-                fault.send_replace(Some(error));
+                parts.fail(error);
                 return;
             }
         }
@@ -86,16 +92,11 @@ pub(super) async fn make_checkpoints(
 /// Stores the members of the cluster, with the log entries and votes that each has acknowledged, in
 /// the server's identity file. Does so after each change or start of a member and at regular
 /// intervals, once the log has an entry.
-pub(super) async fn note_members(
-    raft: RaftEngine,
-    mut metrics: RoleWatch,
-    own: Arc<OwnServerIdentityStore>,
-    roll: Arc<ClusterMemberRegistry>,
-    (configured, every): (NamedServer, Duration),
-    threads: Arc<dyn Executor>,
-    fault: watch::Sender<Option<Fault>>,
-) {
-    let mut progress = raft.metrics();
+pub(super) async fn note_members(parts: Arc<NodeParts>) {
+    let roll = &parts.local.roll;
+    let configured = &parts.config.own;
+    let mut metrics = parts.role.clone();
+    let mut progress = parts.raft.metrics();
     while progress.pick(|now| now.last_log_index).is_none() {
         if progress.changed().await.is_err() {
             return;
@@ -103,30 +104,26 @@ pub(super) async fn note_members(
     }
     let mut known = None::<NamedServer>;
     loop {
-        let (effective, committed) = metrics.pick(|metrics| {
-            (
-                Arc::clone(&metrics.membership_config),
-                Arc::clone(&metrics.committed_membership_config),
-            )
+        let (effective, committed) = metrics.pick(|now| {
+            let effective = Arc::clone(&now.membership_config);
+            (effective, Arc::clone(&now.committed_membership_config))
         });
         roll.note_members(&effective, &committed);
         let (member_as_of, members) = roll.to_remember();
-        let found = members.iter().find(|member| member.name == configured.name);
-        let found = found.map(NamedServer::from);
-        if found != known {
-            warn_if_address_differs(found.as_ref(), &configured);
-            known = found;
+        let registered = members.iter().find(|member| member.name == configured.name);
+        let registered = registered.map(NamedServer::from);
+        if registered != known {
+            warn_if_address_differs(registered.as_ref(), configured);
+            known = registered;
         }
-        let own = Arc::clone(&own);
-        let noted = threads.run_in_pool(move || own.note_members(member_as_of, members));
-        match noted.await {
+        let identity = Arc::clone(&parts.local.identity);
+        let save = move || identity.note_members(member_as_of, members);
+        match parts.threads.run_in_pool(save).await {
             Ok(Ok(())) => {}
-            Ok(Err(failed)) => {
-                fault.send_replace(Some(failed));
-                return;
-            }
+            Ok(Err(fault)) => return parts.fail(fault),
             Err(_) => return,
         }
+        let every = parts.config.compare_interval;
         tokio::select! {
             changed = timeout(every, metrics.changed()) => if let Ok(Err(_)) = changed {
                 return;
@@ -138,13 +135,10 @@ pub(super) async fn note_members(
 
 /// Writes new addresses of members to the log once this server leads. An admin has set the
 /// addresses while all servers were stopped.
-pub(super) async fn note_moves(
-    raft: RaftEngine,
-    mut metrics: RoleWatch,
-    roll: Arc<ClusterMemberRegistry>,
-) {
+pub(super) async fn note_moves(parts: Arc<NodeParts>) {
+    let mut metrics = parts.role.clone();
     loop {
-        let moved = roll.moved();
+        let moved = parts.local.roll.moved();
         if moved.is_empty() {
             return;
         }
@@ -161,7 +155,7 @@ pub(super) async fn note_moves(
                 })
                 .collect();
             let change = ChangeMembers::SetNodes(moved);
-            match raft.change_membership(change, true).await {
+            match parts.raft.change_membership(change, true).await {
                 Ok(_) => info!(
                     event = "members_moved",
                     "recorded the new member addresses in the log"
@@ -179,22 +173,18 @@ pub(super) async fn note_moves(
 
 /// Stops this server when it must not be a member of the cluster any more: it was removed, has lost
 /// data that it acknowledged, or has changes that the cluster lacks.
-pub(super) async fn watch_membership(
-    own: Arc<OwnServerIdentityStore>,
-    roll: Arc<ClusterMemberRegistry>,
-    fault: watch::Sender<Option<Fault>>,
-) {
-    let why = roll.wait_membership_end().await;
+pub(super) async fn watch_membership(parts: Arc<NodeParts>) {
+    let why = parts.local.roll.wait_membership_end().await;
     let hint = why.hint().unwrap_or_default();
     error!(
         event = "refused",
         "{why}; this server is stopping; try: {hint}"
     );
-    if let Err(error) = own.note_end(&why) {
+    if let Err(error) = parts.local.identity.note_end(&why) {
         error!(event = "fault", %error, "failed to record on disk that this server must not start \
             again");
     }
-    fault.send_replace(Some(Fault::new("continuing as a member", why)));
+    parts.fail(Fault::new("continuing as a member", why));
 }
 
 /// Warns the admin if the cluster knows this server at other addresses than those in the server's
@@ -218,19 +208,19 @@ fn warn_if_address_differs(known: Option<&NamedServer>, configured: &NamedServer
 
 /// Reads the whole state of the directory from disk in small steps, again and again, to find
 /// damage. [`watch_state`] stops the server if there is any.
-pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>) {
-    let mut timer = interval(SCRUB_PAUSE);
-    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut scrub = StateScrubProgress::new(&store);
+pub(super) async fn scrub(parts: Arc<NodeParts>) {
+    let store = &parts.store;
+    let mut timer = ticker(SCRUB_PAUSE);
+    let mut scrub = StateScrubProgress::new(store);
     loop {
         timer.tick().await;
-        let state = Arc::clone(&store);
+        let state = Arc::clone(store);
         let read = move || scrub.read_on(&state, SCRUB_BYTES).map(|done| (done, scrub));
-        let Ok(Ok((done, rest))) = threads.run_in_pool(read).await else {
+        let Ok(Ok((done, rest))) = parts.threads.run_in_pool(read).await else {
             return;
         };
         scrub = if done {
-            StateScrubProgress::new(&store)
+            StateScrubProgress::new(store)
         } else {
             rest
         };
@@ -239,51 +229,41 @@ pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>
 
 /// Stops this server when its state on disk is damaged, and renames the state file. At the next
 /// start, the server fetches the state from another member.
-pub(super) async fn watch_state(
-    store: Arc<DirectoryStore>,
-    disk: Arc<dyn Disk>,
-    fault: watch::Sender<Option<Fault>>,
-) {
-    let damage = store.damaged().await;
+pub(super) async fn watch_state(parts: Arc<NodeParts>) {
+    let damage = parts.store.damaged().await;
     error!(
         event = "state_damaged",
         error = %damage,
         "this server's state is damaged; stopping; at the next start, the server will try to \
          rebuild the state from its log or fetch it from another server"
     );
-    if let Err(error) = StateStore::rename_damaged_state(&*disk) {
+    if let Err(error) = StateStore::rename_damaged_state(&*parts.disk) {
         error!(event = "fault", %error, "could not rename the damaged state file");
     }
-    fault.send_replace(Some(damage));
+    parts.fail(damage);
 }
 
 /// Stops this server when its data directory is removed or replaced. Everything that the server
 /// wrote after that would be lost when the process ends.
-pub(super) async fn watch_data_directory(
-    disk: Arc<dyn Disk>,
-    threads: Arc<dyn Executor>,
-    fault: watch::Sender<Option<Fault>>,
-) {
-    let mut timer = interval(DATA_DIR_CHECK_INTERVAL);
-    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+pub(super) async fn watch_data_directory(parts: Arc<NodeParts>) {
+    let mut timer = ticker(DATA_DIR_CHECK_INTERVAL);
     loop {
         timer.tick().await;
-        let checked = Arc::clone(&disk);
-        let checked = threads.run_in_pool(move || {
-            checked
-                .check_not_replaced()
+        let disk = Arc::clone(&parts.disk);
+        let check = move || {
+            disk.check_not_replaced()
                 .or_fault("looking for the data directory")
-        });
-        match checked.await {
+        };
+        match parts.threads.run_in_pool(check).await {
             Ok(Ok(())) => {}
-            Ok(Err(gone)) => {
+            Ok(Err(fault)) => {
                 error!(
                     event = "data_directory_gone",
-                    error = %gone,
+                    error = %fault,
                     "the data directory was removed or replaced while this server was running; \
                      stopping"
                 );
-                fault.send_replace(Some(gone));
+                parts.fail(fault);
                 return;
             }
             Err(_) => return,
@@ -292,27 +272,22 @@ pub(super) async fn watch_data_directory(
 }
 
 /// Stops this server when the Raft engine stops, as it does after the first disk error.
-pub(super) async fn watch_engine(
-    raft: RaftEngine,
-    stopped: impl Future<Output = ()>,
-    store: Arc<DirectoryStore>,
-    fault: watch::Sender<Option<Fault>>,
-) {
+pub(super) async fn watch_engine(parts: Arc<NodeParts>, stopped: impl Future<Output = ()>) {
     stopped.await;
     // The Raft engine has stopped because the state is damaged, which `watch_state` reports.
-    if store.damaged().now_or_never().is_some() {
+    if parts.store.damaged().now_or_never().is_some() {
         return;
     }
-    let state = raft.metrics().pick(|now| now.running_state.clone());
+    let state = parts.raft.metrics().pick(|now| now.running_state.clone());
     match state {
         // A shutdown ends this task first. So `Stopped` means that applying commands has panicked.
         Ok(()) | Err(Fatal::Stopped) => {
             let panicked = Fatal::<TypeConfig>::Panicked;
-            fault.send_replace(Some(Fault::new("running the consensus engine", panicked)));
+            parts.fail(Fault::new("running the consensus engine", panicked));
         }
         Err(fatal) => {
             error!(event = "fault", error = %fatal, "the consensus engine stopped");
-            fault.send_replace(Some(Fault::new("running the consensus engine", fatal)));
+            parts.fail(Fault::new("running the consensus engine", fatal));
         }
     }
 }

@@ -42,6 +42,23 @@ pub(super) fn current_members(raft: &RaftEngine) -> Arc<StoredMembership> {
         .pick(|now| Arc::clone(&now.membership_config))
 }
 
+/// Server id, name and addresses of each voter.
+pub(crate) fn voters(members: &RaftMembership) -> Vec<(u64, &NamedServer)> {
+    let ids = members.voter_ids();
+    ids.filter_map(|id| Some((id, &members.get_node(&id)?.server)))
+        .collect()
+}
+
+/// Returns true if the servers with these ids are a majority of the voters. While the voters
+/// change, they must be a majority of the old and of the new voters.
+pub(crate) fn is_majority(members: &RaftMembership, ids: &[u64]) -> bool {
+    let configs = members.get_joint_config();
+    configs.iter().all(|voters| {
+        let count = voters.iter().filter(|id| ids.contains(id)).count();
+        count > voters.len() / 2
+    })
+}
+
 /// A member of the cluster, as the Raft log stores it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct RaftMember {

@@ -14,15 +14,10 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use openraft::ServerState;
 use parking_lot::Mutex;
-use quorid_runtime::seams::Clock;
 use tokio::time::{Instant, timeout};
 use tracing::{error, info};
 
-use crate::{
-    metrics::RoleWatch,
-    peer::{network::PeerClientFactory, wire::proto},
-    types::{RaftEngine, RaftMembership},
-};
+use crate::{NodeParts, peer::wire::proto, types::RaftMembership};
 
 /// Maximum difference in ms between the clocks of two servers that agree with each other. NTP keeps
 /// clocks within a few ms.
@@ -57,24 +52,19 @@ impl LatestClockSkewStatus {
         *self.ahead_ms.lock()
     }
 
-    fn note(&self, verdict: &ClockSkewMeasurement) {
-        let mut ahead = self.ahead_ms.lock();
-        *ahead = verdict.ahead_ms;
+    fn note(&self, skew: &ClockSkewMeasurement) {
+        let mut ahead_ms = self.ahead_ms.lock();
+        *ahead_ms = skew.ahead_ms;
         self.is_wrong
-            .store(!verdict.right.is_empty(), Ordering::Relaxed);
+            .store(!skew.contradicting_voters.is_empty(), Ordering::Relaxed);
     }
 }
 
 /// Compares the clocks of the servers at regular intervals, and at once when this server is elected
 /// or the leader is lost. A clock counts as correct unless a majority contradicts it.
-pub(crate) async fn compare(
-    every: Duration,
-    raft: RaftEngine,
-    mut metrics: RoleWatch,
-    clock: Arc<dyn Clock>,
-    peers: PeerClientFactory,
-    own: Arc<LatestClockSkewStatus>,
-) {
+pub(crate) async fn compare(parts: Arc<NodeParts>) {
+    let own = &parts.own_clock;
+    let mut metrics = parts.role.clone();
     // Index of the next server that is asked to take over leadership. The servers with correct
     // clocks are asked in turn, because one of them may have an outdated log.
     let mut turn: usize = 0;
@@ -83,17 +73,17 @@ pub(crate) async fn compare(
             let leads = now.state == ServerState::Leader;
             (leads, Arc::clone(&now.membership_config))
         });
-        let mut verdict = ask_others(members.membership(), &*clock, &peers).await;
+        let mut skew = ask_others(&parts, members.membership()).await;
         let was_wrong = own.is_wrong();
-        if was_wrong && verdict.right.is_empty() {
+        if was_wrong && skew.contradicting_voters.is_empty() {
             // One lost or late response must not let a server with a wrong clock lead.
-            verdict = ask_others(members.membership(), &*clock, &peers).await;
+            skew = ask_others(&parts, members.membership()).await;
         }
-        own.note(&verdict);
+        own.note(&skew);
         // A server with a wrong clock must not start elections, so those of the Raft engine are
         // turned off. Other modules that start elections check the clock's status themselves.
         if own.is_wrong() || was_wrong {
-            raft.runtime_config().elect(!own.is_wrong());
+            parts.raft.runtime_config().elect(!own.is_wrong());
         }
         match (own.is_wrong(), was_wrong) {
             (true, false) => error!(
@@ -101,7 +91,7 @@ pub(crate) async fn compare(
                 "compared with the majority of the servers, this server's clock is {}, so this \
                  server cannot be the leader; correct the clock, preferably with NTP (timedatectl \
                  shows the NTP status)",
-                format_skew(verdict.ahead_ms.unwrap_or(0))
+                format_skew(skew.ahead_ms.unwrap_or(0))
             ),
             (false, true) => info!(
                 event = "clock_right",
@@ -109,10 +99,10 @@ pub(crate) async fn compare(
             ),
             (true, true) | (false, false) => {}
         }
-        let mut pause = every;
+        let mut pause = parts.config.compare_interval;
         if leads && own.is_wrong() {
             pause = HANDOVER_RETRY;
-            let successor = verdict.right[turn % verdict.right.len()];
+            let successor = skew.contradicting_voters[turn % skew.contradicting_voters.len()];
             turn = turn.wrapping_add(1);
             info!(
                 event = "handing_over",
@@ -120,7 +110,7 @@ pub(crate) async fn compare(
                 "handing leadership to server {successor}, whose clock is correct"
             );
             // An error means that the Raft engine has stopped, which also ends this node.
-            drop(raft.trigger().transfer_leader(successor).await);
+            drop(parts.raft.trigger().transfer_leader(successor).await);
         }
         let leadership_change = async {
             let (mut was_leader, mut knew_leader) = (leads, true);
@@ -148,7 +138,7 @@ struct ClockSkewMeasurement {
     ahead_ms: Option<i64>,
     /// Server ids of a majority whose clocks contradict this server's clock; empty if there is no
     /// such majority.
-    right: Vec<u64>,
+    contradicting_voters: Vec<u64>,
 }
 
 /// Decides whether this server's clock is wrong. `others` has the server id of each voter that
@@ -165,7 +155,7 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
     };
     ClockSkewMeasurement {
         ahead_ms: others.get(others.len() / 2).map(|(_, ahead)| *ahead),
-        right: others
+        contradicting_voters: others
             .windows(majority)
             .find(agree)
             .map(|window| window.iter().map(|(id, _)| *id).collect())
@@ -175,19 +165,19 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
 
 /// Asks the other voters for the time of their clocks, until a majority contradicts this server's
 /// clock or the time-out is over.
-async fn ask_others(
-    members: &RaftMembership,
-    clock: &dyn Clock,
-    peers: &PeerClientFactory,
-) -> ClockSkewMeasurement {
+async fn ask_others(parts: &NodeParts, members: &RaftMembership) -> ClockSkewMeasurement {
+    let peers = &parts.peers;
+    let clock = &*parts.local.clock;
     let others = members.voter_ids().filter(|id| *id != peers.this());
-    let asked = others.filter_map(|id| {
+    let requests = others.filter_map(|id| {
         let server = &members.get_node(&id)?.server;
         Some(async move {
             let mut client = peers.vote_connection_client(id, server);
-            let (begun, before) = (Instant::now(), clock.now().0);
+            let began = Instant::now();
+            let before = clock.now().0;
             let answer = timeout(ANSWER_TIMEOUT, client.clock(proto::ClockRequest {})).await;
-            let (took, after) = (begun.elapsed(), clock.now().0);
+            let took = began.elapsed();
+            let after = clock.now().0;
             let theirs = answer.ok()?.ok()?.into_inner().time_ms;
             // The measured clock difference is discarded if this process was paused or its clock
             // was set during the call.
@@ -201,14 +191,14 @@ async fn ask_others(
             Some((id, i64::try_from(ahead).ok()?))
         })
     });
-    let mut answers: FuturesUnordered<_> = asked.collect();
+    let mut answers: FuturesUnordered<_> = requests.collect();
     let voters = members.voter_ids().count();
     let mut others = Vec::new();
     while let Some(answer) = answers.next().await {
         others.extend(answer);
-        let verdict = judge(voters, &others);
-        if !verdict.right.is_empty() {
-            return verdict;
+        let skew = judge(voters, &others);
+        if !skew.contradicting_voters.is_empty() {
+            return skew;
         }
     }
     judge(voters, &others)
@@ -248,13 +238,17 @@ mod tests {
         ];
         for (voters, ahead, is_wrong) in cases {
             let others: Vec<(u64, i64)> = (2..).zip(ahead.iter().copied()).collect();
-            let verdict = judge(voters, &others);
-            let right = if is_wrong { voters / 2 + 1 } else { 0 };
-            assert_eq!(verdict.right.len(), right, "{ahead:?} of {voters}");
-            assert_eq!(verdict.ahead_ms.is_some(), !ahead.is_empty());
+            let skew = judge(voters, &others);
+            let contradicting_voters = if is_wrong { voters / 2 + 1 } else { 0 };
+            assert_eq!(
+                skew.contradicting_voters.len(),
+                contradicting_voters,
+                "{ahead:?} of {voters}"
+            );
+            assert_eq!(skew.ahead_ms.is_some(), !ahead.is_empty());
         }
         assert_eq!(
-            judge(5, &[(2, HOUR), (3, 0), (4, HOUR), (5, HOUR)]).right,
+            judge(5, &[(2, HOUR), (3, 0), (4, HOUR), (5, HOUR)]).contradicting_voters,
             [2, 4, 5]
         );
         assert_eq!(format_skew(-HOUR), "3600 s behind");

@@ -48,7 +48,7 @@ impl<'a> ElectionPause<'a> {
 
 impl Drop for ElectionPause<'_> {
     fn drop(&mut self) {
-        let may_lead = !self.0.inner.own_clock.is_wrong();
+        let may_lead = !self.0.parts().own_clock.is_wrong();
         self.0.raft().runtime_config().elect(may_lead);
     }
 }
@@ -76,7 +76,7 @@ impl RaftNode {
         let request_transfer = async {
             // If the disk of the next leader is slow, its first election may time out. So the
             // request to take over leadership is repeated.
-            let retry_interval = Duration::from_millis(self.config().timing.election_min_ms);
+            let retry_interval = self.config().timing.election_min();
             while self
                 .raft()
                 .trigger()
@@ -115,7 +115,7 @@ impl RaftNode {
             };
             (lag.is_current(), index, Reverse(lag.time))
         };
-        let voters = self.inner.peers.followers().voters();
+        let voters = self.parts().peers.followers().voters();
         let (id, lag) = voters.into_iter().max_by_key(rank)?;
         Some((self.state().member(id)?.clone(), lag))
     }
@@ -127,14 +127,14 @@ impl RaftNode {
         let state = self.state();
         state.leads()
             && !self.has_applied_term(state.term)
-            && !self.inner.contact.was_offered(state.term)
+            && !self.parts().local.contact.was_offered(state.term)
     }
 
     /// A voter with less than half of this server's backlog, if the backlog takes longer than
     /// another election.
     fn faster_successor(&self) -> Option<ClusterMember> {
-        let own = self.inner.contact.tracker().lag();
-        let election = Duration::from_millis(self.config().timing.election_min_ms);
+        let own = self.parts().local.contact.tracker().lag();
+        let election = self.config().timing.election_min();
         let (member, lag) = self.best_voter()?;
         (own.time > election && lag.applied > own.applied + own.entries / 2).then_some(member)
     }

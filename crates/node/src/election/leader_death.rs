@@ -30,21 +30,15 @@ use std::{
 use openraft::raft::TransferLeaderRequest;
 use parking_lot::Mutex;
 use quorid_directory::{PlantedBug, is_planted};
-use quorid_runtime::seams::{BoxedIo, Network};
+use quorid_runtime::seams::Network;
 use tokio::{
     sync::Notify,
-    time::{error::Elapsed, sleep, timeout},
+    time::{sleep, timeout},
 };
 use tracing::{debug, info};
 
-use super::{
-    compare_clocks::LatestClockSkewStatus,
-    succession::{FollowedLeader, Succession, election_delay},
-};
-use crate::{
-    metrics::Pick as _, peer::round_trips::RoundTrips, replication::lag::LagTracker,
-    types::RaftEngine,
-};
+use super::succession::{FollowedLeader, election_delay};
+use crate::{NodeParts, metrics::Pick as _};
 
 /// Pauses before the connection attempts that test whether the leader's process has ended. A
 /// process that ends may close its connections before its port, so one attempt is not enough.
@@ -57,27 +51,27 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Closed connections from other servers, and counters of detected deaths of the leader.
 #[derive(Default)]
 pub(crate) struct LeaderDeathDetector {
-    ended: Disconnects,
-    probed: AtomicU64,
-    seen: AtomicU64,
+    disconnects: Disconnects,
+    probes: AtomicU64,
+    detections: AtomicU64,
 }
 
 impl LeaderDeathDetector {
     /// Records that a connection from the server with this name was closed.
     pub(crate) fn connection_ended(&self, name: &str) {
-        self.ended.note(name);
+        self.disconnects.note(name);
     }
 
     /// Number of times that a connection from the leader closed and this server then probed the
     /// leader's port.
     pub(crate) fn probe_count(&self) -> u64 {
-        self.probed.load(Ordering::Relaxed)
+        self.probes.load(Ordering::Relaxed)
     }
 
     /// Number of times that the leader's port refused a connection, so that this server considered
     /// the leader dead.
     pub(crate) fn death_count(&self) -> u64 {
-        self.seen.load(Ordering::Relaxed)
+        self.detections.load(Ordering::Relaxed)
     }
 }
 
@@ -85,13 +79,13 @@ impl LeaderDeathDetector {
 #[derive(Default)]
 struct Disconnects {
     names: Mutex<BTreeSet<String>>,
-    more: Notify,
+    arrival: Notify,
 }
 
 impl Disconnects {
     fn note(&self, name: &str) {
         self.names.lock().insert(name.to_owned());
-        self.more.notify_one();
+        self.arrival.notify_one();
     }
 
     async fn next(&self) -> String {
@@ -99,36 +93,30 @@ impl Disconnects {
             let name = self.names.lock().pop_first();
             match name {
                 Some(name) => return name,
-                None => self.more.notified().await,
+                None => self.arrival.notified().await,
             }
         }
     }
 }
 
 /// Starts an election whenever the leader's process has ended.
-pub(crate) async fn watch_for_deaths(
-    raft: RaftEngine,
-    deaths: Arc<LeaderDeathDetector>,
-    tracker: Arc<LagTracker>,
-    network: Arc<dyn Network>,
-    succession: Arc<Succession>,
-    own_clock: Arc<LatestClockSkewStatus>,
-    round_trips: Arc<RoundTrips>,
-) {
+pub(crate) async fn watch_for_deaths(parts: Arc<NodeParts>) {
+    let deaths = &parts.local.deaths;
+    let network = parts.peers.standing().dialer().network();
     loop {
-        let name = deaths.ended.next().await;
-        let leader = raft.server_metrics().pick(FollowedLeader::followed);
+        let name = deaths.disconnects.next().await;
+        let leader = parts.raft.server_metrics().pick(FollowedLeader::followed);
         let Some(leader) = leader.filter(|leader| leader.name == name) else {
             continue;
         };
-        let round_trip = round_trips.longest().unwrap_or_default();
-        let gone = is_gone(&*network, &leader.address, round_trip).await;
-        deaths.probed.fetch_add(1, Ordering::Relaxed);
-        if !gone {
+        let round_trip = parts.round_trips.longest().unwrap_or_default();
+        let is_dead = is_gone(&**network, &leader.address, round_trip).await;
+        deaths.probes.fetch_add(1, Ordering::Relaxed);
+        if !is_dead {
             debug!("a connection from the leader {name} ended, but its port does not refuse");
             continue;
         }
-        deaths.seen.fetch_add(1, Ordering::Relaxed);
+        deaths.detections.fetch_add(1, Ordering::Relaxed);
         info!(
             event = "leader_gone",
             term = leader.vote.leader_id.term,
@@ -140,42 +128,14 @@ pub(crate) async fn watch_for_deaths(
         let hand_over = TransferLeaderRequest::new(leader.vote, leader.id, None);
         // The running Raft engine accepts every message that hands over leadership, so an error
         // means that the engine has stopped.
-        if raft.handle_transfer_leader(hand_over).await.is_err() {
+        if parts.raft.handle_transfer_leader(hand_over).await.is_err() {
             return;
         }
         // Messages of the leader that arrive later do not stop the election, because the leader may
         // have sent them before it died.
-        let turn = election_delay(&round_trips, leader.id);
-        if succession
-            .run_elections(&raft, &leader, &own_clock, tracker.lag(), turn)
-            .await
-            .is_err()
-        {
+        let turn = election_delay(&parts.round_trips, leader.id);
+        if parts.run_elections(&leader, turn).await.is_err() {
             return;
-        }
-    }
-}
-
-/// Result of an attempt to connect to the leader's port.
-#[derive(Debug, PartialEq, Eq)]
-enum LeaderPortProbeResult {
-    /// The connection to the leader was refused, so no process listens at its port.
-    Refused,
-    /// The connection to the leader was accepted, so a process listens at its port.
-    Accepted,
-    /// No answer came in time. A packet may have been lost.
-    Silent,
-    /// The connection attempt does not show whether a process listens at the leader's port.
-    Unclear,
-}
-
-impl From<Result<io::Result<BoxedIo>, Elapsed>> for LeaderPortProbeResult {
-    fn from(connected: Result<io::Result<BoxedIo>, Elapsed>) -> Self {
-        match connected {
-            Ok(Ok(_)) => Self::Accepted,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => Self::Refused,
-            Ok(Err(_)) => Self::Unclear,
-            Err(_) => Self::Silent,
         }
     }
 }
@@ -188,14 +148,12 @@ async fn is_gone(network: &dyn Network, address: &str, round_trip: Duration) -> 
     let mut was_silent = false;
     for pause_ms in PAUSES_MS {
         sleep(Duration::from_millis(pause_ms)).await;
-        match timeout(round_trip + PROBE_TIMEOUT, network.connect(address))
-            .await
-            .into()
-        {
-            LeaderPortProbeResult::Refused => return true,
-            LeaderPortProbeResult::Accepted => {}
-            LeaderPortProbeResult::Silent if !was_silent => was_silent = true,
-            LeaderPortProbeResult::Silent | LeaderPortProbeResult::Unclear => return false,
+        match timeout(round_trip + PROBE_TIMEOUT, network.connect(address)).await {
+            Ok(Ok(_connection)) => {}
+            Ok(Err(error)) => return error.kind() == io::ErrorKind::ConnectionRefused,
+            // One packet may have been lost.
+            Err(_) if !was_silent => was_silent = true,
+            Err(_) => return false,
         }
     }
     false

@@ -8,43 +8,32 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 
-use super::{
-    compare_clocks::LatestClockSkewStatus,
-    leader_contact::LastLeaderContact,
-    succession::{FollowedLeader, Succession, election_delay},
-};
-use crate::{metrics::Pick as _, peer::round_trips::RoundTrips, types::RaftEngine};
+use super::succession::{FollowedLeader, election_delay};
+use crate::{NodeParts, metrics::Pick as _};
 
 /// Time that the Raft engine may take to process a message of the leader. The leader's lease begins
 /// only after that, so the election starts later by this time.
 const MARGIN: Duration = Duration::from_millis(3);
 
 /// Starts an election whenever the leader has sent no message for the length of its lease.
-pub(crate) async fn watch_for_silence(
-    raft: RaftEngine,
-    contact: Arc<LastLeaderContact>,
-    (lease, heartbeat): (Duration, Duration),
-    succession: Arc<Succession>,
-    own_clock: Arc<LatestClockSkewStatus>,
-    round_trips: Arc<RoundTrips>,
-) {
+pub(crate) async fn watch_for_silence(parts: Arc<NodeParts>) {
+    let contact = &parts.local.contact;
+    let lease = parts.config.timing.lease();
     let silence_limit = lease + MARGIN;
     loop {
         sleep(silence_limit.saturating_sub(contact.silence())).await;
         if contact.silence() < silence_limit {
             continue;
         }
-        let leader = raft.server_metrics().pick(FollowedLeader::followed);
-        // A long heartbeat interval indicates hosts or disks that may stall, so it also lengthens
-        // the delay.
-        if let Some(leader) = leader
-            && let turn = election_delay(&round_trips, leader.id).max(heartbeat / 4)
-            && succession
-                .run_elections(&raft, &leader, &own_clock, contact.tracker().lag(), turn)
-                .await
-                .is_err()
-        {
-            return;
+        let leader = parts.raft.server_metrics().pick(FollowedLeader::followed);
+        if let Some(leader) = leader {
+            // A long heartbeat interval indicates hosts or disks that may stall, so it also
+            // lengthens the delay.
+            let turn_min = parts.config.timing.heartbeat() / 4;
+            let turn = election_delay(&parts.round_trips, leader.id).max(turn_min);
+            if parts.run_elections(&leader, turn).await.is_err() {
+                return;
+            }
         }
         // If this election finds no new leader, the random election time-outs of the Raft engine
         // follow, because this server may be the one that is cut off from the others.

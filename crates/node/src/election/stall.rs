@@ -25,11 +25,11 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
         let Some(node) = node.upgrade() else {
             return;
         };
-        let has_progressed = update(&mut progress, node.inner.store.progress());
-        let has_read = update(&mut rows_read, node.inner.store.rows_read());
+        let has_progressed = update(&mut progress, node.parts().store.progress());
+        let has_read = update(&mut rows_read, node.parts().store.rows_read());
         let is_probe_waiting = probe.as_ref().is_some_and(|probe| !probe.is_finished());
         if !is_probe_waiting {
-            probe = Some(node.inner.threads.connection_runtime().spawn(async {}));
+            probe = Some(node.parts().threads.connection_runtime().spawn(async {}));
         }
         let is_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
         if has_progressed || !is_waiting {

@@ -29,14 +29,12 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::compare_clocks::LatestClockSkewStatus;
 use crate::{
-    Timing,
+    NodeParts, Timing,
     metrics::Pick as _,
     peer::round_trips::RoundTrips,
     reads::last_vote::LastRaftVoteToPersist,
-    replication::lag::Lag,
-    types::{RaftEngine, RaftLogId, RaftVote, TypeConfig},
+    types::{RaftLogId, RaftVote, TypeConfig},
 };
 
 /// Minimum delay between the elections of two followers. The delay is enough for some round trips
@@ -110,6 +108,41 @@ struct Turns {
     yields_until: Option<Instant>,
 }
 
+impl NodeParts {
+    /// Starts elections at this server's turns, until there is a new leader or the length of a
+    /// lease has passed. Several attempts may be needed, because voters refuse while they still
+    /// hold the old leader's lease. While this server holds that lease, the Raft engine starts no
+    /// election. A server with a wrong clock starts none either. `turn` is the delay between the
+    /// elections of two voters.
+    pub(crate) async fn run_elections(
+        &self,
+        leader: &FollowedLeader,
+        turn: Duration,
+    ) -> Result<(), Fatal<TypeConfig>> {
+        let lag = self.local.contact.tracker().lag();
+        if self.own_clock.is_wrong() {
+            return Ok(());
+        }
+        let succession = &self.local.succession;
+        let end = Instant::now() + self.config.timing.lease();
+        let round = turn * leader.successors;
+        let mut pause = succession.claim(end, lag.is_current(), round) + turn * leader.position;
+        loop {
+            let _elapsed = timeout(pause, succession.outranked.notified()).await;
+            let vote = self.raft.server_metrics().pick(|now| now.vote);
+            let has_new_leader = vote.committed && vote != leader.vote;
+            if has_new_leader || Instant::now() >= end {
+                succession.turns.lock().claims_until = None;
+                return Ok(());
+            }
+            if !succession.yields() && !succession.awaits_result() {
+                self.raft.trigger().elect(true).await?;
+            }
+            pause = round;
+        }
+    }
+}
+
 impl Succession {
     pub(crate) fn new(timing: Timing, given: Arc<LastRaftVoteToPersist>) -> Self {
         Self {
@@ -117,39 +150,6 @@ impl Succession {
             given,
             turns: Mutex::default(),
             outranked: Notify::new(),
-        }
-    }
-
-    /// Starts elections at this server's turns, until there is a new leader or the length of a
-    /// lease has passed. Several attempts may be needed, because voters refuse while they still
-    /// hold the old leader's lease. While this server holds that lease, the Raft engine starts no
-    /// election. A server with a wrong clock starts none either.
-    pub(crate) async fn run_elections(
-        &self,
-        raft: &RaftEngine,
-        leader: &FollowedLeader,
-        own_clock: &LatestClockSkewStatus,
-        lag: Lag,
-        turn: Duration,
-    ) -> Result<(), Fatal<TypeConfig>> {
-        if own_clock.is_wrong() {
-            return Ok(());
-        }
-        let end = Instant::now() + Duration::from_millis(self.timing.election_max_ms);
-        let mut pause =
-            self.claim(end, lag.is_current(), turn * leader.successors) + turn * leader.position;
-        loop {
-            let _elapsed = timeout(pause, self.outranked.notified()).await;
-            let vote = raft.server_metrics().pick(|now| now.vote);
-            let has_new_leader = vote.committed && vote != leader.vote;
-            if has_new_leader || Instant::now() >= end {
-                self.turns.lock().claims_until = None;
-                return Ok(());
-            }
-            if !self.yields() && !self.awaits_result() {
-                raft.trigger().elect(true).await?;
-            }
-            pause = turn * leader.successors;
         }
     }
 
@@ -196,7 +196,7 @@ impl Succession {
     /// Whether the election in which this server last voted may still succeed. After the candidate
     /// has synced its own vote, two more fsyncs are needed: a voter's vote, and the result.
     pub(crate) fn awaits_result(&self) -> bool {
-        let fsync_max = Duration::from_millis(self.timing.election_max_ms);
+        let fsync_max = self.timing.lease();
         self.given
             .undecided()
             .is_some_and(|(age, fsync)| age < self.election_time() + 2 * fsync.min(fsync_max))
@@ -205,7 +205,7 @@ impl Succession {
     /// Time that an election gets, apart from its fsyncs. The engine's own time-outs are no
     /// shorter.
     fn election_time(&self) -> Duration {
-        Duration::from_millis(self.timing.election_min_ms)
+        self.timing.election_min()
     }
 }
 

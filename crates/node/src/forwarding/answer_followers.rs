@@ -160,7 +160,7 @@ pub(crate) async fn count_guess(
             (mark, _) => AttemptOutcome::Wrong(mark),
         },
     };
-    let threads = Arc::clone(&node.inner.threads);
+    let threads = Arc::clone(&node.parts().threads);
     let count = move || node.inner.guesses.get().and_then(|count| count(guess));
     let counted = threads.run_in_pool(count).await.or_internal()?;
     let counted = counted

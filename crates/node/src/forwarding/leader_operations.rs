@@ -125,7 +125,7 @@ impl RaftNode {
             }
         }
         let awaits_holders = freshness == Freshness::Settled;
-        let last_change = self.inner.leases.last_change();
+        let last_change = self.parts().leases.last_change();
         match self.read_barrier().await {
             Err(why) if policy == IfNotLeader::Forward => {
                 self.catch_up(why, awaits_holders, |index| index.acknowledged)
@@ -135,7 +135,7 @@ impl RaftNode {
             passed => passed?,
         }
         if awaits_holders {
-            self.inner.leases.settle(last_change);
+            self.parts().leases.settle(last_change);
         }
         Ok(())
     }
@@ -223,7 +223,9 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
         Self {
             node,
             cluster: node.cluster(),
-            until: Instant::now() + node.config().write_timeout + node.inner.leases.failover_wait(),
+            until: Instant::now()
+                + node.config().write_timeout
+                + node.parts().leases.failover_wait(),
             failed: None,
             pause: FIRST_PAUSE,
         }
@@ -235,9 +237,7 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
             // For a moment after its failure, the old leader may still be named as the current one.
             // A new one refuses commands until a majority has answered it.
             let pause = self.pause;
-            self.pause = (2 * pause).min(Duration::from_millis(
-                self.node.config().timing.heartbeat_ms,
-            ));
+            self.pause = (2 * pause).min(self.node.config().timing.heartbeat());
             if let Ok(Err(_)) = timeout(pause, self.cluster.changed()).await {
                 // The channel of cluster changes was closed, because this server is shutting down.
                 return Err(self.end(ServerUnavailable::ShuttingDown));
@@ -261,7 +261,7 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
         if Instant::now() >= self.until {
             return Err(self.failed.clone().unwrap_or_else(refused));
         }
-        if other.is_some() && self.node.inner.own_clock.is_wrong() {
+        if other.is_some() && self.node.parts().own_clock.is_wrong() {
             // A follower with a wrong clock forwards no requests to the leader, because its own
             // checks of a request depend on the current time.
             return Err(self.end(refused()));

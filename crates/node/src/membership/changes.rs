@@ -511,7 +511,7 @@ impl RaftNode {
     /// Confirms that this server leads and that no other change of members is incomplete. No other
     /// change begins until the returned guard is dropped.
     pub(super) async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
-        let locked = self.inner.changing.try_lock();
+        let locked = self.parts().changing.try_lock();
         let locked = locked.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;
         if is_joint(self.raft()) {

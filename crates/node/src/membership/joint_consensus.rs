@@ -9,12 +9,12 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use openraft::{ChangeMembers, ServerState};
 use quorid_directory::{PlantedBug, is_planted};
-use tokio::{sync::Mutex, time::timeout};
+use tokio::time::timeout;
 use tracing::{debug, info};
 
 use super::changes::CHANGE_TIMEOUT;
 use crate::{
-    metrics::RoleWatch,
+    NodeParts,
     types::{RaftEngine, current_members},
 };
 
@@ -28,20 +28,18 @@ pub(crate) fn is_joint(raft: &RaftEngine) -> bool {
 
 /// Ends joint consensus whenever this server leads and no request is about to end it. A request
 /// that changes the members holds the lock `changing`.
-pub(crate) async fn complete_changes(
-    raft: RaftEngine,
-    mut metrics: RoleWatch,
-    changing: Arc<Mutex<()>>,
-) {
+pub(crate) async fn complete_changes(parts: Arc<NodeParts>) {
+    let raft = &parts.raft;
+    let mut metrics = parts.role.clone();
     loop {
         let leads = metrics.pick(|now| now.state) == ServerState::Leader;
-        if !leads || !is_joint(&raft) || is_planted(PlantedBug::JointConsensusLeft) {
+        if !leads || !is_joint(raft) || is_planted(PlantedBug::JointConsensusLeft) {
             match metrics.changed().await {
                 Ok(()) => continue,
                 Err(_) => return,
             }
         }
-        if let Ok(_locked) = changing.try_lock() {
+        if let Ok(_guard) = parts.changing.try_lock() {
             // This entry also removes the outgoing voters, because no command demotes a voter to a
             // permanent learner.
             let second_step =

@@ -127,7 +127,7 @@ impl RaftNode {
 
     /// Whether every member supports this server's highest level, and none holds it back.
     pub async fn is_next_level_due(&self) -> bool {
-        if self.inner.level_hold.is_active() {
+        if self.parts().local.level_hold.is_active() {
             return false;
         }
         let agrees =
@@ -148,7 +148,7 @@ impl RaftNode {
         if member.id == self.state().this {
             return Ok(LevelSupport {
                 highest: self.supported_level(),
-                is_held: self.inner.level_hold.is_active(),
+                is_held: self.parts().local.level_hold.is_active(),
             });
         }
         let hello = self.greet_member(member).await?;

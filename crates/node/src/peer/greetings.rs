@@ -7,15 +7,11 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use quorid_net::named_server::NamedServer;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::debug;
 
-use super::{
-    network::PeerClientFactory, round_trips::RoundTrips, standing_channels::Lane, wire::proto,
-};
-use crate::{
-    ClusterNodeConfig, membership::member_registry::ClusterMemberRegistry, start::bootstrap,
-};
+use super::{standing_channels::Lane, wire::proto};
+use crate::{NodeParts, start::bootstrap, tasks::ticker};
 
 /// Interval of the greeting messages to other members, and time-out of each message.
 const ROUND: Duration = Duration::from_secs(1);
@@ -26,64 +22,47 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 
 /// Sends greeting messages to the other members until the Raft engine stops. When an unknown server
 /// calls, greets them at once, because they may know that server.
-pub(crate) async fn greet(
-    peers: PeerClientFactory,
-    config: ClusterNodeConfig,
-    round_trips: Arc<RoundTrips>,
-) {
-    let mut timer = interval(ROUND);
-    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let roll = Arc::clone(peers.roll());
+pub(crate) async fn greet(parts: Arc<NodeParts>) {
+    let mut timer = ticker(ROUND);
+    let roll = &parts.local.roll;
     loop {
         tokio::select! {
             _ = timer.tick() => {}
             () = roll.wait_unknown_caller() => {}
         }
         let others = roll.to_greet();
-        peers.standing().retain(&others);
-        round_trips.retain(|server| others.iter().any(|(id, _)| *id == server));
-        let greeted = others
-            .iter()
-            .map(|peer| greet_one(&peers, &config, &roll, &round_trips, peer));
-        join_all(greeted).await;
+        parts.peers.standing().retain(&others);
+        let is_greeted = |server: u64| others.iter().any(|(id, _)| *id == server);
+        parts.round_trips.retain(is_greeted);
+        join_all(others.iter().map(|peer| greet_one(&parts, peer))).await;
         sleep(PAUSE_MIN).await;
     }
 }
 
 /// Sends a greeting message to another member. If it answers, opens the connections that a new
 /// leader needs.
-async fn greet_one(
-    peers: &PeerClientFactory,
-    config: &ClusterNodeConfig,
-    roll: &ClusterMemberRegistry,
-    round_trips: &RoundTrips,
-    (id, server): &(u64, NamedServer),
-) {
+async fn greet_one(parts: &NodeParts, (id, server): &(u64, NamedServer)) {
+    let peers = &parts.peers;
     let mut client = peers.vote_connection_client(*id, server);
-    let hello = client.hello(bootstrap::hello_request(config, server));
+    let hello = client.hello(bootstrap::hello_request(&parts.config, server));
     let began = Instant::now();
     match timeout(ROUND, hello).await {
         Ok(Ok(answer)) => {
-            round_trips.record(*id, began.elapsed());
+            parts.round_trips.record(*id, began.elapsed());
             peers.standing().record_answer(server);
             let answer = answer.into_inner();
             if answer.server_id == *id
-                && let Some(heard) = answer.roll
+                && let Some(members) = answer.roll
             {
-                roll.update_from_peer(heard);
+                parts.local.roll.update_from_peer(members);
             }
-            let touch = |lane| async move {
+            let open = |lane| async move {
                 let mut client = peers.standing_client(lane, *id, server);
                 client.clock(proto::ClockRequest {}).await
             };
             // Any call opens a connection. If that fails, the next round retries.
-            drop(
-                timeout(
-                    ROUND,
-                    join_all([Lane::Heartbeats, Lane::Entries].map(touch)),
-                )
-                .await,
-            );
+            let calls = join_all([Lane::Heartbeats, Lane::Entries].map(open));
+            drop(timeout(ROUND, calls).await);
         }
         Ok(Err(status)) => {
             let why = bootstrap::status_text(&status);

@@ -171,7 +171,7 @@ impl PeerClientFactory {
         &self.standing
     }
 
-    /// Thread pool in which snapshots are read from disk.
+    /// Thread pool in which snapshots are read and written.
     pub(crate) fn threads(&self) -> &Arc<dyn Executor> {
         &self.threads
     }

@@ -33,7 +33,7 @@ impl RaftNode {
             .iter()
             .filter(|server| server.id != state.this);
         let asked = others.map(|other| async {
-            let peers = &self.inner.peers;
+            let peers = &self.parts().peers;
             let mut client = peers.vote_connection_client(other.id, &other.server);
             let answer = client.recent_logins(request.clone());
             let answer = timeout(ANSWER_TIMEOUT, answer)

@@ -49,36 +49,39 @@ pub struct PeerCertificateName(pub String);
 /// The gRPC service that other servers of the cluster call. Clones share the same state.
 #[derive(Clone)]
 pub struct PeerService {
-    inner: Arc<PeerServiceInner>,
+    pub(crate) local: Arc<LocalState>,
 }
 
-struct PeerServiceInner {
+/// This server's state as a member. It exists before the Raft engine does, because other servers
+/// already call during startup.
+pub(crate) struct LocalState {
     name: String,
     own: proto::InitialServer,
     initial_servers: Vec<proto::InitialServer>,
     supports: FeatureLevel,
-    level_hold: LevelHold,
-    identity: Arc<OwnServerIdentityStore>,
-    given: Arc<LastRaftVoteToPersist>,
-    succession: Arc<Succession>,
-    leader: Arc<LastLeaderContact>,
-    deaths: Arc<LeaderDeathDetector>,
-    clock: Arc<dyn Clock>,
-    roll: Arc<ClusterMemberRegistry>,
-    room: Arc<FreeDiskSpaceMonitor>,
+    pub(crate) level_hold: LevelHold,
+    pub(crate) identity: Arc<OwnServerIdentityStore>,
+    pub(crate) given: Arc<LastRaftVoteToPersist>,
+    pub(crate) succession: Arc<Succession>,
+    pub(crate) contact: Arc<LastLeaderContact>,
+    pub(crate) deaths: LeaderDeathDetector,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) roll: Arc<ClusterMemberRegistry>,
+    pub(crate) disk_space: Arc<FreeDiskSpaceMonitor>,
     running: OnceLock<RunningRaftEngine>,
     /// The running node, which executes requests that followers forward for their own clients. Set
     /// once the node is complete.
     node: OnceLock<WeakRaftNodeHandle>,
 }
 
-struct RunningRaftEngine {
-    raft: RaftEngine,
-    store: Arc<DirectoryStore>,
-    threads: Arc<dyn Executor>,
+/// The parts that messages of other Raft engines need.
+pub(crate) struct RunningRaftEngine {
+    pub(crate) raft: RaftEngine,
+    pub(crate) store: Arc<DirectoryStore>,
+    pub(crate) threads: Arc<dyn Executor>,
     divergence: DivergenceDetector,
     /// Locked while a snapshot is received and installed, so that only one is received at a time.
-    receiving: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) receiving: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl PeerService {
@@ -91,39 +94,27 @@ impl PeerService {
         let mut mark = [0; 8];
         seams.entropy.fill(&mut mark);
         let given = Arc::default();
-        let inner = PeerServiceInner {
-            roll: Arc::new(ClusterMemberRegistry::new(
-                u64::from_ne_bytes(mark),
-                identity.as_ref(),
-            )),
+        let roll = ClusterMemberRegistry::new(u64::from_ne_bytes(mark), identity.as_ref());
+        let identity = OwnServerIdentityStore::new(config.own.name.clone(), disk, identity);
+        let lag = Arc::new(LagTracker::new(config.timing));
+        let local = Arc::new(LocalState {
+            roll: Arc::new(roll),
             name: config.own.name.clone(),
             own: wire::initial_server_message(&config.own),
             initial_servers: config.initial_messages(),
             supports: config.supports,
             level_hold: LevelHold::begin(config.raise_level_after),
-            identity: Arc::new(OwnServerIdentityStore::new(
-                config.own.name.clone(),
-                disk,
-                identity,
-            )),
+            identity: Arc::new(identity),
             succession: Arc::new(Succession::new(config.timing, Arc::clone(&given))),
             given,
-            leader: Arc::new(LastLeaderContact::new(Arc::new(LagTracker::new(
-                config.timing,
-            )))),
-            deaths: Arc::default(),
+            contact: Arc::new(LastLeaderContact::new(lag)),
+            deaths: LeaderDeathDetector::default(),
             clock: Arc::clone(&seams.clock),
-            room: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&seams.disk), config)),
+            disk_space: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&seams.disk), config)),
             running: OnceLock::new(),
             node: OnceLock::new(),
-        };
-        Self {
-            inner: Arc::new(inner),
-        }
-    }
-
-    pub(crate) fn level_hold(&self) -> LevelHold {
-        self.inner.level_hold
+        });
+        Self { local }
     }
 
     /// The gRPC service that the server offers at its peer port.
@@ -137,7 +128,7 @@ impl PeerService {
     /// Reports that a connection from the server with this name was closed. The listener of the
     /// peer port calls this. If the other server is the leader, its process may have ended.
     pub fn connection_ended(&self, name: &str) {
-        self.inner.deaths.connection_ended(name);
+        self.local.deaths.connection_ended(name);
     }
 
     /// Starts answering messages from the Raft engines of other servers. Call it once.
@@ -151,7 +142,7 @@ impl PeerService {
         let divergence = DivergenceDetector {
             log,
             store: Arc::clone(&store),
-            registry: Arc::clone(&self.inner.roll),
+            registry: Arc::clone(&self.local.roll),
         };
         let running = RunningRaftEngine {
             divergence,
@@ -160,15 +151,13 @@ impl PeerService {
             threads,
             receiving: Arc::default(),
         };
-        assert!(
-            self.inner.running.set(running).is_ok(),
-            "a node is started once"
-        );
+        let set = self.local.running.set(running);
+        assert!(set.is_ok(), "a node is started once");
     }
 
     /// Starts answering requests that followers forward for their own clients. Call it once.
     pub(crate) fn lead(&self, node: &RaftNode) {
-        let set = self.inner.node.set(node.downgrade());
+        let set = self.local.node.set(node.downgrade());
         assert!(set.is_ok(), "a node is started once");
     }
 
@@ -176,7 +165,7 @@ impl PeerService {
     /// executes it.
     fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         self.engine(request)?;
-        let node = self.inner.node.get().and_then(WeakRaftNodeHandle::upgrade);
+        let node = self.local.node.get().and_then(WeakRaftNodeHandle::upgrade);
         node.ok_or_else(|| Status::failed_precondition("this server is not the leader"))
     }
 
@@ -199,53 +188,18 @@ impl PeerService {
 
     /// The servers with which this one would form a cluster; none while it waits to be added.
     fn initial_servers(&self) -> &[proto::InitialServer] {
-        if self.inner.identity.has_found_formed() {
+        if self.local.identity.has_found_formed() {
             &[]
         } else {
-            &self.inner.initial_servers
+            &self.local.initial_servers
         }
-    }
-
-    /// The cluster id and server id of this server.
-    pub(crate) fn identity(&self) -> &Arc<OwnServerIdentityStore> {
-        &self.inner.identity
-    }
-
-    /// The members of the cluster, and the log entries and votes that each one is known to have
-    /// acknowledged.
-    pub(crate) fn roll(&self) -> &Arc<ClusterMemberRegistry> {
-        &self.inner.roll
-    }
-
-    /// The last Raft vote that this server gave.
-    pub(crate) fn given(&self) -> &Arc<LastRaftVoteToPersist> {
-        &self.inner.given
-    }
-
-    pub(crate) fn succession(&self) -> &Arc<Succession> {
-        &self.inner.succession
-    }
-
-    /// Contact with the leader: the time of its last message, and whether it hands over leadership.
-    pub(crate) fn leader(&self) -> &Arc<LastLeaderContact> {
-        &self.inner.leader
-    }
-
-    /// Detects that the leader's process has ended.
-    pub(crate) fn deaths(&self) -> &Arc<LeaderDeathDetector> {
-        &self.inner.deaths
-    }
-
-    /// Free space on the disk of this server's data directory.
-    pub(crate) fn room(&self) -> &Arc<FreeDiskSpaceMonitor> {
-        &self.inner.room
     }
 
     /// Records that a cluster exists if a member calls this server while it has no identity. Only
     /// members send an introduction, and the server id in it proves that this server has lost its
     /// data.
     fn note_caller(&self, metadata: &MetadataMap) {
-        let identity = &self.inner.identity;
+        let identity = &self.local.identity;
         let is_empty = identity.known().is_none();
         if is_empty && let Ok(who) = introduction(metadata) {
             identity.note_formed(FormedCluster {
@@ -258,7 +212,7 @@ impl PeerService {
     /// Returns the Raft engine and the server id of the caller. Returns an error if the caller is
     /// no member of the cluster, or if the message is meant for another server.
     fn engine<T>(&self, request: &Request<T>) -> Result<(&RunningRaftEngine, u64), Status> {
-        let Some(running) = self.inner.running.get() else {
+        let Some(running) = self.local.running.get() else {
             self.note_caller(request.metadata());
             return Err(Status::unavailable("this server is still starting"));
         };
@@ -267,7 +221,7 @@ impl PeerService {
             .extensions()
             .get()
             .ok_or_else(|| Status::permission_denied("a server certificate is required"))?;
-        let admitted = self.inner.roll.admit(&who, name);
+        let admitted = self.local.roll.admit(&who, name);
         admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
         Ok((running, who.from))
     }

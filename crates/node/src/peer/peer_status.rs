@@ -45,7 +45,7 @@ impl RaftNode {
             .filter(|server| server.id != state.this);
         let asked = others.map(|other| async {
             let mut client = self
-                .inner
+                .parts()
                 .peers
                 .vote_connection_client(other.id, &other.server);
             let answer = timeout(ANSWER_TIMEOUT, client.describe(proto::DescribeRequest {}));
@@ -69,7 +69,7 @@ impl RaftNode {
 /// Answers another server that asks for this server's status. The work runs in the thread pool,
 /// because it reads the state.
 pub(crate) async fn answer(node: RaftNode) -> Result<proto::DescribeResponse, Status> {
-    let threads = Arc::clone(&node.inner.threads);
+    let threads = Arc::clone(&node.parts().threads);
     let describe = move || node.inner.describe.get().and_then(|describe| describe());
     let described = threads.run_in_pool(describe).await.or_internal()?;
     let ServerStatusForPeers { status, site } =

@@ -27,10 +27,12 @@ use super::{
     last_vote::LastRaftVoteToPersist,
 };
 use crate::{
-    Timing,
+    NodeParts,
     metrics::Pick as _,
-    peer::network::{AnnouncedCommit, PeerClientFactory},
-    types::{RaftEngine, RaftLogId, RaftMembership, RaftVote, StoredMembership, TypeConfig},
+    peer::network::AnnouncedCommit,
+    types::{
+        RaftEngine, RaftLogId, RaftMembership, RaftVote, StoredMembership, TypeConfig, is_majority,
+    },
     unavailable::ServerUnavailable,
 };
 
@@ -72,36 +74,29 @@ pub(crate) struct ReadBarrier {
 
 impl ReadBarrier {
     /// Creates a read barrier, and the task that asks the voters. The task ends when the last clone
-    /// of the barrier is dropped. `given` has the last vote of this server.
-    pub(crate) fn new(
-        raft: RaftEngine,
-        given: Arc<LastRaftVoteToPersist>,
-        peers: PeerClientFactory,
-        timing: Timing,
-    ) -> (Self, impl Future<Output = ()> + Send + 'static) {
+    /// of the barrier is dropped.
+    pub(crate) fn new(parts: &NodeParts) -> (Self, impl Future<Output = ()> + Send + use<>) {
         let (waiting, queue) = mpsc::channel(WAITING_MAX);
-        let election = Duration::from_millis(timing.election_max_ms);
-        let ask_again = Duration::from_millis(timing.heartbeat_ms);
-        let patience = 2 * election;
+        let lease = parts.config.timing.lease();
+        let ask_again = parts.config.timing.heartbeat();
+        let patience = 2 * lease;
         let own = OwnState {
-            raft,
-            given,
-            announced_commit: peers.sent_commit_index().clone(),
+            raft: parts.raft.clone(),
+            given: Arc::clone(&parts.local.given),
+            announced_commit: parts.peers.sent_commit_index().clone(),
         };
         let rounds = ReadBarrierTask {
             own: own.clone(),
-            voters: LeadershipCheckStreams::new(peers, election, ask_again),
+            voters: LeadershipCheckStreams::new(parts.peers.clone(), lease, ask_again),
             ask_again,
             confirmed_term: None,
         };
-        (
-            Self {
-                waiting,
-                own,
-                patience,
-            },
-            rounds.run(queue, patience),
-        )
+        let barrier = Self {
+            waiting,
+            own,
+            patience,
+        };
+        (barrier, rounds.run(queue, patience))
     }
 
     /// Like [`pass`](Self::pass), but skips asking the voters if this server and the witness are a
@@ -331,16 +326,6 @@ impl ReadBarrierRound {
         let left = members.voter_ids().filter(|id| !self.others.contains(id));
         !is_majority(members, &left.collect::<Vec<_>>())
     }
-}
-
-/// Returns true if the servers with these ids are a majority of the voters. While the voters
-/// change, they must be a majority of the old and of the new voters.
-fn is_majority(members: &RaftMembership, ids: &[u64]) -> bool {
-    let configs = members.get_joint_config();
-    configs.iter().all(|voters| {
-        let among = voters.iter().filter(|id| ids.contains(id)).count();
-        among > voters.len() / 2
-    })
 }
 
 impl ReadBarrierError {

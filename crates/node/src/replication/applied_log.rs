@@ -35,7 +35,7 @@ impl RaftNode {
     /// Returns the current epoch if the setting `log_archive` is on.
     pub fn archive_epoch(&self) -> Result<Option<Epoch>, Fault> {
         let view = self.read()?;
-        let epoch = (view.level()?, *self.inner.secrets.current().borrow());
+        let epoch = (view.level()?, *self.parts().secrets.current().borrow());
         Ok((view.setting_in_effect(DirectorySetting::LogArchive)? == 1).then_some(epoch))
     }
 
@@ -45,12 +45,12 @@ impl RaftNode {
         after: Revision,
         bytes_max: u64,
     ) -> Result<Option<AppliedEntries>, Fault> {
-        let current = *self.inner.secrets.current().borrow();
+        let current = *self.parts().secrets.current().borrow();
         if let Some(current) = current {
             self.obtain_secret(current).await?;
         }
         let node = self.clone();
-        self.inner
+        self.parts()
             .threads
             .run_in_pool(move || node.read_applied(after, bytes_max))
             .await?
@@ -67,7 +67,7 @@ impl RaftNode {
             }
             node.read_history(revision.0)
         };
-        self.inner.threads.run_in_pool(read).await?
+        self.parts().threads.run_in_pool(read).await?
     }
 
     fn read_applied(
@@ -84,7 +84,7 @@ impl RaftNode {
                 return Ok(None);
             }
             let first = after.0 + 1;
-            let log = &self.inner.log;
+            let log = &self.parts().log;
             let end = log.end_index_within(first, applied.index + 1, bytes_max);
             entries = self.read_log(first..end)?;
             if entries.first().is_none_or(|(at, _)| at.index != first) {
@@ -96,9 +96,9 @@ impl RaftNode {
         Ok(Some(AppliedEntries {
             entries,
             is_complete: last >= applied.index,
-            sum: self.inner.store.sum_at(last),
+            sum: self.parts().store.sum_at(last),
             history,
-            secrets: self.inner.secrets.all(),
+            secrets: self.parts().secrets.all(),
         }))
     }
 
@@ -126,7 +126,7 @@ impl RaftNode {
     }
 
     fn read_log(&self, indexes: Range<u64>) -> Result<Vec<(RaftLogPosition, LogPayload)>, Fault> {
-        let entries = self.inner.log.read(indexes.start, indexes.end);
+        let entries = self.parts().log.read(indexes.start, indexes.end);
         entries.or_fault("reading the log")
     }
 }

@@ -15,19 +15,18 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorid_directory::{PlantedBug, is_planted};
 use quorid_net::named_server::NamedServer;
 use quorid_state::DirectoryStore;
-use quorid_storage::{DIFFERING_STATE, Disk, Fault, StateRowHashSum, StateStore};
-use tokio::{
-    sync::watch,
-    time::{MissedTickBehavior, interval, timeout},
-};
+use quorid_storage::{DIFFERING_STATE, Fault, StateRowHashSum, StateStore};
+use tokio::time::timeout;
 use tonic::Status;
 use tracing::{debug, error};
 
 use crate::{
+    NodeParts,
     metrics::Pick as _,
     peer::{network::PeerClientFactory, peer_service::IntoGrpcStatus as _, wire::proto},
     start::start_refusal::StartRefusal,
-    types::{RaftEngine, current_members},
+    tasks::ticker,
+    types::{RaftEngine, current_members, voters},
 };
 
 /// Time-out for another server's answer when it is asked for the checksum of its state.
@@ -57,47 +56,30 @@ impl ChecksumStatus {
 
 /// Compares the state checksums of the servers at regular intervals. Returns when this server's
 /// state turns out to be wrong.
-pub(crate) async fn compare(
-    every: Duration,
-    raft: RaftEngine,
-    store: Arc<DirectoryStore>,
-    peers: PeerClientFactory,
-    compared: Arc<ChecksumStatus>,
-    (disk, fault): (Arc<dyn Disk>, watch::Sender<Option<Fault>>),
-) {
-    let mut timer = interval(every);
-    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+pub(crate) async fn compare(parts: Arc<NodeParts>) {
+    let checksums = &parts.checksums;
+    let mut timer = ticker(parts.config.compare_interval);
     loop {
         timer.tick().await;
-        let Some((index, own)) = store.last_sum() else {
+        let Some((index, own)) = parts.store.last_sum() else {
             continue;
         };
-        if !follows_current_log(&raft) {
+        if !follows_current_log(&parts.raft) {
             continue;
         }
-        let members = current_members(&raft);
-        let members = members.membership();
-        let this = peers.this();
-        let mut voters = 0;
-        let mut is_voter = false;
-        let mut asked = Vec::new();
-        for id in members.voter_ids() {
-            voters += 1;
-            is_voter |= id == this;
-            if id != this
-                && let Some(member) = members.get_node(&id)
-            {
-                asked.push(ask(&peers, id, &member.server, index));
-            }
-        }
+        let members = current_members(&parts.raft);
+        let voters = voters(members.membership());
+        let this = parts.peers.this();
+        let is_voter = voters.iter().any(|(id, _)| *id == this);
+        let others = voters.iter().filter(|(id, _)| *id != this);
+        let requests = others.map(|(id, server)| ask(&parts.peers, *id, server, index));
         let answers: Vec<(String, StateRowHashSum)> =
-            join_all(asked).await.into_iter().flatten().collect();
+            join_all(requests).await.into_iter().flatten().collect();
         let count = answers.len() as u64;
-        compared.count.fetch_add(count, Ordering::Relaxed);
-        let verdict = judge(own, is_voter, voters, &answers);
-        compared
-            .differs
-            .store(!matches!(verdict, Verdict::Same), Ordering::Relaxed);
+        checksums.count.fetch_add(count, Ordering::Relaxed);
+        let verdict = judge(own, is_voter, voters.len(), &answers);
+        let differs = verdict != Verdict::Same;
+        checksums.differs.store(differs, Ordering::Relaxed);
         match verdict {
             Verdict::Same => debug!(
                 event = "state_compared",
@@ -124,7 +106,7 @@ pub(crate) async fn compare(
                     "the state at revision {index} is not that of the majority ({})",
                     names.join(", ")
                 );
-                match StateStore::rename_differing_state(&*disk) {
+                match StateStore::rename_differing_state(&*parts.disk) {
                     Ok(true) => {
                         error!(
                             event = "state_differs",
@@ -134,8 +116,10 @@ pub(crate) async fn compare(
                              changes that exist only in that file, run: quorid salvage \
                              DATA_DIR/{DIFFERING_STATE}"
                         );
-                        let end = Fault::new("comparing the state with the other servers", why);
-                        fault.send_replace(Some(end));
+                        parts.fail(Fault::new(
+                            "comparing the state with the other servers",
+                            why,
+                        ));
                     }
                     // The file from an earlier mismatch still exists. Either replaying this
                     // server's log reproduces the wrong state, or no admin has examined that file
@@ -146,9 +130,9 @@ pub(crate) async fn compare(
                              mismatch"
                         );
                         error!(event = "state_differs", revision = index, "{what}");
-                        peers.roll().end(StartRefusal::Diverged { what });
+                        parts.local.roll.end(StartRefusal::Diverged { what });
                     }
-                    Err(failed) => drop(fault.send_replace(Some(failed))),
+                    Err(fault) => parts.fail(fault),
                 }
                 return;
             }
@@ -188,8 +172,8 @@ fn judge(
     voters: usize,
     answers: &[(String, StateRowHashSum)],
 ) -> Verdict {
-    let names = |of: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
-        let matching = answers.iter().filter(|(_, sum)| of(*sum));
+    let names = |matches: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
+        let matching = answers.iter().filter(|(_, sum)| matches(*sum));
         matching.map(|(name, _)| name.clone()).collect()
     };
     let differing = names(&|sum| sum != own);
@@ -220,11 +204,8 @@ async fn ask(
     index: u64,
 ) -> Option<(String, StateRowHashSum)> {
     let mut client = peers.vote_connection_client(id, server);
-    let answer = timeout(
-        ANSWER_TIMEOUT,
-        client.row_sum(proto::RowSumRequest { index }),
-    )
-    .await;
+    let request = proto::RowSumRequest { index };
+    let answer = timeout(ANSWER_TIMEOUT, client.row_sum(request)).await;
     let sum = answer.ok()?.ok()?.into_inner().sum;
     let sum = StateRowHashSum::from_bytes(&sum).ok()?;
     Some((server.name.clone(), sum))

@@ -10,14 +10,15 @@ use quorid_net::named_server::NamedServer;
 use quorid_storage::Disk;
 use tokio::{
     sync::watch,
-    time::{Instant, MissedTickBehavior, interval, timeout},
+    time::{Instant, timeout},
 };
 use tracing::{info, warn};
 
 use crate::{
-    ClusterNodeConfig,
+    ClusterNodeConfig, NodeParts,
     peer::{network::PeerClientFactory, wire::proto},
-    types::{RaftEngine, current_members},
+    tasks::ticker,
+    types::{current_members, voters},
 };
 
 /// Interval at which a server checks its free disk space and asks the other servers for theirs.
@@ -98,14 +99,14 @@ impl fmt::Display for VotersShortOfDiskSpace {
 /// Checks this server's free disk space, and keeps the result of the last check.
 pub(crate) struct FreeDiskSpaceMonitor {
     disk: Arc<dyn Disk>,
-    found: Mutex<FreeDiskSpaceStatus>,
+    status: Mutex<FreeDiskSpaceStatus>,
 }
 
 impl FreeDiskSpaceMonitor {
     pub(crate) fn new(disk: Arc<dyn Disk>, config: &ClusterNodeConfig) -> Self {
         let own = Self {
             disk,
-            found: Mutex::new(FreeDiskSpaceStatus {
+            status: Mutex::new(FreeDiskSpaceStatus {
                 data_dir: config.data_dir.display().to_string(),
                 free_bytes: 0,
                 reserve_bytes: config.disk_reserve_bytes,
@@ -117,23 +118,18 @@ impl FreeDiskSpaceMonitor {
     }
 
     /// The free disk space of this server at the last check.
-    pub(crate) fn found(&self) -> FreeDiskSpaceStatus {
-        self.found.lock().clone()
+    pub(crate) fn status(&self) -> FreeDiskSpaceStatus {
+        self.status.lock().clone()
     }
 
     /// The response to another server that asks for this server's free disk space.
     pub(crate) fn answer(&self) -> proto::RoomResponse {
-        let FreeDiskSpaceStatus {
-            data_dir,
-            free_bytes,
-            reserve_bytes,
-            is_low,
-        } = self.found();
+        let status = self.status();
         proto::RoomResponse {
-            data_dir,
-            free_bytes,
-            reserve_bytes,
-            is_low,
+            data_dir: status.data_dir,
+            free_bytes: status.free_bytes,
+            reserve_bytes: status.reserve_bytes,
+            is_low: status.is_low,
         }
     }
 
@@ -143,20 +139,20 @@ impl FreeDiskSpaceMonitor {
         let Ok(free_bytes) = self.disk.free_bytes() else {
             return;
         };
-        let mut found = self.found.lock();
-        let was_low = found.is_low;
-        found.free_bytes = free_bytes;
-        found.is_low = free_bytes < required_bytes(was_low, found.reserve_bytes);
-        match (was_low, found.is_low) {
+        let mut status = self.status.lock();
+        let was_low = status.is_low;
+        status.free_bytes = free_bytes;
+        status.is_low = free_bytes < required_bytes(was_low, status.reserve_bytes);
+        match (was_low, status.is_low) {
             (false, true) => warn!(
                 event = "disk_low",
                 free_bytes,
-                "low disk space: this server has {found}; enlarge the disk or free up space, \
+                "low disk space: this server has {status}; enlarge the disk or free up space, \
                  because a server stops when its disk is full"
             ),
             (true, false) => info!(
                 event = "disk_has_room",
-                free_bytes, "disk space is sufficient again: {found}"
+                free_bytes, "disk space is sufficient again: {status}"
             ),
             (true, true) | (false, false) => {}
         }
@@ -187,11 +183,11 @@ fn judge(voters: Vec<(String, VoterDiskSpaceStatus)>) -> Option<VotersShortOfDis
     let majority = voters.len() / 2 + 1;
     let with_room = voters
         .iter()
-        .filter(|(_, known)| matches!(known, VoterDiskSpaceStatus::Room))
+        .filter(|(_, space)| matches!(space, VoterDiskSpaceStatus::Room))
         .count();
     let (mut low, mut silent) = (Vec::new(), Vec::new());
-    for (name, known) in voters {
-        match known {
+    for (name, space) in voters {
+        match space {
             VoterDiskSpaceStatus::Room => {}
             VoterDiskSpaceStatus::Low(room) => low.push((name, room)),
             VoterDiskSpaceStatus::Silent => silent.push(name),
@@ -203,57 +199,48 @@ fn judge(voters: Vec<(String, VoterDiskSpaceStatus)>) -> Option<VotersShortOfDis
 /// Checks this server's free disk space and asks the other voters for theirs, at regular intervals.
 /// Every server does this, so that each can report a shortage and a new leader knows of it at once.
 pub(crate) async fn watch_room(
-    raft: RaftEngine,
-    peers: PeerClientFactory,
-    own: Arc<FreeDiskSpaceMonitor>,
+    parts: Arc<NodeParts>,
     shortage: watch::Sender<Option<Arc<VotersShortOfDiskSpace>>>,
 ) {
-    let mut timer = interval(CHECK_INTERVAL);
-    timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let peers = &parts.peers;
+    let mut timer = ticker(CHECK_INTERVAL);
     // For each other voter by server id, the time and the result of its last answer about free disk
     // space.
-    let mut heard: BTreeMap<u64, (Instant, VoterDiskSpaceStatus)> = BTreeMap::new();
+    let mut last_answers: BTreeMap<u64, (Instant, VoterDiskSpaceStatus)> = BTreeMap::new();
     loop {
         timer.tick().await;
-        let monitor = Arc::clone(&own);
-        if peers
-            .threads()
-            .run_in_pool(move || monitor.refresh())
-            .await
-            .is_err()
-        {
+        let monitor = Arc::clone(&parts.local.disk_space);
+        let refresh = move || monitor.refresh();
+        if parts.threads.run_in_pool(refresh).await.is_err() {
             return;
         }
-        let members = current_members(&raft);
-        let members = members.membership();
-        let voters: Vec<(u64, &NamedServer)> = members
-            .voter_ids()
-            .filter_map(|id| Some((id, &members.get_node(&id)?.server)))
-            .collect();
+        let members = current_members(&parts.raft);
+        let voters = voters(members.membership());
         let others = voters.iter().filter(|(id, _)| *id != peers.this());
-        let asked = others.map(|(id, server)| async { (*id, ask(&peers, *id, server).await) });
-        let answers = join_all(asked).await;
+        let requests = others.map(|(id, server)| async { (*id, ask(peers, *id, server).await) });
+        let answers = join_all(requests).await;
         let now = Instant::now();
-        heard.retain(|id, _| voters.iter().any(|(voter, _)| voter == id));
+        last_answers.retain(|id, _| voters.iter().any(|(voter, _)| voter == id));
         for (id, answer) in answers {
-            match answer {
-                Some(known) => drop(heard.insert(id, (now, known))),
-                // A voter that never answered counts as having free disk space until it was silent
-                // for too long.
-                None => drop(heard.entry(id).or_insert((now, VoterDiskSpaceStatus::Room))),
+            // A voter that never answered counts as having free disk space until it was silent for
+            // too long.
+            let first = (now, VoterDiskSpaceStatus::Room);
+            let last = last_answers.entry(id).or_insert(first);
+            if let Some(space) = answer {
+                *last = (now, space);
             }
         }
-        let known = voters.iter().map(|(id, server)| {
-            let known = match heard.get(id) {
+        let statuses = voters.iter().map(|(id, server)| {
+            let space = match last_answers.get(id) {
                 Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDiskSpaceStatus::Silent,
-                Some((_, known)) => known.clone(),
-                None => classify(own.found()),
+                Some((_, space)) => space.clone(),
+                None => classify(parts.local.disk_space.status()),
             };
-            (server.name.clone(), known)
+            (server.name.clone(), space)
         });
-        let found = judge(known.collect()).map(Arc::new);
-        let before = shortage.send_replace(found.clone());
-        match (before, found) {
+        let current = judge(statuses.collect()).map(Arc::new);
+        let before = shortage.send_replace(current.clone());
+        match (before, current) {
             (None, Some(shortage)) => warn!(
                 event = "creates_refused",
                 "the cluster is rejecting new accounts, groups and members until a majority of the \
@@ -285,23 +272,13 @@ async fn ask(
 ) -> Option<VoterDiskSpaceStatus> {
     let mut client = peers.vote_connection_client(id, server);
     let answer = timeout(ANSWER_TIMEOUT, client.room(proto::RoomRequest {})).await;
-    match answer.ok()? {
-        Ok(answer) => {
-            let proto::RoomResponse {
-                data_dir,
-                free_bytes,
-                reserve_bytes,
-                is_low,
-            } = answer.into_inner();
-            Some(classify(FreeDiskSpaceStatus {
-                data_dir,
-                free_bytes,
-                reserve_bytes,
-                is_low,
-            }))
-        }
-        Err(_) => None,
-    }
+    let answer = answer.ok()?.ok()?.into_inner();
+    Some(classify(FreeDiskSpaceStatus {
+        data_dir: answer.data_dir,
+        free_bytes: answer.free_bytes,
+        reserve_bytes: answer.reserve_bytes,
+        is_low: answer.is_low,
+    }))
 }
 
 #[cfg(test)]
@@ -342,7 +319,7 @@ mod tests {
         ];
         for (voters, refused) in cases {
             let shown = format!("{voters:?}");
-            let voters = voters.into_iter().map(|known| ("s".to_owned(), known));
+            let voters = voters.into_iter().map(|space| ("s".to_owned(), space));
             assert_eq!(judge(voters.collect()).is_some(), refused, "{shown}");
         }
     }
@@ -374,7 +351,7 @@ mod tests {
             ("n2", VoterDiskSpaceStatus::Silent),
             ("n3", VoterDiskSpaceStatus::Room),
         ];
-        let voters = voters.map(|(name, known)| (name.to_owned(), known));
+        let voters = voters.map(|(name, space)| (name.to_owned(), space));
         let shortage = judge(voters.into()).expect("no majority has room");
         assert_eq!(
             shortage.to_string(),

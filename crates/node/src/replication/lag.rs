@@ -68,7 +68,7 @@ struct State {
 
 impl LagTracker {
     pub(crate) fn new(timing: Timing) -> Self {
-        let lease = Duration::from_millis(timing.election_max_ms);
+        let lease = timing.lease();
         Self {
             silence_max: lease + lease.max(Duration::from_secs(1)),
             state: Mutex::default(),

@@ -5,40 +5,33 @@
 //! lacks these entries gets a snapshot.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use openraft::errors::Fatal;
-use quorid_runtime::seams::Executor;
-use quorid_storage::{DurableRaftLog, LogDamage};
+use quorid_storage::LogDamage;
 use tokio::time::sleep;
 use tracing::{error, info};
 
-use crate::types::{RaftEngine, TypeConfig};
+use crate::{
+    NodeParts,
+    types::{RaftEngine, TypeConfig},
+};
 
-/// Reads one file of the log after each pause of `every`, and counts the damaged ones in
-/// `damaged_files`.
-pub(crate) async fn run(
-    every: Duration,
-    raft: RaftEngine,
-    log: Arc<dyn DurableRaftLog>,
-    threads: Arc<dyn Executor>,
-    damaged_files: Arc<AtomicU64>,
-) {
-    let mut reported = None;
+/// Reads one file of the log after each `compare_interval`, and counts the damaged ones.
+pub(crate) async fn run(parts: Arc<NodeParts>) {
+    let every = parts.config.compare_interval;
+    let mut reported_file = None;
     loop {
         sleep(every).await;
-        let scrubbed = Arc::clone(&log);
+        let log = Arc::clone(&parts.log);
         // A log that cannot be written stops the engine, which reports that.
-        let Ok(Ok(found)) = threads.run_in_pool(move || scrubbed.scrub()).await else {
+        let Ok(Ok(damage)) = parts.threads.run_in_pool(move || log.scrub()).await else {
             return;
         };
-        let Some(LogDamage { file, error, last }) = found else {
-            if reported.take().is_some() {
+        let Some(LogDamage { file, error, last }) = damage else {
+            if reported_file.take().is_some() {
                 info!(
                     event = "log_mended",
                     "repaired the damaged log; no data was lost"
@@ -46,9 +39,9 @@ pub(crate) async fn run(
             }
             continue;
         };
-        if reported.as_ref() != Some(&file) {
-            damaged_files.fetch_add(1, Ordering::Relaxed);
-            let file = reported.insert(file).display();
+        if reported_file.as_ref() != Some(&file) {
+            parts.damaged_log_files.fetch_add(1, Ordering::Relaxed);
+            let file = reported_file.insert(file).display();
             error!(
                 event = "log_damaged",
                 %file,
@@ -59,9 +52,9 @@ pub(crate) async fn run(
         }
         // If the file's last entry was truncated, the file is only removed by purging an entry from
         // a later term.
-        let unpurged = log.state().purged.map_or(0, |at| at.index + 1);
+        let unpurged = parts.log.state().purged.map_or(0, |at| at.index + 1);
         let index = last.map_or(0, |at| at.index).max(unpurged);
-        if purge(&raft, index, every).await.is_err() {
+        if purge(&parts.raft, index, every).await.is_err() {
             return;
         }
     }

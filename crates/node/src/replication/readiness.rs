@@ -29,7 +29,7 @@ pub enum NotReady {
 impl RaftNode {
     /// Succeeds if this server can serve requests promptly. Reads nothing from disk.
     pub fn check_ready(&self) -> Result<(), NotReady> {
-        let tracker = self.inner.contact.tracker();
+        let tracker = self.parts().local.contact.tracker();
         let state = self.state();
         let leads = state.leads();
         // A leader stays ready under any load, so an import cannot empty a load balancer.
@@ -40,7 +40,7 @@ impl RaftNode {
             Err(NotReady::Stalled)
         } else if !keeps_up {
             Err(NotReady::Behind)
-        } else if self.inner.secrets.is_fetching() {
+        } else if self.parts().secrets.is_fetching() {
             Err(NotReady::FetchingSecret)
         } else {
             Ok(())
@@ -64,9 +64,9 @@ impl RaftNode {
     #[must_use]
     pub fn write_delay(&self) -> Duration {
         if self.state().leads() {
-            self.inner.peers.followers().write_delay()
+            self.parts().peers.followers().write_delay()
         } else {
-            self.inner.contact.write_delay()
+            self.parts().local.contact.write_delay()
         }
     }
 }

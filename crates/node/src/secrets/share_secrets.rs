@@ -1,7 +1,7 @@
 //! Distribution of the cluster secrets. The server that creates a secret sends it to all members,
 //! and a server that lacks the current one asks the others for it.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use quorid_oidc::ClusterSecret;
@@ -10,12 +10,11 @@ use tokio::time::timeout;
 use tonic::Status;
 use tracing::{info, warn};
 
-use super::secret_store::ClusterSecretStore;
 use crate::{
-    RaftNode, ServerUnavailable,
-    peer::{network::PeerClientFactory, peer_service::IntoGrpcStatus as _, wire::proto},
+    NodeParts, RaftNode, ServerUnavailable,
+    peer::{peer_service::IntoGrpcStatus as _, wire::proto},
     secrets::ADVICE,
-    types::{RaftEngine, RaftMembership, current_members},
+    types::{current_members, is_majority},
 };
 
 /// Time-out for another server's answer with a cluster secret. The server is asked again in the
@@ -33,7 +32,7 @@ impl RaftNode {
     /// disk.
     #[must_use]
     pub fn secret(&self, fingerprint: [u8; 16]) -> Option<Arc<ClusterSecret>> {
-        self.inner.secrets.get(fingerprint)
+        self.parts().secrets.get(fingerprint)
     }
 
     /// Like [`secret`](Self::secret), but also searches damaged files and asks the other members.
@@ -41,13 +40,7 @@ impl RaftNode {
         &self,
         fingerprint: [u8; 16],
     ) -> Result<Option<Arc<ClusterSecret>>, Fault> {
-        obtain(
-            self.raft(),
-            &self.inner.peers,
-            &self.inner.secrets,
-            fingerprint,
-        )
-        .await
+        obtain(self.parts(), fingerprint).await
     }
 
     /// Stores a new cluster secret on the disks of this server and of a majority of the voters. The
@@ -55,10 +48,11 @@ impl RaftNode {
     /// in the directory's state.
     pub async fn share_secret(&self, secret: ClusterSecret) -> Result<(), ServerUnavailable> {
         let bytes = secret.expose().to_vec();
-        self.inner.secrets.add(secret).await?;
+        self.parts().secrets.add(secret).await?;
         let members = current_members(self.raft());
         let members = members.membership();
-        let (peers, send_timeout) = (&self.inner.peers, self.config().write_timeout);
+        let peers = &self.parts().peers;
+        let send_timeout = self.config().write_timeout;
         let others = members.nodes().filter(|(id, _)| **id != peers.this());
         let mut answers: FuturesUnordered<_> = others
             .map(|(id, member)| {
@@ -74,20 +68,13 @@ impl RaftNode {
                 async { matches!(sent.await, Ok(Ok(Ok(_)))).then_some(*id) }
             })
             .collect();
-        let mut holders = BTreeSet::from([peers.this()]);
+        let mut holders = vec![peers.this()];
         while !is_majority(members, &holders) {
             let answer = answers.next().await;
             holders.extend(answer.ok_or(ServerUnavailable::NoQuorum)?);
         }
         Ok(())
     }
-}
-
-/// Returns true if these servers are a majority of the voters. During a change of the voters, they
-/// must be a majority of both the old and the new ones.
-fn is_majority(members: &RaftMembership, servers: &BTreeSet<u64>) -> bool {
-    let mut configurations = members.get_joint_config().iter();
-    configurations.all(|voters| voters.intersection(servers).count() > voters.len() / 2)
 }
 
 /// Answers another member that sends a cluster secret.
@@ -97,7 +84,7 @@ pub(crate) async fn store(
 ) -> Result<proto::StoreSecretResponse, Status> {
     let secret = secret_from(&request.secret)
         .ok_or_else(|| Status::invalid_argument("a cluster secret must be 32 bytes"))?;
-    node.inner.secrets.add(secret).await.or_internal()?;
+    node.parts().secrets.add(secret).await.or_internal()?;
     Ok(proto::StoreSecretResponse {})
 }
 
@@ -120,32 +107,29 @@ fn secret_from(bytes: &[u8]) -> Option<ClusterSecret> {
 }
 
 /// Obtains the current cluster secret whenever this server lacks it.
-pub(crate) async fn fetch_current(
-    raft: RaftEngine,
-    peers: PeerClientFactory,
-    secrets: Arc<ClusterSecretStore>,
-) {
+pub(crate) async fn fetch_current(parts: Arc<NodeParts>) {
+    let secrets = &parts.secrets;
     let mut current = secrets.current();
     let mut rounds = 0;
     loop {
-        let named = *current.borrow_and_update();
-        let Some(missing) = named.filter(|named| secrets.get(*named).is_none()) else {
+        let fingerprint = *current.borrow_and_update();
+        let Some(missing) = fingerprint.filter(|fingerprint| secrets.get(*fingerprint).is_none())
+        else {
             rounds = 0;
             if current.changed().await.is_err() {
                 return;
             }
             continue;
         };
-        match obtain(&raft, &peers, &secrets, missing).await {
+        match obtain(&parts, missing).await {
             Ok(Some(_)) => continue,
             Ok(None) => {}
             // Storing the secret fails only with a disk error, which stops the server.
             Err(_) => return,
         }
         rounds += 1;
-        let is_alone = current_members(&raft)
-            .nodes()
-            .all(|(id, _)| *id == peers.this());
+        let members = current_members(&parts.raft);
+        let is_alone = members.nodes().all(|(id, _)| *id == parts.peers.this());
         if is_alone || rounds == WARNING_ROUND {
             secrets.mark_lost(missing);
         }
@@ -167,14 +151,13 @@ pub(crate) async fn fetch_current(
 /// Returns a cluster secret from memory, or else stores it from a damaged file or from another
 /// member.
 async fn obtain(
-    raft: &RaftEngine,
-    peers: &PeerClientFactory,
-    secrets: &Arc<ClusterSecretStore>,
+    parts: &NodeParts,
     fingerprint: [u8; 16],
 ) -> Result<Option<Arc<ClusterSecret>>, Fault> {
+    let secrets = &parts.secrets;
     secrets.salvage(fingerprint).await?;
     if secrets.get(fingerprint).is_none()
-        && let Some((from, secret)) = ask_others(raft, peers, fingerprint).await
+        && let Some((from, secret)) = ask_others(parts, fingerprint).await
     {
         secrets.add(secret).await?;
         info!(
@@ -187,12 +170,9 @@ async fn obtain(
 
 /// Asks the other members for a cluster secret, one after the other. Returns it with the name of
 /// the server that had it.
-async fn ask_others(
-    raft: &RaftEngine,
-    peers: &PeerClientFactory,
-    fingerprint: [u8; 16],
-) -> Option<(String, ClusterSecret)> {
-    let members = current_members(raft);
+async fn ask_others(parts: &NodeParts, fingerprint: [u8; 16]) -> Option<(String, ClusterSecret)> {
+    let peers = &parts.peers;
+    let members = current_members(&parts.raft);
     let members = members.membership().nodes();
     for (id, member) in members.filter(|(id, _)| **id != peers.this()) {
         let mut client = peers.vote_connection_client(*id, &member.server);

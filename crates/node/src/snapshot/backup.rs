@@ -74,14 +74,14 @@ impl RaftNode {
     ) -> Result<StateBackupReader, BackupError> {
         let node = self.clone();
         let open = move || -> Result<_, Fault> {
-            let reader = node.inner.store.snapshot()?;
+            let reader = node.parts().store.snapshot()?;
             Ok((
                 node.describe_backup(&reader, time)?,
                 DirectoryStore::current_secret_of(&reader)?,
                 reader,
             ))
         };
-        let (about, current, reader) = self.inner.threads.run_in_pool(open).await??;
+        let (about, current, reader) = self.parts().threads.run_in_pool(open).await??;
         // The current secret is enough: the state has the earlier ones, encrypted with it.
         let secret = match current {
             Some(current) if with_secret => Some(
@@ -95,7 +95,7 @@ impl RaftNode {
             about,
             secret,
             reader: Some(reader),
-            threads: Arc::clone(&self.inner.threads),
+            threads: Arc::clone(&self.parts().threads),
             progress: Arc::default(),
         })
     }

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use tracing::info;
 
 use super::start_refusal::StartRefusal;
+use crate::tasks::first_value;
 
 /// A cluster that an initial server without data has found to exist already.
 #[derive(Debug, Clone)]
@@ -84,16 +85,7 @@ impl OwnServerIdentityStore {
 
     /// Waits until this server belongs to a cluster, and returns the server's identity.
     pub(crate) async fn enlisted(&self) -> ServerIdentity {
-        let mut known = self.known.subscribe();
-        loop {
-            if let Some(identity) = known.borrow_and_update().clone() {
-                return identity;
-            }
-            // The channel cannot be closed, because its sender is `self`.
-            if known.changed().await.is_err() {
-                std::future::pending::<()>().await;
-            }
-        }
+        first_value(self.known.subscribe()).await
     }
 
     /// Makes this server a permanent member of a cluster.
@@ -138,16 +130,14 @@ impl OwnServerIdentityStore {
 
     /// Stores a start of this server with its random number, and returns the number of starts.
     pub(crate) fn begin(&self, mark: u64) -> Result<u64, Fault> {
+        let mut starts = 0;
         self.change(|identity| {
             identity.starts += 1;
+            starts = identity.starts;
             identity.marks.rotate_right(1);
             identity.marks[0] = mark;
         })?;
-        Ok(self
-            .known
-            .borrow()
-            .as_ref()
-            .map_or(0, |identity| identity.starts))
+        Ok(starts)
     }
 
     /// Stores the members of the cluster in the identity file, with the log index of the last

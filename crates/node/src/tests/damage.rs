@@ -132,8 +132,8 @@ async fn a_server_that_fetches_a_state_of_a_later_term_stores_a_vote_of_that_ter
     let started = timeout(DEADLINE, start).await.expect("in time");
     let node = started.expect("no panic").expect("started");
 
-    let fetched = node.inner.store.durable().applied.expect("a state");
-    let vote = node.inner.log.state().vote.expect("a vote");
+    let fetched = node.parts().store.durable().applied.expect("a state");
+    let vote = node.parts().log.state().vote.expect("a vote");
     assert!(fetched.term > earlier_term);
     assert!(vote.term >= fetched.term, "{vote:?}, {fetched:?}");
 }
@@ -163,7 +163,7 @@ async fn a_server_whose_state_differs_from_the_majority_stops_and_fetches_it() {
     let outcome = cluster.propose(command.clone()).await;
     cluster.all_at(outcome.revision).await;
     let node = cluster.running[&follower].node.clone();
-    let store = &node.inner.store;
+    let store = &node.parts().store;
     store
         .write(|state| state.plant_outcome(&encode_command(&command)))
         .expect("a row more than the others have");

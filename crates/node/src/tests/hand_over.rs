@@ -76,7 +76,7 @@ async fn a_transfer_to_a_stopped_server_causes_no_election() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_leader_that_applies_nothing_hands_over() {
     let (cluster, (_, leader), _) = cluster().await;
-    let hanging = leader.inner.store.lock_writer().await;
+    let hanging = leader.parts().store.lock_writer().await;
     leader
         .propose(create(10))
         .await
@@ -96,7 +96,7 @@ async fn a_leader_that_applies_nothing_hands_over() {
 async fn a_leader_whose_thread_for_clients_hangs_hands_over() {
     let (cluster, (_, leader), _) = cluster().await;
     let (hanging, ended) = mpsc::channel::<()>();
-    let thread = leader.inner.threads.connection_runtime();
+    let thread = leader.parts().threads.connection_runtime();
     thread.spawn(async move { ended.recv() });
 
     wait_for_hand_over(&leader).await;

@@ -358,7 +358,7 @@ impl TestCluster {
             };
             let starting = StartingClusterNode::new(config, outside, peer_tls).expect("a start");
             let gate = starting.peer_service();
-            let roll = Arc::downgrade(gate.roll());
+            let roll = Arc::downgrade(&gate.local.roll);
             rolls.lock().insert(name, roll);
             let port = ListeningPortConfig {
                 challenges: None,

@@ -47,7 +47,7 @@ async fn a_restarted_server_is_not_ready_until_it_hears_from_a_leader() {
 async fn one_slow_follower_is_not_ready_delays_nobody_and_gets_no_handover() {
     let (cluster, numbers) = cluster().await;
     let [leader, current, slow] = numbers.map(|number| cluster.running[&number].node.clone());
-    let hanging = slow.inner.store.lock_writer().await;
+    let hanging = slow.parts().store.lock_writer().await;
 
     applies(&current, cluster.write(0..10).await).await;
 
@@ -66,8 +66,8 @@ async fn every_server_delays_bulk_writes_until_one_follower_is_current() {
     let (cluster, numbers) = cluster().await;
     let nodes = numbers.map(|number| cluster.running[&number].node.clone());
     let delays = || nodes.iter().map(RaftNode::write_delay);
-    let hanging = nodes[1].inner.store.lock_writer().await;
-    let _hanging_too = nodes[2].inner.store.lock_writer().await;
+    let hanging = nodes[1].parts().store.lock_writer().await;
+    let _hanging_too = nodes[2].parts().store.lock_writer().await;
 
     cluster.write(0..1).await;
 
@@ -84,7 +84,7 @@ async fn every_server_delays_bulk_writes_until_one_follower_is_current() {
 async fn a_server_that_is_elected_for_its_log_passes_leadership_to_a_current_one() {
     let (mut cluster, numbers) = cluster().await;
     let [leader, current, slow] = numbers.map(|number| cluster.running[&number].node.clone());
-    let _hanging = slow.inner.store.lock_writer().await;
+    let _hanging = slow.parts().store.lock_writer().await;
     applies(&current, cluster.write(0..10).await).await;
     let [first, second, _] = numbers.map(|number| cluster.servers[number].clone());
     cluster.networks[&first.name].set_refusing(&second.peer_address, true);
@@ -105,7 +105,7 @@ async fn a_server_that_is_elected_for_its_log_passes_leadership_to_a_current_one
 async fn leadership_does_not_make_a_slow_server_ready() {
     let (cluster, numbers) = cluster().await;
     let [leader, _, slow] = numbers.map(|number| cluster.running[&number].node.clone());
-    let _hanging = slow.inner.store.lock_writer().await;
+    let _hanging = slow.parts().store.lock_writer().await;
     cluster.write(0..1).await;
     becomes(&slow, Err(NotReady::Behind)).await;
 

@@ -63,7 +63,7 @@ async fn a_follower_catches_up_with_more_bytes_than_fit_into_one_message() {
     let node = &cluster.running[&absent].node;
     let has_all = || (Some(node.applied()) >= last).then_some(());
     wait("the follower's last entry", has_all).await;
-    assert_eq!(node.inner.store.durable().received, None, "by the log");
+    assert_eq!(node.parts().store.durable().received, None, "by the log");
 }
 
 #[tokio::test(flavor = "multi_thread")]

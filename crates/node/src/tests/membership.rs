@@ -91,7 +91,10 @@ async fn a_new_server_gets_a_snapshot_only_if_the_log_is_long() {
         eventually(|| leader.add_server(second.clone(), false)).await;
         let node = started(start).await;
         applies(&node, revision).await;
-        assert_eq!(node.inner.store.durable().received.is_some(), gets_snapshot);
+        assert_eq!(
+            node.parts().store.durable().received.is_some(),
+            gets_snapshot
+        );
     }
 }
 
@@ -230,7 +233,7 @@ async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
 /// Makes only the first of the two steps that change the voters, as a cancelled request does. The
 /// leader does not make the second step until the returned guard is dropped.
 async fn interrupt_change(leader: &RaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
-    let locked = leader.inner.changing.clone().lock_owned().await;
+    let locked = leader.parts().changing.clone().lock_owned().await;
     let members = current_members(leader.raft());
     let nodes = members.nodes().map(|(id, node)| (*id, node.clone()));
     let old_and_new = vec![members.voter_ids().collect(), voters];

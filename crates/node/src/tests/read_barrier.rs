@@ -108,7 +108,7 @@ async fn a_change_that_was_visible_on_a_follower_is_visible_on_the_leader() {
     cluster.all_at(before).await;
     // The test holds this lock, which keeps the leader from applying committed entries, as a
     // checkpoint does.
-    let turn = leader.inner.store.lock_writer().await;
+    let turn = leader.parts().store.lock_writer().await;
     let writer = leader.clone();
     let write = tokio::spawn(async move { writer.propose(create(1)).await });
     follower.wait_beyond(before).await.expect("it follows");

@@ -29,7 +29,7 @@ async fn with_holder() -> (TestCluster, usize, RaftNode) {
 async fn a_holder_that_cannot_apply_holds_up_its_readers_but_no_change() {
     let (cluster, _, holder) = with_holder().await;
     let read = || holder.read_barrier_anywhere(IfNotLeader::Forward, Freshness::Leased);
-    let turn = holder.inner.store.lock_writer().await;
+    let turn = holder.parts().store.lock_writer().await;
 
     let revision = cluster.write(0..1).await;
 
@@ -80,7 +80,7 @@ async fn a_holder_that_shuts_down_returns_its_lease() {
     let (_, leader) = cluster.leader().await;
     let is_awaited = || {
         leader
-            .inner
+            .parts()
             .leases
             .awaits(holder.state().this, Revision(u64::MAX))
     };
@@ -91,7 +91,7 @@ async fn a_holder_that_shuts_down_returns_its_lease() {
 
     assert_eq!(holder.lease_floor(), None);
     // On a stalled machine, the message may time out. The lease then expires instead.
-    assert!(!is_awaited() || began.elapsed() >= holder.inner.leases.length() / 2);
+    assert!(!is_awaited() || began.elapsed() >= holder.parts().leases.length() / 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

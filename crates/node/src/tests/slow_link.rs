@@ -29,7 +29,7 @@ async fn catches_up(keep: u64, write: impl AsyncFnOnce(&TestCluster) -> u64) -> 
         matched[&follower.state().this].filter(|id| id.index >= last)
     })
     .await;
-    follower.inner.store.durable().received.is_some()
+    follower.parts().store.durable().received.is_some()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -66,7 +66,7 @@ async fn the_retry_of_a_timed_out_write_gets_more_time() {
     cluster.write_timeout = Duration::from_millis(200);
     cluster.start(&[0]).await;
     let (_, leader) = cluster.leader().await;
-    let _hanging = leader.inner.store.lock_writer().await;
+    let _hanging = leader.parts().store.lock_writer().await;
     let command = create(0);
 
     for factor in [1, 2, 4] {

@@ -1,6 +1,6 @@
 use std::{collections::VecDeque, future::pending};
 
-use quorid_runtime::seams::{BoxFuture, ConnectionListener};
+use quorid_runtime::seams::{BoxFuture, BoxedIo, ConnectionListener};
 
 use super::*;
 

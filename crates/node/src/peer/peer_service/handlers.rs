@@ -62,20 +62,20 @@ impl Peer for PeerService {
                 "the name in the request does not match the name in the certificate",
             ));
         }
-        if hello.to != self.inner.name {
+        if hello.to != self.local.name {
             return Err(Status::failed_precondition(format!(
                 "this is server {}, not {}",
-                self.inner.name, hello.to
+                self.local.name, hello.to
             )));
         }
         self.note_caller(&metadata);
         // A greeting message is answered even if its sender is no member, so the result of `admit`
         // is ignored. The call only records a member's progress, or logs why the sender is refused.
         if let (Ok(who), Some(PeerCertificateName(name))) = (introduction(&metadata), &peer) {
-            drop(self.inner.roll.admit(&who, name));
+            drop(self.local.roll.admit(&who, name));
         }
-        let identity = self.inner.identity.known().clone();
-        let (leader_id, asker_id) = self.inner.running.get().map_or((0, 0), |running| {
+        let identity = self.local.identity.known().clone();
+        let (leader_id, asker_id) = self.local.running.get().map_or((0, 0), |running| {
             let metrics = running.raft.server_metrics().pick(Clone::clone);
             let members = metrics.membership_config.membership();
             let asker = members
@@ -90,20 +90,20 @@ impl Peer for PeerService {
         let (cluster_id, server_id) =
             identity.map_or((String::new(), 0), |id| (id.cluster_id, id.server_id));
         Ok(Response::new(proto::HelloResponse {
-            name: self.inner.name.clone(),
+            name: self.local.name.clone(),
             cluster_id,
             server_id,
             format_version: ROW_FORMATS.newest,
             initial_servers: self.initial_servers().to_vec(),
-            found_formed: self.inner.identity.has_found_formed(),
+            found_formed: self.local.identity.has_found_formed(),
             formed,
             asker_id,
             leader_id,
-            level: self.inner.supports.0,
-            holds_level: self.inner.level_hold.is_active(),
-            own: Some(self.inner.own.clone()),
-            mark: self.inner.roll.mark(),
-            roll: self.inner.roll.message(),
+            level: self.local.supports.0,
+            holds_level: self.local.level_hold.is_active(),
+            own: Some(self.local.own.clone()),
+            mark: self.local.roll.mark(),
+            roll: self.local.roll.message(),
         }))
     }
 
@@ -119,21 +119,21 @@ impl Peer for PeerService {
         {
             return Err(Status::failed_precondition(format!(
                 "{} is waiting for {} to form a cluster; try: start it with --join instead",
-                self.inner.name, first.name
+                self.local.name, first.name
             )));
         }
-        if enlistment.name != self.inner.name {
+        if enlistment.name != self.local.name {
             return Err(Status::failed_precondition(format!(
                 "this is server {}, not {}",
-                self.inner.name, enlistment.name
+                self.local.name, enlistment.name
             )));
         }
-        self.inner
+        self.local
             .identity
             .enlist(&enlistment.cluster_id, enlistment.server_id)
             .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(Response::new(proto::EnlistResponse {
-            level: self.inner.supports.0,
+            level: self.local.supports.0,
         }))
     }
 
@@ -148,8 +148,8 @@ impl Peer for PeerService {
         let raft = running.raft.clone();
         // The stream of append requests ends at a connection error or an invalid message. The
         // leader then opens a new stream and continues after the last response.
-        let (leader, engine) = (Arc::clone(&self.inner.leader), raft.clone());
-        let (supports, divergence) = (self.inner.supports, running.divergence.clone());
+        let (leader, engine) = (Arc::clone(&self.local.contact), raft.clone());
+        let (supports, divergence) = (self.local.supports, running.divergence.clone());
         let requests = request.into_inner().scan((), move |(), message| {
             let request = message
                 .ok()
@@ -177,7 +177,7 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::HeartbeatsStream>, Status> {
         let (running, from) = self.engine(&request)?;
         let raft = running.raft.clone();
-        let (leader, divergence) = (Arc::clone(&self.inner.leader), running.divergence.clone());
+        let (leader, divergence) = (Arc::clone(&self.local.contact), running.divergence.clone());
         let answers = request.into_inner().then(move |message| {
             let checked = message.and_then(|message| {
                 let request = wire::heartbeat_from(&message)?;
@@ -209,7 +209,7 @@ impl Peer for PeerService {
         request: Request<Streaming<proto::BarrierRequest>>,
     ) -> Result<Response<Self::BarriersStream>, Status> {
         self.engine(&request)?;
-        let given = Arc::clone(&self.inner.given);
+        let given = Arc::clone(&self.local.given);
         let answers = request.into_inner().map(move |question| {
             let question = question?;
             let vote = wire::vote_from(question.vote)?;
@@ -230,8 +230,8 @@ impl Peer for PeerService {
         check_vote(raft, from, &request.vote)?;
         let candidate_log = request.last_log_id;
         let mut response = raft.pre_vote(request).await.or_unavailable()?;
-        let is_later = from > self.inner.roll.id();
-        self.inner
+        let is_later = from > self.local.roll.id();
+        self.local
             .succession
             .judge_pre_vote(is_later, candidate_log, &mut response);
         Ok(Response::new(vote_response(&response)))
@@ -252,7 +252,7 @@ impl Peer for PeerService {
             if followed.leader_id.term + 1 == request.vote.leader_id.term {
                 request.leadership_transfer_from = Some(followed);
             }
-            self.inner.leader.record_handover();
+            self.local.contact.record_handover();
         }
         let response = raft.vote(request).await;
         Ok(Response::new(vote_response(&response.or_unavailable()?)))
@@ -268,10 +268,10 @@ impl Peer for PeerService {
         check_vote(raft, from, &leader)?;
         let last = message.last_log_id.map(wire::log_id_from);
         let request = TransferLeaderRequest::new(leader, message.to, last);
-        if message.to == self.inner.roll.id() {
-            self.inner.leader.record_offer(leader.leader_id.term + 1);
+        if message.to == self.local.roll.id() {
+            self.local.contact.record_offer(leader.leader_id.term + 1);
         }
-        self.inner.leader.record_handover();
+        self.local.contact.record_handover();
         let response = raft
             .handle_transfer_leader(request)
             .await
@@ -300,7 +300,7 @@ impl Peer for PeerService {
             &running.store,
             &*running.threads,
             &running.receiving,
-            self.inner.supports,
+            self.local.supports,
             request.into_inner(),
         );
         let response = received.await;
@@ -342,7 +342,7 @@ impl Peer for PeerService {
         request: Request<proto::ClockRequest>,
     ) -> Result<Response<proto::ClockResponse>, Status> {
         self.engine(&request)?;
-        let Time(time_ms) = self.inner.clock.now();
+        let Time(time_ms) = self.local.clock.now();
         Ok(Response::new(proto::ClockResponse { time_ms }))
     }
 
@@ -351,7 +351,7 @@ impl Peer for PeerService {
         request: Request<proto::RoomRequest>,
     ) -> Result<Response<proto::RoomResponse>, Status> {
         self.engine(&request)?;
-        Ok(Response::new(self.inner.room.answer()))
+        Ok(Response::new(self.local.disk_space.answer()))
     }
 
     async fn describe(
@@ -393,7 +393,7 @@ impl Peer for PeerService {
         request: Request<proto::ProposeRequest>,
     ) -> Result<Response<proto::ProposeResponse>, Status> {
         let node = self.node_for(&request)?;
-        let now = self.inner.clock.now();
+        let now = self.local.clock.now();
         let answer = answer_followers::propose(&node, now, request.into_inner());
         Ok(Response::new(answer.await?))
     }
@@ -428,7 +428,7 @@ impl Peer for PeerService {
         let node = self.node_for(&request)?;
         let caller = introduction(request.metadata())?;
         let starts = caller.own.unwrap_or_default().starts;
-        node.inner.leases.release(caller.from, starts);
+        node.parts().leases.release(caller.from, starts);
         Ok(Response::new(proto::ReturnLeaseResponse {}))
     }
 
@@ -437,7 +437,7 @@ impl Peer for PeerService {
         request: Request<proto::RaiseFloorRequest>,
     ) -> Result<Response<proto::RaiseFloorResponse>, Status> {
         let node = self.node_for(&request)?;
-        node.inner
+        node.parts()
             .leases
             .raise_floor(Revision(request.into_inner().floor));
         Ok(Response::new(proto::RaiseFloorResponse {}))

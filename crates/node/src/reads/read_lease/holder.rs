@@ -84,28 +84,28 @@ impl RaftNode {
     /// The revision that a read needs, if this server holds a valid lease. `None` with a wrong
     /// clock, which would misjudge expiry times.
     pub(crate) fn lease_floor(&self) -> Option<Revision> {
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         let held = *leases.held.lock();
         let floor = if is_planted(PlantedBug::LeaseIgnoresFloor) {
             Revision(0)
         } else {
             held.floor
         };
-        (held.is_valid(leases.now()) && !self.inner.own_clock.is_wrong()).then_some(floor)
+        (held.is_valid(leases.now()) && !self.parts().own_clock.is_wrong()).then_some(floor)
     }
 
     /// Whether a running request may have used a lease, so that the state may lack an acknowledged
     /// login.
     #[must_use]
     pub fn may_lack_logins(&self) -> bool {
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         let end = leases.held.lock().end;
         end.is_some_and(|(end, _)| leases.clock.monotonic() < end + REQUEST_TIME)
     }
 
     /// Stops using leases, and tells the leader, so that no change waits for this server.
     pub(crate) async fn return_lease(&self) {
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         leases.held.lock().is_returned = true;
         let state = self.state();
         if let Some(leader) = state.leader_member()
@@ -121,7 +121,7 @@ impl RaftNode {
         if state.leads() {
             return self.grant_lease(None, None).await.ok();
         }
-        let floor = self.inner.leases.held.lock().floor;
+        let floor = self.parts().leases.held.lock().floor;
         let until = Instant::now() + self.config().write_timeout;
         self.inner
             .leader

@@ -27,7 +27,7 @@ impl RaftNode {
         witness: Option<Witness>,
     ) -> Result<Lease, ServerUnavailable> {
         self.read_barrier_with(witness).await?;
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         let written = self.written();
         let mut ledger = leases.ledger.lock();
         let now = leases.clock.monotonic();
@@ -47,7 +47,7 @@ impl RaftNode {
     /// at most the length of a lease plus its margin. Also works after losing leadership, because
     /// the leases of later leaders cover these changes.
     pub(crate) async fn await_holders(&self) {
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         let Some(pending) = leases.ledger.lock().pending(leases.clock.monotonic()) else {
             return;
         };
@@ -68,7 +68,7 @@ impl RaftNode {
     /// request that finds its change already made calls this before it reports success. Without a
     /// leader, waits until these leases expire.
     pub async fn await_settled(&self) {
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         let Some(end) = leases
             .ledger
             .lock()
@@ -90,16 +90,16 @@ impl RaftNode {
         if is_planted(PlantedBug::HoldersNotAwaited) {
             return;
         }
-        let ledger = &self.inner.leases.ledger;
+        let ledger = &self.parts().leases.ledger;
         let ClusterMember { id, server, .. } = &holder.member;
-        let began = self.inner.leases.clock.monotonic();
+        let began = self.parts().leases.clock.monotonic();
         let lacks = || ledger.lock().lacks(*id, revision);
         let notify = async {
             let _send_guard = holder.line.lock().await;
             while lacks() {
                 let floor = ledger.lock().last_change();
                 let mut client = self
-                    .inner
+                    .parts()
                     .peers
                     .standing_client(Lane::Heartbeats, *id, server);
                 match client
@@ -122,7 +122,7 @@ impl RaftNode {
     /// Records a delay, and possibly suspends the holder, if a change has waited too long for it
     /// since `began`.
     fn suspend_if_late(&self, holder: &ClusterMember, began: Instant) {
-        let leases = &self.inner.leases;
+        let leases = &self.parts().leases;
         let now = leases.clock.monotonic();
         let length = leases.length();
         // A lease should last at least five round trips, so a holder that is merely distant stays
@@ -146,7 +146,7 @@ impl RaftNode {
 
     /// Waits while a condition holds, but not beyond `end` on the clock of the leases.
     async fn wait_while(&self, end: Instant, condition: impl Fn() -> bool) {
-        let clock = &self.inner.leases.clock;
+        let clock = &self.parts().leases.clock;
         while condition() && clock.monotonic() < end {
             sleep(PAUSE.min(end - clock.monotonic())).await;
         }
