@@ -93,10 +93,14 @@ impl ObservedCluster {
         self.leader == Some(self.this)
     }
 
+    /// The members except this server.
+    pub(crate) fn others(&self) -> impl Iterator<Item = &ClusterMember> {
+        self.servers.iter().filter(|member| member.id != self.this)
+    }
+
     /// Returns true if this server is the only voter of the cluster.
     fn votes_alone(&self) -> bool {
-        let mut voters = self.servers.iter().filter(|member| member.voter);
-        voters.all(|member| member.id == self.this)
+        !self.others().any(|member| member.voter)
     }
 
     fn name_of(&self, id: u64) -> String {
@@ -149,9 +153,9 @@ pub(super) async fn watch_cluster(
     // Raft term and time of the last election that this server won.
     let mut elected: Option<(u64, Instant)> = None;
     loop {
-        let now = metrics.pick(Clone::clone);
-        let mut new = ObservedCluster::from_metrics(&cluster_id, &now);
-        let new_role = RaftRole::from_state(now.state);
+        let current = metrics.pick(Clone::clone);
+        let mut new = ObservedCluster::from_metrics(&cluster_id, &current);
+        let new_role = RaftRole::from_state(current.state);
         let mut pause = parts.config.timing.heartbeat();
         if new.leads() {
             let elected_at = match elected {
@@ -178,7 +182,7 @@ pub(super) async fn watch_cluster(
             && let Some((_, elected_at)) = elected
         {
             contact.tracker().record_majority();
-            let voters = now.membership_config.voter_ids().collect();
+            let voters = current.membership_config.voter_ids().collect();
             let followers = parts.peers.followers();
             followers.record_leadership(elected_at, voters);
         }
@@ -277,23 +281,22 @@ fn log_role_change(
 
 fn log_member_changes(before: &ObservedCluster, now: &ObservedCluster) {
     for member in &now.servers {
+        let role = if member.voter { "voter" } else { "learner" };
         match before.member(member.id) {
             None => info!(
                 event = "member_added",
                 id = member.id,
                 voter = member.voter,
-                "cluster member {} at {} ({})",
+                "cluster member {} at {} ({role})",
                 member.server.name,
-                member.server.peer_address,
-                if member.voter { "voter" } else { "learner" }
+                member.server.peer_address
             ),
             Some(old) if old.voter != member.voter => info!(
                 event = "member_changed",
                 id = member.id,
                 voter = member.voter,
-                "{} is now a {}",
-                member.server.name,
-                if member.voter { "voter" } else { "learner" }
+                "{} is now a {role}",
+                member.server.name
             ),
             Some(_) => {}
         }

@@ -305,7 +305,7 @@ impl RaftNode {
         let write = self.raft().client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
         match self.timed_write(|until| timeout_at(until, write)).await {
-            Ok(Err(lost)) => Err(lost),
+            Ok(Err(no_leader)) => Err(no_leader),
             Ok(Ok(Ok(response))) => Ok(response.data),
             Ok(Ok(Err(error))) => Err(self.write_refused(error)),
             Err(_) => Err(ServerUnavailable::OutcomeUnknown),
@@ -314,14 +314,14 @@ impl RaftNode {
 
     /// Runs a write with a deadline that grows after slow writes.
     async fn timed_write<F: Future>(&self, write: impl FnOnce(Instant) -> F) -> F::Output {
-        let usual = self.config().write_timeout;
-        let limit = self.inner.write_timeout.lock().limit(usual);
+        let configured = self.config().write_timeout;
+        let limit = self.inner.write_timeout.lock().limit(configured);
         let began = Instant::now();
         let result = write(began + limit).await;
         self.inner
             .write_timeout
             .lock()
-            .record(usual, began.elapsed());
+            .record(configured, began.elapsed());
         result
     }
 
@@ -339,19 +339,19 @@ impl RaftNode {
         })
     }
 
-    /// Runs an operation that needs a majority. Returns the error `lost` as soon as this server
+    /// Runs an operation that needs a majority. Returns the error `no_leader` as soon as this server
     /// knows no leader, so that the client can try another server.
     async fn while_leader_known<T>(
         &self,
         work: impl Future<Output = T>,
-        lost: impl FnOnce() -> ServerUnavailable,
+        no_leader: impl FnOnce() -> ServerUnavailable,
     ) -> Result<T, ServerUnavailable> {
         let mut cluster = self.cluster();
         let work = async {
             tokio::select! {
                 biased;
                 done = work => Ok(done),
-                _ = cluster.wait_for(|state| state.leader.is_none()) => Err(lost()),
+                _ = cluster.wait_for(|state| state.leader.is_none()) => Err(no_leader()),
             }
         };
         wake_in_batch(work).await

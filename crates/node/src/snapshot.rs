@@ -23,7 +23,7 @@ use super::{
         peer_service::IntoGrpcStatus as _,
         wire::{self, proto},
     },
-    replication::state_machine::position,
+    replication::state_machine::snapshot_metadata,
     types::{RaftSnapshot, RaftSnapshotMetadata, RaftVote},
 };
 
@@ -81,17 +81,11 @@ impl SnapshotReceiver {
     }
 
     pub(super) fn add(&mut self, chunk: proto::SnapshotChunk) -> Result<(), Status> {
-        let proto::SnapshotChunk {
-            table,
-            keys,
-            values,
-            crc32,
-        } = chunk;
         let chunk = SnapshotChunk {
-            table,
-            keys,
-            values,
-            crc32,
+            table: chunk.table,
+            keys: chunk.keys,
+            values: chunk.values,
+            crc32: chunk.crc32,
         };
         self.loader.add(&chunk).or_internal()
     }
@@ -107,8 +101,7 @@ impl SnapshotReceiver {
             crc32: tail.crc32,
         };
         let loaded = self.loader.finish(totals).or_internal()?;
-        let (last_log_id, last_membership) = position(loaded.position()).or_internal()?;
-        if last_log_id != self.meta.last_log_id || last_membership != self.meta.last_membership {
+        if snapshot_metadata(loaded.position()).or_internal()? != self.meta {
             return Err(Status::data_loss("the snapshot does not match its header"));
         }
         let snapshot = RaftSnapshot {

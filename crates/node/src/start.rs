@@ -238,7 +238,7 @@ impl StartingClusterNode {
             id: identity.server_id,
             server: config.own.clone(),
             starts: local.identity.begin(roll.mark())?,
-            kept: progress_reader(Arc::clone(&log), Arc::clone(&store), local),
+            durable: progress_reader(Arc::clone(&log), Arc::clone(&store), local),
         });
         let peers = PeerClientFactory::new(
             dialer,

@@ -109,7 +109,7 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
             (effective, Arc::clone(&now.committed_membership_config))
         });
         roll.note_members(&effective, &committed);
-        let (member_as_of, members) = roll.to_remember();
+        let (member_as_of, members) = roll.identity_members();
         let registered = members.iter().find(|member| member.name == configured.name);
         let registered = registered.map(NamedServer::from);
         if registered != known {

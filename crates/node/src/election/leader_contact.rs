@@ -22,7 +22,7 @@ use crate::{
 /// handing over leadership.
 pub(crate) struct LastLeaderContact {
     /// Time of the last message from a Raft leader, or of this server's start.
-    heard: Mutex<Instant>,
+    last_message: Mutex<Instant>,
     /// True if the leader has announced that it hands over leadership.
     handing_over: AtomicBool,
     /// The last term that a leader has offered to this server in a handover.
@@ -35,7 +35,7 @@ pub(crate) struct LastLeaderContact {
 impl LastLeaderContact {
     pub(crate) fn new(lag: Arc<LagTracker>) -> Self {
         Self {
-            heard: Mutex::new(Instant::now()),
+            last_message: Mutex::new(Instant::now()),
             handing_over: AtomicBool::new(false),
             offered_term: AtomicU64::new(0),
             write_delay_ms: AtomicU32::new(0),
@@ -66,8 +66,7 @@ impl LastLeaderContact {
 
     /// Time since this server received the last message from a Raft leader.
     pub(crate) fn silence(&self) -> Duration {
-        let heard = self.heard.lock();
-        heard.elapsed()
+        self.last_message.lock().elapsed()
     }
 
     /// Records that a leader sent a message. Messages of leaders from earlier terms are ignored.
@@ -76,7 +75,7 @@ impl LastLeaderContact {
         if request.vote.leader_id.term < term {
             return;
         }
-        *self.heard.lock() = Instant::now();
+        *self.last_message.lock() = Instant::now();
         self.lag.record_leader_message();
         self.lag.record_commit(&request.vote, request.leader_commit);
     }

@@ -85,7 +85,7 @@ pub(crate) async fn propose(
     request: proto::ProposeRequest,
 ) -> Result<proto::ProposeResponse, Status> {
     let command = stamp_command(request.command, node.config().supports, now).or_invalid()?;
-    let reply = node.propose_encoded(command).await.map_err(refused)?;
+    let reply = node.propose_encoded(command).await.map_err(to_status)?;
     let (outcome, object) = encode_reply(&reply);
     Ok(proto::ProposeResponse { outcome, object })
 }
@@ -100,7 +100,7 @@ pub(crate) async fn read_index(
     let index = node
         .read_index(witness(from, request.vote), request.awaits_holders)
         .await
-        .map_err(refused)?;
+        .map_err(to_status)?;
     Ok(proto::ReadIndexResponse {
         acknowledged: index.acknowledged.0,
         last: index.last.0,
@@ -115,21 +115,15 @@ pub(crate) async fn read_lease(
     request: proto::ReadLeaseRequest,
 ) -> Result<proto::ReadLeaseResponse, Status> {
     let member = node.state().member(from).cloned();
-    let member = member.ok_or_else(|| {
-        Status::failed_precondition(
-            "only cluster members can get a \
-        lease",
-        )
-    })?;
-    let granted = node.grant_lease(
-        Some(Renewal {
-            member,
-            starts,
-            floor: Revision(request.floor),
-        }),
-        witness(from, request.vote),
-    );
-    let lease = granted.await.map_err(refused)?;
+    let member = member
+        .ok_or_else(|| Status::failed_precondition("only cluster members can get a lease"))?;
+    let renewal = Renewal {
+        member,
+        starts,
+        floor: Revision(request.floor),
+    };
+    let grant = node.grant_lease(Some(renewal), witness(from, request.vote));
+    let lease = grant.await.map_err(to_status)?;
     Ok(proto::ReadLeaseResponse {
         length_ms: u32::try_from(lease.length.as_millis()).expect("a lease takes seconds"),
         floor: lease.floor.0,
@@ -147,7 +141,7 @@ pub(crate) async fn count_guess(
     node: RaftNode,
     request: proto::CountGuessRequest,
 ) -> Result<proto::CountGuessResponse, Status> {
-    node.check_leader().map_err(refused)?;
+    node.check_leader().map_err(to_status)?;
     let target = <[u8; 16]>::try_from(request.target);
     let guess = PasswordAttemptAtFollower {
         target: target.map_err(|_| Status::invalid_argument("a target has 16 bytes"))?,
@@ -157,20 +151,20 @@ pub(crate) async fn count_guess(
         tried: match (request.wrong, request.right) {
             (0, false) => AttemptOutcome::NotYet,
             (0, true) => AttemptOutcome::Right,
-            (mark, _) => AttemptOutcome::Wrong(mark),
+            (password_id, _) => AttemptOutcome::Wrong(password_id),
         },
     };
     let threads = Arc::clone(&node.parts().threads);
     let count = move || node.inner.guesses.get().and_then(|count| count(guess));
-    let counted = threads.run_in_pool(count).await.or_internal()?;
-    let counted = counted
+    let decision = threads.run_in_pool(count).await.or_internal()?;
+    let decision = decision
         .ok_or_else(|| Status::unavailable("this server does not count wrong passwords yet"))?;
     // The waiting time is rounded up to full milliseconds, because a client that retries too early
     // would have to wait again.
-    let wait = counted.wait + Duration::from_micros(999);
+    let wait = decision.wait + Duration::from_micros(999);
     Ok(proto::CountGuessResponse {
         wait_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX),
-        last: counted.last,
+        last: decision.last,
     })
 }
 
@@ -199,7 +193,7 @@ pub(crate) fn stamp_command(
 }
 
 /// Converts errors into the gRPC status codes that `peer.proto` defines.
-fn refused(why: ServerUnavailable) -> Status {
+fn to_status(why: ServerUnavailable) -> Status {
     let text = why.to_string();
     match why {
         ServerUnavailable::NotLeader { .. } | ServerUnavailable::NoQuorum => {

@@ -114,7 +114,7 @@ pub(crate) struct RequestToLeaderForwarder {
     peers: PeerClientFactory,
     given: Arc<LastRaftVoteToPersist>,
     /// Server id of the last leader that got a request, and the gRPC client for that leader.
-    open: Mutex<Option<(u64, PeerGrpcClient)>>,
+    connection: Mutex<Option<(u64, PeerGrpcClient)>>,
     plain_reads: ReadIndexQueue,
     /// Reads that also wait for the holders of read leases. A separate queue keeps them from
     /// delaying plain reads.
@@ -127,7 +127,7 @@ pub(crate) struct RequestToLeaderForwarder {
 #[derive(Default)]
 struct ReadIndexQueue {
     /// Number of requests to the leader for a read index that were started.
-    begun: AtomicU64,
+    requests: AtomicU64,
     /// Number and result of the last request to the leader for a read index. The mutex is locked
     /// while a request is running.
     last: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
@@ -138,7 +138,7 @@ impl RequestToLeaderForwarder {
         Self {
             peers,
             given,
-            open: Mutex::default(),
+            connection: Mutex::default(),
             plain_reads: ReadIndexQueue::default(),
             settled_reads: ReadIndexQueue::default(),
             answered: AtomicU64::new(0),
@@ -160,14 +160,14 @@ impl RequestToLeaderForwarder {
         node: &RaftNode,
         leader: &ClusterMember,
         command: &Bytes,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<CommandReply, ForwardedRequestError> {
         let mut client = self.client(leader);
         let request = proto::ProposeRequest {
             command: command.clone(),
         };
-        let lost = || ServerUnavailable::OutcomeUnknown;
-        let answer = self.ask(node, leader, until, client.propose(request), lost);
+        let no_answer = || ServerUnavailable::OutcomeUnknown;
+        let answer = self.ask(node, leader, deadline, client.propose(request), no_answer);
         let proto::ProposeResponse { outcome, object } = answer.await?;
         decode_reply(&outcome, &object).map_err(|fault| ForwardedRequestError::Final(fault.into()))
     }
@@ -180,28 +180,28 @@ impl RequestToLeaderForwarder {
         node: &RaftNode,
         leader: &ClusterMember,
         awaits_holders: bool,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<ReadIndexRevisions, ForwardedRequestError> {
         let queue = if awaits_holders {
             &self.settled_reads
         } else {
             &self.plain_reads
         };
-        let before = queue.begun.load(Ordering::SeqCst);
+        let before = queue.requests.load(Ordering::SeqCst);
         let mut last = queue.last.lock().await;
         if let Some((number, answer)) = &*last
             && *number > before
         {
             return answer.clone();
         }
-        let number = queue.begun.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = queue.requests.fetch_add(1, Ordering::SeqCst) + 1;
         let mut client = self.client(leader);
         let answer = client.read_index(proto::ReadIndexRequest {
             vote: self.given.get().as_ref().map(wire::vote_message),
             awaits_holders,
         });
-        let lost = || node.not_leader(Some(leader.id));
-        let answer = self.ask(node, leader, until, answer, lost).await;
+        let no_answer = || node.not_leader(Some(leader.id));
+        let answer = self.ask(node, leader, deadline, answer, no_answer).await;
         let index = answer.map(|answer| ReadIndexRevisions {
             acknowledged: Revision(answer.acknowledged),
             last: Revision(answer.last),
@@ -216,14 +216,14 @@ impl RequestToLeaderForwarder {
         node: &RaftNode,
         leader: &ClusterMember,
         floor: Revision,
-        until: Instant,
+        deadline: Instant,
     ) -> Option<Lease> {
         let mut client = self.client(leader);
         let answer = client.read_lease(proto::ReadLeaseRequest {
             vote: self.given.get().as_ref().map(wire::vote_message),
             floor: floor.0,
         });
-        let answer = self.answer(node, leader, until, answer).await.ok()?;
+        let answer = self.answer(node, leader, deadline, answer).await.ok()?;
         Some(Lease {
             length: Duration::from_millis(answer.length_ms.into()),
             floor: Revision(answer.floor),
@@ -235,11 +235,11 @@ impl RequestToLeaderForwarder {
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
-        until: Instant,
+        deadline: Instant,
     ) {
         let mut client = self.client(leader);
         let call = client.return_lease(proto::ReturnLeaseRequest {});
-        if let Err(status) = self.answer(node, leader, until, call).await {
+        if let Err(status) = self.answer(node, leader, deadline, call).await {
             debug!("cannot return the read lease: {}", status_text(&status));
         }
     }
@@ -250,7 +250,7 @@ impl RequestToLeaderForwarder {
         node: &RaftNode,
         leader: &ClusterMember,
         guess: PasswordAttemptAtFollower,
-        until: Instant,
+        deadline: Instant,
     ) -> Option<ThrottleDecision> {
         let mut client = self.client(leader);
         let answer = client.count_guess(proto::CountGuessRequest {
@@ -259,13 +259,16 @@ impl RequestToLeaderForwarder {
             familiar: guess.familiar,
             shared: guess.shared,
             wrong: match guess.tried {
-                AttemptOutcome::Wrong(mark) => mark,
+                AttemptOutcome::Wrong(password_id) => password_id,
                 AttemptOutcome::NotYet | AttemptOutcome::Right => 0,
             },
             right: guess.tried == AttemptOutcome::Right,
         });
-        let lost = || ServerUnavailable::OutcomeUnknown;
-        let answer = self.ask(node, leader, until, answer, lost).await.ok()?;
+        let no_answer = || ServerUnavailable::OutcomeUnknown;
+        let answer = self
+            .ask(node, leader, deadline, answer, no_answer)
+            .await
+            .ok()?;
         Some(ThrottleDecision {
             wait: Duration::from_millis(answer.wait_ms),
             last: answer.last,
@@ -278,19 +281,19 @@ impl RequestToLeaderForwarder {
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
-        until: Instant,
+        deadline: Instant,
         answer: impl Future<Output = Result<Response<A>, Status>>,
     ) -> Result<A, Status> {
         let mut cluster = node.cluster();
         let answered = tokio::select! {
             biased;
-            answered = timeout_at(until, answer) => answered.ok(),
+            answered = timeout_at(deadline, answer) => answered.ok(),
             _ = cluster.wait_for(|state| state.leader != Some(leader.id)) => None,
         };
         let Some(answered) = answered else {
             // The network path to the leader may be cut, and this connection may stay silent
             // long after the path works again. So the next request opens a new connection.
-            self.open.lock().take_if(|(id, _)| *id == leader.id);
+            self.connection.lock().take_if(|(id, _)| *id == leader.id);
             return Err(Status::deadline_exceeded(
                 "it is not responding, or is no longer the leader",
             ));
@@ -298,17 +301,17 @@ impl RequestToLeaderForwarder {
         answered.map(Response::into_inner)
     }
 
-    /// Waits for the answer to a client's request, and counts it. `lost` is the error if there is
+    /// Waits for the answer to a client's request, and counts it. `no_answer` is the error if there is
     /// no answer.
     async fn ask<A>(
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
-        until: Instant,
+        deadline: Instant,
         answer: impl Future<Output = Result<Response<A>, Status>>,
-        lost: impl Fn() -> ServerUnavailable,
+        no_answer: impl Fn() -> ServerUnavailable,
     ) -> Result<A, ForwardedRequestError> {
-        let status = match self.answer(node, leader, until, answer).await {
+        let status = match self.answer(node, leader, deadline, answer).await {
             Ok(answer) => {
                 self.answered.fetch_add(1, Ordering::Relaxed);
                 return Ok(answer);
@@ -316,22 +319,23 @@ impl RequestToLeaderForwarder {
             Err(status) => status,
         };
         self.failed.fetch_add(1, Ordering::Relaxed);
-        let (name, why) = (&leader.server.name, status_text(&status));
+        let name = &leader.server.name;
+        let why = status_text(&status);
         debug!("a request to the leader {name} for a client of this server failed: {why}");
         Err(if status.code() == Code::FailedPrecondition {
             ForwardedRequestError::Retry(node.not_leader(Some(leader.id)))
         } else {
-            ForwardedRequestError::Retry(lost())
+            ForwardedRequestError::Retry(no_answer())
         })
     }
 
     fn client(&self, leader: &ClusterMember) -> PeerGrpcClient {
-        let mut open = self.open.lock();
-        match &*open {
+        let mut connection = self.connection.lock();
+        match &*connection {
             Some((id, client)) if *id == leader.id => client.clone(),
             Some(_) | None => {
                 let client = self.peers.client(leader.id, &leader.server);
-                open.insert((leader.id, client)).1.clone()
+                connection.insert((leader.id, client)).1.clone()
             }
         }
     }

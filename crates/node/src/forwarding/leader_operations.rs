@@ -55,9 +55,9 @@ impl RaftNode {
             let leader = state
                 .leader_member()
                 .filter(|leader| leader.id != state.this)?;
-            let until = Instant::now() + GUESS_TIMEOUT;
+            let deadline = Instant::now() + GUESS_TIMEOUT;
             let channel = &self.inner.leader;
-            channel.count_guess(self, leader, guess, until).await
+            channel.count_guess(self, leader, guess, deadline).await
         })
     }
 
@@ -92,16 +92,16 @@ impl RaftNode {
             let command = self.encode(&command);
             let mut search = LeaderDiscoveryRetryLoop::new(self);
             loop {
-                let proposed = match search.next().await? {
+                let result = match search.next().await? {
                     None => {
-                        let proposed = self.propose_encoded(command.clone()).await;
-                        proposed.map_err(ForwardedRequestError::from)
+                        let result = self.propose_encoded(command.clone()).await;
+                        result.map_err(ForwardedRequestError::from)
                     }
-                    Some(leader) => self.propose_at(&leader, &command, search.until).await,
+                    Some(leader) => self.propose_at(&leader, &command, search.deadline).await,
                 };
-                match proposed {
+                match result {
                     Ok(reply) => return Ok(reply),
-                    Err(failure) => search.failed(failure)?,
+                    Err(failure) => search.record_failure(failure)?,
                 }
             }
         })
@@ -155,10 +155,10 @@ impl RaftNode {
         &self,
         leader: &ClusterMember,
         command: &Bytes,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<CommandReply, ForwardedRequestError> {
         let channel = &self.inner.leader;
-        let propose = |extended| channel.propose(self, leader, command, until.max(extended));
+        let propose = |extended| channel.propose(self, leader, command, deadline.max(extended));
         let reply = self.timed_write(propose).await?;
         // The client will read the result of its command from this server's state, so the follower
         // waits until it has applied the command.
@@ -171,12 +171,12 @@ impl RaftNode {
     }
 
     /// Gets the read index from the leader, and waits until this server has applied the revision
-    /// that `needed` selects from it. `why` is the error of the attempt to serve the read locally.
+    /// that `select_revision` selects from it. `why` is the error of the attempt to serve the read locally.
     fn catch_up(
         &self,
         why: ServerUnavailable,
         awaits_holders: bool,
-        needed: fn(&ReadIndexRevisions) -> Revision,
+        select_revision: fn(&ReadIndexRevisions) -> Revision,
     ) -> BoxFuture<'_, Result<(), ServerUnavailable>> {
         Box::pin(async move {
             if is_planted(PlantedBug::LeaderNotAsked) {
@@ -184,7 +184,7 @@ impl RaftNode {
             }
             let mut search = LeaderDiscoveryRetryLoop::new(self);
             if !matches!(why, ServerUnavailable::NotLeader { .. }) {
-                search.failed(why.into())?;
+                search.record_failure(why.into())?;
             }
             loop {
                 let index = match search.next().await? {
@@ -195,13 +195,13 @@ impl RaftNode {
                     Some(leader) => {
                         let channel = &self.inner.leader;
                         channel
-                            .read_index(self, &leader, awaits_holders, search.until)
+                            .read_index(self, &leader, awaits_holders, search.deadline)
                             .await
                     }
                 };
                 match index {
-                    Ok(index) => return self.wait_applied(needed(&index)).await,
-                    Err(failure) => search.failed(failure)?,
+                    Ok(index) => return self.wait_applied(select_revision(&index)).await,
+                    Err(failure) => search.record_failure(failure)?,
                 }
             }
         })
@@ -213,72 +213,71 @@ impl RaftNode {
 struct LeaderDiscoveryRetryLoop<'n> {
     node: &'n RaftNode,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
-    until: Instant,
-    failed: Option<ServerUnavailable>,
+    deadline: Instant,
+    last_error: Option<ServerUnavailable>,
     pause: Duration,
 }
 
 impl<'n> LeaderDiscoveryRetryLoop<'n> {
     fn new(node: &'n RaftNode) -> Self {
+        let time_limit = node.config().write_timeout + node.parts().leases.failover_wait();
         Self {
             node,
             cluster: node.cluster(),
-            until: Instant::now()
-                + node.config().write_timeout
-                + node.parts().leases.failover_wait(),
-            failed: None,
+            deadline: Instant::now() + time_limit,
+            last_error: None,
             pause: FIRST_PAUSE,
         }
     }
 
     /// Waits for a leader and returns it; `None` if this server is the leader.
     async fn next(&mut self) -> Result<Option<ClusterMember>, ServerUnavailable> {
-        if self.failed.is_some() {
+        if self.last_error.is_some() {
             // For a moment after its failure, the old leader may still be named as the current one.
             // A new one refuses commands until a majority has answered it.
             let pause = self.pause;
             self.pause = (2 * pause).min(self.node.config().timing.heartbeat());
             if let Ok(Err(_)) = timeout(pause, self.cluster.changed()).await {
                 // The channel of cluster changes was closed, because this server is shutting down.
-                return Err(self.end(ServerUnavailable::ShuttingDown));
+                return Err(self.final_error(ServerUnavailable::ShuttingDown));
             }
         }
         let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
-        let waited = timeout_at(self.until, self.cluster.wait_for(is_known)).await;
-        let waited = waited.map(|waited| waited.map(|state| Arc::clone(&state)));
-        let state = match waited {
+        let result = timeout_at(self.deadline, self.cluster.wait_for(is_known)).await;
+        let result = result.map(|result| result.map(|state| Arc::clone(&state)));
+        let state = match result {
             // A closed channel still names the last leader.
             Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,
-            Ok(_) => return Err(self.end(ServerUnavailable::ShuttingDown)),
+            Ok(_) => return Err(self.final_error(ServerUnavailable::ShuttingDown)),
             // No leader was elected in time. An election takes less time if a majority of the
             // voters is reachable.
-            Err(_) => return Err(self.end(ServerUnavailable::NoQuorum)),
+            Err(_) => return Err(self.final_error(ServerUnavailable::NoQuorum)),
         };
         let other = state
             .leader_member()
             .filter(|leader| leader.id != state.this);
-        let refused = || self.node.not_leader(state.leader);
-        if Instant::now() >= self.until {
-            return Err(self.failed.clone().unwrap_or_else(refused));
+        let not_leader = || self.node.not_leader(state.leader);
+        if Instant::now() >= self.deadline {
+            return Err(self.last_error.clone().unwrap_or_else(not_leader));
         }
         if other.is_some() && self.node.parts().own_clock.is_wrong() {
             // A follower with a wrong clock forwards no requests to the leader, because its own
             // checks of a request depend on the current time.
-            return Err(self.end(refused()));
+            return Err(self.final_error(not_leader()));
         }
         Ok(other.cloned())
     }
 
     /// Stores the error of a request to the leader if the request may be repeated. Returns any
     /// other error as the final one.
-    fn failed(&mut self, failure: ForwardedRequestError) -> Result<(), ServerUnavailable> {
-        match (failure, &self.failed) {
-            (ForwardedRequestError::Final(why), _) => Err(self.end(why)),
+    fn record_failure(&mut self, failure: ForwardedRequestError) -> Result<(), ServerUnavailable> {
+        match (failure, &self.last_error) {
+            (ForwardedRequestError::Final(why), _) => Err(self.final_error(why)),
             // An earlier attempt may have executed the command, even if this attempt did not, so
             // its outcome stays unknown.
             (ForwardedRequestError::Retry(_), Some(ServerUnavailable::OutcomeUnknown)) => Ok(()),
             (ForwardedRequestError::Retry(why), _) => {
-                self.failed = Some(why);
+                self.last_error = Some(why);
                 Ok(())
             }
         }
@@ -286,8 +285,8 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
 
     /// Returns the final error of a request to the leader. If an earlier attempt may have executed
     /// the command, the error is that its outcome is unknown.
-    fn end(&self, why: ServerUnavailable) -> ServerUnavailable {
-        match self.failed {
+    fn final_error(&self, why: ServerUnavailable) -> ServerUnavailable {
+        match self.last_error {
             Some(ServerUnavailable::OutcomeUnknown) => ServerUnavailable::OutcomeUnknown,
             Some(_) | None => why,
         }

@@ -222,12 +222,12 @@ impl RaftNode {
         let others: Vec<_> = others
             .filter(|member| member.voter && member.id != voter.id)
             .collect();
-        let asked = others.iter().map(|other| async {
+        let greetings = others.iter().map(|other| async {
             let hello = bootstrap::hello(self.config(), self.dialer(), &other.server);
             other.id == state.this || hello.await.is_ok()
         });
-        let answers = join_all(asked).await;
-        let silent = others.iter().zip(answers).filter(|(_, answers)| !answers);
+        let answers = join_all(greetings).await;
+        let silent = others.iter().zip(answers).filter(|(_, is_up)| !is_up);
         let silent: Vec<_> = silent
             .map(|(other, _)| other.server.name.as_str())
             .collect();
@@ -297,13 +297,12 @@ impl RaftNode {
         let _guard = self.begin_change().await?;
         let member = self.member(&moved.name)?;
         let state = self.state();
-        let taken = state.servers.iter().find(|other| {
-            let (other, other_id) = (&other.server, other.id);
-            other_id != member.id
-                && (other.peer_address == moved.peer_address
-                    || other.client_address == moved.client_address)
-        });
-        if let Some(other) = taken {
+        let conflicts = |other: &&ClusterMember| {
+            other.id != member.id
+                && (other.server.peer_address == moved.peer_address
+                    || other.server.client_address == moved.client_address)
+        };
+        if let Some(other) = state.servers.iter().find(conflicts) {
             return Err(not_ready(
                 &moved.name,
                 format!("{} already uses one of these addresses", other.server.name),
@@ -314,7 +313,7 @@ impl RaftNode {
         }
         if member.id == state.this {
             let own = &self.config().own;
-            compare(&moved, &own.client_address, &own.peer_address)?;
+            check_addresses(&moved, &own.client_address, &own.peer_address)?;
         } else {
             let hello = self.greet(&moved).await?;
             if hello.server_id != member.id || hello.cluster_id != state.cluster_id {
@@ -328,15 +327,13 @@ impl RaftNode {
                 ));
             }
         }
-        let level = self.enlisted(member.id).map(|member| member.level);
+        let level = self.raft_member(member.id).map(|member| member.level);
         let moved = RaftMember {
             server: moved,
             level: level.unwrap_or_default(),
         };
-        self.change(ChangeMembers::SetNodes(BTreeMap::from([(
-            member.id, moved,
-        )])))
-        .await
+        let nodes = BTreeMap::from([(member.id, moved)]);
+        self.change(ChangeMembers::SetNodes(nodes)).await
     }
 
     /// Hands leadership to the member with this name, or without a name to the most current voter.
@@ -348,9 +345,9 @@ impl RaftNode {
             })?,
         };
         let name = &target.server.name;
-        let fails = |why: &str| MembershipError::NotTransferred(format!("{name} {why}"));
+        let failure = |why: &str| MembershipError::NotTransferred(format!("{name} {why}"));
         if !target.voter {
-            return Err(fails(
+            return Err(failure(
                 "is a learner, and a learner cannot become the leader",
             ));
         }
@@ -363,14 +360,14 @@ impl RaftNode {
         let hello = self
             .greet_member(&target)
             .await
-            .map_err(|error| fails(&error.to_string()))?;
+            .map_err(|error| failure(&error.to_string()))?;
         if hello.asker_id == 0 {
-            return Err(fails("is still starting; try again"));
+            return Err(failure("is still starting; try again"));
         }
         match self.hand_over(&target).await {
             Some(leader) if leader == target.id || to.is_none() => Ok(()),
-            Some(_) => Err(fails("lost the election to another server; try again")),
-            None => Err(fails("did not become the leader in time; see its log")),
+            Some(_) => Err(failure("lost the election to another server; try again")),
+            None => Err(failure("did not become the leader in time; see its log")),
         }
     }
 
@@ -405,12 +402,9 @@ impl RaftNode {
             ))
         })?;
         let own = hello.own.clone().unwrap_or_default();
-        compare(server, &own.client_address, &own.peer_address)?;
-        let NamedServer {
-            name,
-            client_address,
-            ..
-        } = server;
+        check_addresses(server, &own.client_address, &own.peer_address)?;
+        let name = &server.name;
+        let client_address = &server.client_address;
         match self.dialer().try_as_client(client_address).await {
             Ok(()) => {}
             Err(error) if lacks_host(&error) => {
@@ -449,8 +443,9 @@ impl RaftNode {
         let highest = self.read()?.server_id_max()?;
         let cluster_id = self.state().cluster_id.clone();
         let is_partly_added = |id| {
-            let learner = |member: &ClusterMember| !member.voter && member.server.name == new.name;
-            id > highest || self.state().member(id).is_some_and(learner)
+            let is_learner =
+                |member: &ClusterMember| !member.voter && member.server.name == new.name;
+            id > highest || self.state().member(id).is_some_and(is_learner)
         };
         let id = if hello.cluster_id.is_empty() {
             highest + 1
@@ -472,7 +467,7 @@ impl RaftNode {
         bootstrap::enlist(self.dialer(), new, &cluster_id, id)
             .await
             .map_err(|status| not_ready(status_text(&status)))?;
-        let member = self.enlisted(id).unwrap_or_else(|| RaftMember {
+        let member = self.raft_member(id).unwrap_or_else(|| RaftMember {
             server: new.clone(),
             level: supports,
         });
@@ -481,7 +476,7 @@ impl RaftNode {
             self.raft().add_learner(id, member, true).await
         };
         match timeout(CATCH_UP_TIMEOUT, added).await {
-            Ok(result) => result.map(drop).map_err(|error| self.refused(error))?,
+            Ok(result) => result.map(drop).map_err(|error| self.change_error(error))?,
             Err(_) => {
                 let name = new.name.clone();
                 return Err(MembershipError::CatchingUp { name });
@@ -511,19 +506,19 @@ impl RaftNode {
     /// Confirms that this server leads and that no other change of members is incomplete. No other
     /// change begins until the returned guard is dropped.
     pub(super) async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
-        let locked = self.parts().changing.try_lock();
-        let locked = locked.map_err(|_| MembershipError::InProgress)?;
+        let guard = self.parts().changing.try_lock();
+        let guard = guard.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;
         if is_joint(self.raft()) {
             Err(MembershipError::InProgress)
         } else {
-            Ok(locked)
+            Ok(guard)
         }
     }
 
     /// The entry of a member in the Raft membership, with the feature level that it supported when
     /// it was added.
-    fn enlisted(&self, id: u64) -> Option<RaftMember> {
+    fn raft_member(&self, id: u64) -> Option<RaftMember> {
         let members = current_members(self.raft());
         members.membership().get_node(&id).cloned()
     }
@@ -532,12 +527,12 @@ impl RaftNode {
         let change = self.raft().change_membership(change, true);
         let change = self.while_leader_known(change, || ServerUnavailable::OutcomeUnknown);
         match timeout(CHANGE_TIMEOUT, change).await {
-            Ok(result) => result?.map(drop).map_err(|error| self.refused(error)),
+            Ok(result) => result?.map(drop).map_err(|error| self.change_error(error)),
             Err(_) => Err(ServerUnavailable::OutcomeUnknown.into()),
         }
     }
 
-    fn refused(
+    fn change_error(
         &self,
         error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>,
     ) -> MembershipError {
@@ -569,24 +564,25 @@ impl RaftNode {
 
 /// Creates the error for a server that cannot be added, moved or made the leader.
 fn not_ready(name: &str, why: impl Into<String>) -> MembershipError {
-    let (name, why) = (name.to_owned(), why.into());
+    let name = name.to_owned();
+    let why = why.into();
     MembershipError::NotReady { name, why }
 }
 
 /// Returns an error if the addresses that the admin gave are not those in the server's own
 /// configuration.
-fn compare(
-    asked: &NamedServer,
+fn check_addresses(
+    server: &NamedServer,
     client_address: &str,
     peer_address: &str,
 ) -> Result<(), MembershipError> {
     for (what, configured, requested) in [
-        ("clients reach it", client_address, &asked.client_address),
-        ("other servers reach it", peer_address, &asked.peer_address),
+        ("clients reach it", client_address, &server.client_address),
+        ("other servers reach it", peer_address, &server.peer_address),
     ] {
         if configured != requested {
             return Err(not_ready(
-                &asked.name,
+                &server.name,
                 format!(
                     "according to its own configuration, {what} at {configured}, not at {requested}; use \
                      that address, or change its configuration and restart it"

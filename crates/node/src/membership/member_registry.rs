@@ -45,7 +45,7 @@ pub(crate) struct OwnClusterMemberIdentity {
     /// Number of times that this server was started.
     pub(crate) starts: u64,
     /// Function that returns this server's last vote term and log indexes, as stored on disk.
-    pub(crate) kept: Box<dyn Fn() -> DurableProgress + Send + Sync>,
+    pub(crate) durable: Box<dyn Fn() -> DurableProgress + Send + Sync>,
 }
 
 /// Progress of a server's log and votes, as far as they are on disk.
@@ -70,12 +70,12 @@ pub(crate) struct ClusterMemberRegistry {
     earlier_marks: StartMarks,
     own: OnceLock<OwnClusterMemberIdentity>,
     engine: OnceLock<RaftEngine>,
-    facts: Mutex<ClusterMemberRegistryData>,
+    data: Mutex<ClusterMemberRegistryData>,
     /// Reason why this server must stop being a member of the cluster; `None` while it may
     /// continue.
     stop_reason: watch::Sender<Option<StartRefusal>>,
     /// Notified when a server that is no known member sends a message.
-    stranger: Notify,
+    unknown_caller: Notify,
     /// Signal that a start of another member has become known.
     new_start: Notify,
 }
@@ -84,25 +84,24 @@ impl ClusterMemberRegistry {
     /// Creates the registry from the members that are stored in this server's identity file. `mark`
     /// is the random number that identifies this run of the server.
     pub(crate) fn new(mark: u64, identity: Option<&ServerIdentity>) -> Self {
-        let mut facts = ClusterMemberRegistryData::default();
+        let mut data = ClusterMemberRegistryData::default();
         if let Some(identity) = identity {
-            facts.member_as_of = identity.member_as_of;
+            data.member_as_of = identity.member_as_of;
             for member in &identity.members {
                 let server = NamedServer::from(member);
                 if let Some(from) = member.moved_from.clone() {
                     let to = server.clone();
-                    facts
-                        .moves
+                    data.moves
                         .insert(member.server_id, AddressChange { from, to });
                 }
-                facts.committed.servers.insert(member.server_id, server);
+                data.committed.servers.insert(member.server_id, server);
                 // This server's own log and vote progress is read from its Raft log, so the entry
                 // in the identity file is skipped.
                 if member.server_id != identity.server_id {
-                    facts.merge_acknowledged(member.server_id, member.acknowledged);
+                    data.merge_acknowledged(member.server_id, member.acknowledged);
                 }
             }
-            facts.committed.index = identity.member_as_of;
+            data.committed.index = identity.member_as_of;
         }
         Self {
             mark: mark.max(1),
@@ -110,9 +109,9 @@ impl ClusterMemberRegistry {
             new_start: Notify::new(),
             own: OnceLock::new(),
             engine: OnceLock::new(),
-            facts: Mutex::new(facts),
+            data: Mutex::new(data),
             stop_reason: watch::Sender::new(None),
-            stranger: Notify::new(),
+            unknown_caller: Notify::new(),
         }
     }
 
@@ -152,7 +151,7 @@ impl ClusterMemberRegistry {
     /// Completes when a server that is no known member has sent a message. Other members may know
     /// that server.
     pub(crate) async fn wait_unknown_caller(&self) {
-        self.stranger.notified().await;
+        self.unknown_caller.notified().await;
     }
 
     /// Completes when a start of another member has become known.
@@ -162,86 +161,83 @@ impl ClusterMemberRegistry {
 
     fn note_acknowledged(
         &self,
-        facts: &mut ClusterMemberRegistryData,
+        data: &mut ClusterMemberRegistryData,
         id: u64,
         reported: ExpectedProgress,
     ) {
-        if facts.merge_acknowledged(id, reported) {
+        if data.merge_acknowledged(id, reported) {
             self.new_start.notify_one();
         }
     }
 
     /// Updates the list of members from the memberships in this server's log.
     pub(crate) fn note_members(&self, effective: &StoredMembership, committed: &StoredMembership) {
-        let mut facts = self.facts.lock();
-        let (effective_now, committed) = (
-            ClusterMemberList::from_stored(effective),
-            ClusterMemberList::from_stored(committed),
-        );
-        let known =
-            |id: &u64, change: &AddressChange| Some(&change.to) == committed.servers.get(id);
-        facts.moves.retain(|id, change| !known(id, change));
-        facts.effective = effective_now.with_moves(&facts.moves);
-        facts.voters = effective.membership().voter_ids().collect();
-        let committed = committed.with_moves(&facts.moves);
-        facts.update_committed(committed);
-        self.check_own_membership(&mut facts);
+        let mut data = self.data.lock();
+        let committed = ClusterMemberList::from_stored(committed);
+        // Forget the moves that the log has committed by now.
+        data.moves
+            .retain(|id, change| committed.servers.get(id) != Some(&change.to));
+        data.effective = ClusterMemberList::from_stored(effective).with_moves(&data.moves);
+        data.voters = effective.membership().voter_ids().collect();
+        let committed = committed.with_moves(&data.moves);
+        data.update_committed(committed);
+        self.check_own_membership(&mut data);
     }
 
     /// Updates the list of members and their progress from the message of another member.
-    pub(crate) fn update_from_peer(&self, roll: proto::Roll) {
-        let mut facts = self.facts.lock();
+    pub(crate) fn update_from_peer(&self, message: proto::Roll) {
+        let mut data = self.data.lock();
         let mut members = ClusterMemberList {
-            index: Some(roll.index),
+            index: Some(message.index),
             servers: BTreeMap::new(),
         };
-        for member in roll.members {
+        for member in message.members {
             let acknowledged = acknowledged_from(member.acknowledged.as_ref());
             // Use the last term in which the member has answered this server, so that an older
             // report is not attributed to that term.
             let known = ExpectedProgress {
-                term: self.known_of(&facts, member.server_id).term,
-                ..facts.heard_of(member.server_id)
+                term: self.known_progress(&data, member.server_id).term,
+                ..data.reported_progress(member.server_id)
             };
             if member.server_id == self.id() {
-                self.compare_own(&acknowledged);
+                self.check_own_progress(&acknowledged);
             } else if !is_behind(&acknowledged, &known) {
                 // A server that runs with an older copy of a data directory also answers greetings.
                 // Do not record its start, or the original server would be rejected.
-                self.note_acknowledged(&mut facts, member.server_id, acknowledged);
+                self.note_acknowledged(&mut data, member.server_id, acknowledged);
             }
             let server = wire::initial_server_from(&member.server.unwrap_or_default());
             members.servers.insert(member.server_id, server);
         }
-        let members = members.with_moves(&facts.moves);
-        facts.update_committed(members);
-        self.check_own_membership(&mut facts);
+        let members = members.with_moves(&data.moves);
+        data.update_committed(members);
+        self.check_own_membership(&mut data);
     }
 
     /// Records that the server with this id gave its vote to this server in this term.
     pub(crate) fn note_vote(&self, id: u64, term: u64) {
-        let mut facts = self.facts.lock();
-        let given = facts.votes.entry(id).or_default();
-        *given = term.max(*given);
+        let mut data = self.data.lock();
+        let last_term = data.votes.entry(id).or_default();
+        *last_term = term.max(*last_term);
     }
 
     /// Members whose current addresses differ from those in the log, by server id.
     pub(crate) fn moved(&self) -> BTreeMap<u64, NamedServer> {
-        let facts = self.facts.lock();
-        let moves = facts.moves.iter();
+        let data = self.data.lock();
+        let moves = data.moves.iter();
         moves.map(|(id, change)| (*id, change.to.clone())).collect()
     }
 
     /// The members to which this server sends greeting messages. These are the other voters, or all
     /// other members if another server has reported a later membership than that of the log.
-    pub(crate) fn to_greet(&self) -> Vec<(u64, NamedServer)> {
-        let facts = self.facts.lock();
+    pub(crate) fn members_to_greet(&self) -> Vec<(u64, NamedServer)> {
+        let data = self.data.lock();
         let own = self.id();
-        let is_log_current = facts.effective.index >= facts.committed.index;
-        let greeted = |id: u64| id != own && (!is_log_current || facts.voters.contains(&id));
-        let members = facts.members().servers.iter();
+        let is_log_current = data.effective.index >= data.committed.index;
+        let is_greeted = |id: u64| id != own && (!is_log_current || data.voters.contains(&id));
+        let members = data.members().servers.iter();
         members
-            .filter(|(id, _)| greeted(**id))
+            .filter(|(id, _)| is_greeted(**id))
             .map(|(id, server)| (*id, server.clone()))
             .collect()
     }
@@ -250,56 +246,56 @@ impl ClusterMemberRegistry {
     /// does it refuse messages of unknown servers.
     #[cfg(test)]
     pub(crate) fn is_member(&self) -> bool {
-        self.facts.lock().member_as_of.is_some()
+        self.data.lock().member_as_of.is_some()
     }
 
     /// The log entries and votes that another server has acknowledged, according to its messages.
     #[cfg(test)]
-    pub(crate) fn heard_of(&self, id: u64) -> ExpectedProgress {
-        self.facts.lock().heard_of(id)
+    pub(crate) fn reported_progress(&self, id: u64) -> ExpectedProgress {
+        self.data.lock().reported_progress(id)
     }
 
     /// For each member by server id, the index of the last committed log entry that the member is
     /// known to have.
     pub(crate) fn acknowledged(&self) -> BTreeMap<u64, u64> {
-        let facts = self.facts.lock();
-        let ids = facts.members().servers.keys();
-        ids.map(|id| (*id, self.known_of(&facts, *id).index))
+        let data = self.data.lock();
+        let ids = data.members().servers.keys();
+        ids.map(|id| (*id, self.known_progress(&data, *id).index))
             .collect()
     }
 
     /// The current peer address of a member, which may differ from the address in `server`.
     pub(crate) fn address_of(&self, id: u64, server: &NamedServer) -> String {
-        let facts = self.facts.lock();
-        let known = facts.members().servers.get(&id).unwrap_or(server);
+        let data = self.data.lock();
+        let known = data.members().servers.get(&id).unwrap_or(server);
         known.peer_address.clone()
     }
 
     /// Returns the data to store in this server's identity file: the log index of the last
     /// membership that included this server, and the list of members.
-    pub(crate) fn to_remember(&self) -> (Option<u64>, Vec<IdentityFileClusterMember>) {
-        let facts = self.facts.lock();
-        let known = facts.members().servers.iter();
+    pub(crate) fn identity_members(&self) -> (Option<u64>, Vec<IdentityFileClusterMember>) {
+        let data = self.data.lock();
+        let known = data.members().servers.iter();
         let members = known.map(|(id, server)| IdentityFileClusterMember {
             server_id: *id,
             name: server.name.clone(),
             peer_address: server.peer_address.clone(),
             client_address: server.client_address.clone(),
-            acknowledged: self.known_of(&facts, *id),
-            moved_from: facts.moves.get(id).map(|change| change.from.clone()),
+            acknowledged: self.known_progress(&data, *id),
+            moved_from: data.moves.get(id).map(|change| change.from.clone()),
         });
-        (facts.member_as_of, members.collect())
+        (data.member_as_of, members.collect())
     }
 
     /// The list of the cluster's members, as a message to other servers.
     pub(crate) fn message(&self) -> Option<proto::Roll> {
-        let facts = self.facts.lock();
-        let index = facts.committed.index?;
-        let members = facts.committed.servers.iter().map(|(id, server)| {
+        let data = self.data.lock();
+        let index = data.committed.index?;
+        let members = data.committed.servers.iter().map(|(id, server)| {
             let acknowledged = if *id == self.id() {
                 self.own_message()
             } else {
-                Some(acknowledged_message(&facts.heard_of(*id)))
+                Some(acknowledged_message(&data.reported_progress(*id)))
             };
             proto::Member {
                 server_id: *id,
@@ -322,8 +318,10 @@ impl ClusterMemberRegistry {
             to,
             peer_address: own.server.peer_address.clone(),
             own: self.own_message(),
-            last_index: (own.kept)().last_index,
-            known: Some(acknowledged_message(&self.known_of(&self.facts.lock(), to))),
+            last_index: (own.durable)().last_index,
+            known: Some(acknowledged_message(
+                &self.known_progress(&self.data.lock(), to),
+            )),
         }
     }
 
@@ -334,44 +332,43 @@ impl ClusterMemberRegistry {
         caller: &proto::Introduction,
         name: &str,
     ) -> Result<(), PeerMessageRefusalReason> {
-        let result = self.judge(caller, name);
-        let mut facts = self.facts.lock();
+        let result = self.check_caller(caller, name);
+        let mut data = self.data.lock();
         match &result {
-            Ok(()) => drop(facts.refused.remove(name)),
+            Ok(()) => drop(data.refused.remove(name)),
             Err(why) => {
                 let why = why.to_string();
-                if facts.refused.get(name) != Some(&why) {
+                if data.refused.get(name) != Some(&why) {
                     warn!(
                         event = "peer_refused",
                         server = name,
                         "rejected a message from {name} (server {}): {why}",
                         caller.from
                     );
-                    facts.refused.insert(name.to_owned(), why);
+                    data.refused.insert(name.to_owned(), why);
                 }
             }
         }
         result
     }
 
-    fn judge(
+    fn check_caller(
         &self,
         caller: &proto::Introduction,
         name: &str,
     ) -> Result<(), PeerMessageRefusalReason> {
+        use PeerMessageRefusalReason::Misdirected;
         let Some(own) = self.own.get() else {
-            return Err(PeerMessageRefusalReason::Misdirected(
-                "this server is still starting".to_owned(),
-            ));
+            return Err(Misdirected("this server is still starting".to_owned()));
         };
         if caller.cluster_id != own.cluster_id {
-            return Err(PeerMessageRefusalReason::Misdirected(format!(
+            return Err(Misdirected(format!(
                 "this server belongs to cluster {}, not to {}",
                 own.cluster_id, caller.cluster_id
             )));
         }
         if caller.to != own.id {
-            return Err(PeerMessageRefusalReason::Misdirected(format!(
+            return Err(Misdirected(format!(
                 "this is server {}, not {}",
                 own.id, caller.to
             )));
@@ -386,23 +383,21 @@ impl ClusterMemberRegistry {
                     caller.peer_address
                 );
             }
-            return Err(PeerMessageRefusalReason::Misdirected(format!(
-                "this is {name} itself"
-            )));
+            return Err(Misdirected(format!("this is {name} itself")));
         }
-        if !self.compare_own(&acknowledged_from(caller.known.as_ref())) {
+        if !self.check_own_progress(&acknowledged_from(caller.known.as_ref())) {
             return Err(PeerMessageRefusalReason::OwnDataLost);
         }
-        let mut facts = self.facts.lock();
-        let members = facts.members();
+        let mut data = self.data.lock();
+        let members = data.members();
         // Only an established member checks that the sender is a known member. A server that is
         // still being added may know only an old membership.
-        if facts.member_as_of.is_some() {
-            let unknown = |objection| {
+        if data.member_as_of.is_some() {
+            let unknown = |refusal| {
                 // An unknown sender may have been added or moved while this server was stopped, so
                 // this server asks the other members for their member list.
-                self.stranger.notify_one();
-                Err(objection)
+                self.unknown_caller.notify_one();
+                Err(refusal)
             };
             match members.servers.get(&caller.from) {
                 None => return unknown(PeerMessageRefusalReason::NoMember),
@@ -417,26 +412,26 @@ impl ClusterMemberRegistry {
                 Some(_) => {}
             }
         }
-        let known = facts.heard_of(caller.from);
+        let known = data.reported_progress(caller.from);
         // Messages that a server sent in the same run may arrive in another order, so they do not
         // show lost data. A server can only lose data between two runs.
         let is_same_run = reported.starts == known.starts && reported.mark == known.mark;
         if !is_same_run && let Some(what) = missing_data(&known, &reported, caller.last_index) {
             return Err(PeerMessageRefusalReason::PeerLostData(what));
         }
-        self.note_acknowledged(&mut facts, caller.from, reported);
+        self.note_acknowledged(&mut data, caller.from, reported);
         Ok(())
     }
 
     /// Returns true if this server has everything on disk that other members know it acknowledged.
     /// Otherwise the server must stop.
-    fn compare_own(&self, known: &ExpectedProgress) -> bool {
+    fn check_own_progress(&self, known: &ExpectedProgress) -> bool {
         let Some(own) = self.own.get() else {
             return true;
         };
-        let kept = (own.kept)();
-        let progress = self.own_progress(own, kept);
-        let Some(what) = missing_data(known, &progress, kept.last_index) else {
+        let durable = (own.durable)();
+        let progress = self.own_progress(own, durable);
+        let Some(what) = missing_data(known, &progress, durable.last_index) else {
             return true;
         };
         self.end(StartRefusal::Forgot {
@@ -450,14 +445,14 @@ impl ClusterMemberRegistry {
 
     /// Checks whether this server is still a member of the cluster. Does nothing before it was
     /// first a member.
-    fn check_own_membership(&self, facts: &mut ClusterMemberRegistryData) {
+    fn check_own_membership(&self, data: &mut ClusterMemberRegistryData) {
         let Some(own) = self.own.get() else {
             return;
         };
-        if facts.committed.servers.contains_key(&own.id) {
-            facts.member_as_of = facts.member_as_of.max(facts.committed.index);
-        } else if facts.member_as_of.is_some()
-            && facts.committed.index > facts.member_as_of
+        if data.committed.servers.contains_key(&own.id) {
+            data.member_as_of = data.member_as_of.max(data.committed.index);
+        } else if data.member_as_of.is_some()
+            && data.committed.index > data.member_as_of
             && !is_planted(PlantedBug::RemovedServerContinues)
         {
             self.end(StartRefusal::Removed {
@@ -470,12 +465,10 @@ impl ClusterMemberRegistry {
 
     /// Makes this server stop being a member of the cluster.
     pub(crate) fn end(&self, why: StartRefusal) {
-        self.stop_reason.send_if_modified(|known| {
-            let first = known.is_none();
-            if first {
-                *known = Some(why);
-            }
-            first
+        self.stop_reason.send_if_modified(|reason| {
+            let is_first = reason.is_none();
+            reason.get_or_insert(why);
+            is_first
         });
     }
 
@@ -484,9 +477,9 @@ impl ClusterMemberRegistry {
     ///
     /// Only the server `id` itself may compare the result with its disk. A comparison elsewhere
     /// would use delayed messages, and could wrongly report lost data.
-    fn known_of(&self, facts: &ClusterMemberRegistryData, id: u64) -> ExpectedProgress {
-        let mut known = facts.heard_of(id);
-        known.term = known.term.max(facts.votes.get(&id).copied().unwrap_or(0));
+    fn known_progress(&self, data: &ClusterMemberRegistryData, id: u64) -> ExpectedProgress {
+        let mut known = data.reported_progress(id);
+        known.term = known.term.max(data.votes.get(&id).copied().unwrap_or(0));
         if let Some((term, index)) = self.replicated(id) {
             known.term = known.term.max(term);
             known.index = known.index.max(index);
@@ -499,28 +492,30 @@ impl ClusterMemberRegistry {
         let engine = self.engine.get()?;
         let term = engine.server_metrics().pick(|now| now.vote.leader_id.term);
         let metrics = engine.data_metrics().pick(Clone::clone);
-        let has = metrics.replication.as_ref()?.get(&id).copied().flatten()?;
+        let last = metrics.replication.as_ref()?.get(&id).copied().flatten()?;
         let committed = metrics.local_committed?;
-        Some((term, has.index.min(committed.index)))
+        Some((term, last.index.min(committed.index)))
     }
 
     fn own_message(&self) -> Option<proto::Acknowledged> {
         let own = self.own.get()?;
-        Some(acknowledged_message(&self.own_progress(own, (own.kept)())))
+        Some(acknowledged_message(
+            &self.own_progress(own, (own.durable)()),
+        ))
     }
 
     fn own_progress(
         &self,
         own: &OwnClusterMemberIdentity,
-        kept: DurableProgress,
+        durable: DurableProgress,
     ) -> ExpectedProgress {
         ExpectedProgress {
             starts: own.starts,
             mark: self.mark,
             earlier_marks: self.earlier_marks,
-            term: kept.term,
-            index: kept.committed,
-            committed_term: kept.entry_term,
+            term: durable.term,
+            index: durable.committed,
+            committed_term: durable.entry_term,
         }
     }
 }

@@ -75,12 +75,12 @@ impl PeerDialer {
     /// an error. The certificate at the peer address must have the server's name.
     pub(crate) fn channel(&self, server: &NamedServer) -> Channel {
         let address = server.peer_address.clone();
-        self.channel_where(&server.name, KEEP_ALIVE, move || address.clone())
+        self.moving_channel(&server.name, KEEP_ALIVE, move || address.clone())
     }
 
     /// A gRPC channel to a server whose address may change. The function `address` returns the
     /// current address for each new connection.
-    pub(crate) fn channel_where(
+    pub(crate) fn moving_channel(
         &self,
         name: &str,
         ping_timeout: Duration,
@@ -89,7 +89,9 @@ impl PeerDialer {
         let dialer = self.clone();
         let name: Arc<str> = name.into();
         let connector = tower::service_fn(move |_uri: http::Uri| {
-            let (dialer, name, address) = (dialer.clone(), name.clone(), address());
+            let dialer = dialer.clone();
+            let name = name.clone();
+            let address = address();
             async move { dialer.connect(&name, &address).await.map(TokioIo::new) }
         });
         Endpoint::from_static("http://peer")
@@ -144,8 +146,8 @@ impl PeerDialer {
         let connected = timeout(self.connect_timeout, self.network.connect(address)).await;
         let stream = connected.map_err(timed_out("answer"))??;
         let tls = TlsConnector::from(Arc::clone(&self.tls.config.borrow()));
-        let shaken = timeout(HANDSHAKE_TIMEOUT, tls.connect(server_name, stream)).await;
-        shaken.map_err(timed_out("complete the TLS handshake"))?
+        let handshake = timeout(HANDSHAKE_TIMEOUT, tls.connect(server_name, stream)).await;
+        handshake.map_err(timed_out("complete the TLS handshake"))?
     }
 }
 

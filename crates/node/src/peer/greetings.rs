@@ -30,7 +30,7 @@ pub(crate) async fn greet(parts: Arc<NodeParts>) {
             _ = timer.tick() => {}
             () = roll.wait_unknown_caller() => {}
         }
-        let others = roll.to_greet();
+        let others = roll.members_to_greet();
         parts.peers.standing().retain(&others);
         let is_greeted = |server: u64| others.iter().any(|(id, _)| *id == server);
         parts.round_trips.retain(is_greeted);

@@ -176,10 +176,11 @@ impl PeerClientFactory {
         &self.threads
     }
 
-    fn label(&self, target: u64) -> IdentityInterceptor {
-        IdentityInterceptor {
-            roll: Arc::clone(&self.roll),
-            to: target,
+    /// `server` with the peer address at which the member is now, which differs if it has moved.
+    fn locate(&self, target: u64, server: &NamedServer) -> NamedServer {
+        NamedServer {
+            peer_address: self.roll.address_of(target, server),
+            ..server.clone()
         }
     }
 
@@ -197,10 +198,8 @@ impl PeerClientFactory {
         server: &NamedServer,
         ping_timeout: Duration,
     ) -> PeerGrpcClient {
-        self.client_over(
-            self.standing.new_channel(target, server, ping_timeout),
-            target,
-        )
+        let channel = self.standing.new_channel(target, server, ping_timeout);
+        self.client_over(channel, target)
     }
 
     /// Creates a client that uses a connection which is kept open.
@@ -210,15 +209,18 @@ impl PeerClientFactory {
         target: u64,
         server: &NamedServer,
     ) -> PeerGrpcClient {
-        let server = NamedServer {
-            peer_address: self.roll.address_of(target, server),
-            ..server.clone()
-        };
+        let server = self.locate(target, server);
         self.client_over(self.standing.to(lane, target, &server), target)
     }
 
+    fn introduced_client(&self, channel: Channel, to: u64) -> PeerGrpcClient {
+        let roll = Arc::clone(&self.roll);
+        PeerClient::with_interceptor(channel, IdentityInterceptor { roll, to })
+    }
+
+    /// Creates a client for messages of up to [`MESSAGE_BYTES_MAX`].
     fn client_over(&self, channel: Channel, target: u64) -> PeerGrpcClient {
-        PeerClient::with_interceptor(channel, self.label(target))
+        self.introduced_client(channel, target)
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX)
     }
@@ -230,10 +232,7 @@ impl PeerClientFactory {
         target: u64,
         server: &NamedServer,
     ) -> PeerGrpcClient {
-        PeerClient::with_interceptor(
-            self.standing.to(Lane::Votes, target, server),
-            self.label(target),
-        )
+        self.introduced_client(self.standing.to(Lane::Votes, target, server), target)
     }
 
     /// Server id of this server.
@@ -241,14 +240,9 @@ impl PeerClientFactory {
         self.roll.id()
     }
 
-    fn connection(
-        &self,
-        client: PeerGrpcClient,
-        target: u64,
-        server: &NamedServer,
-    ) -> RaftPeerClient {
+    fn connection(&self, lane: Lane, target: u64, server: &NamedServer) -> RaftPeerClient {
         RaftPeerClient {
-            client,
+            client: self.standing_client(lane, target, server),
             heartbeats: None,
             retry_timeout: None,
             server: server.clone(),
@@ -262,13 +256,11 @@ impl RaftNetworkFactory<TypeConfig> for PeerClientFactory {
     type Network = RaftPeerClient;
 
     async fn new_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
-        let client = self.standing_client(Lane::Entries, target, &member.server);
-        self.connection(client, target, &member.server)
+        self.connection(Lane::Entries, target, &member.server)
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
-        let client = self.standing_client(Lane::Heartbeats, target, &member.server);
-        let mut connection = self.connection(client, target, &member.server);
+        let mut connection = self.connection(Lane::Heartbeats, target, &member.server);
         connection.heartbeats = Some(HeartbeatSender::over(connection.client.clone()));
         connection
     }
@@ -302,25 +294,27 @@ impl RaftPeerClient {
         match timeout(patience, call).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => Err(rpc_error(&status)),
-            Err(_) => Err(self.timed_out(action, patience)),
+            Err(_) => Err(RPCError::Timeout(self.timed_out(action, patience))),
         }
     }
 
     /// Name and current addresses of the server that this client calls.
     fn server(&self) -> NamedServer {
-        NamedServer {
-            peer_address: self.peers.roll.address_of(self.target, &self.server),
-            ..self.server.clone()
-        }
+        self.peers.locate(self.target, &self.server)
     }
 
-    fn timed_out(&self, action: RPCTypes, after: Duration) -> RaftRpcError {
-        RPCError::Timeout(RpcTimeout {
+    fn vote_client(&self) -> PeerGrpcClient {
+        self.peers
+            .vote_connection_client(self.target, &self.server())
+    }
+
+    fn timed_out(&self, action: RPCTypes, after: Duration) -> RpcTimeout<TypeConfig> {
+        RpcTimeout {
             action,
             id: self.peers.this(),
             target: self.target,
             timeout: after,
-        })
+        }
     }
 
     async fn ask_vote(
@@ -338,9 +332,7 @@ impl RaftPeerClient {
             last_log_id: request.last_log_id.as_ref().map(wire::log_id_message),
             leadership_transfer: request.leadership_transfer_from.is_some(),
         };
-        let mut client = self
-            .peers
-            .vote_connection_client(self.target, &self.server());
+        let mut client = self.vote_client();
         let patience = option.soft_ttl();
         let answer = if is_pre_vote {
             self.call(RPCTypes::Vote, patience, client.pre_vote(message))
@@ -348,12 +340,9 @@ impl RaftPeerClient {
         } else {
             // Wait longer than for a pre-vote: the voter must sync its vote first, and a late vote
             // still counts until the next election begins.
-            self.call(
-                RPCTypes::Vote,
-                patience + 4 * self.peers.patience,
-                client.vote(message),
-            )
-            .await
+            let patience = patience + 4 * self.peers.patience;
+            self.call(RPCTypes::Vote, patience, client.vote(message))
+                .await
         };
         match &answer {
             Ok(_) => self.peers.standing.record_answer(&self.server()),
@@ -435,7 +424,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         }
         Box::pin(async move {
             let sent = Arc::new(SentAppendRequestCount::default());
-            let (counter, end) = (Arc::clone(&sent), Arc::clone(&sent));
+            let counter = Arc::clone(&sent);
+            let end = Arc::clone(&sent);
             let announced_commit = self.peers.announced_commit.clone();
             let requests = input
                 .inspect(move |request| {
@@ -444,7 +434,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 })
                 .map(wire::append_message)
                 .chain(stream::poll_fn(move |_| {
-                    end.all.store(true, Ordering::Relaxed);
+                    end.is_finished.store(true, Ordering::Relaxed);
                     Poll::Ready(None)
                 }));
             let mut client = match self.retry_timeout {
@@ -463,20 +453,20 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             let responses = self
                 .call(RPCTypes::AppendEntries, opens_within, open)
                 .await?;
-            let step = AppendResponses {
+            let reader = AppendResponses {
                 responses,
                 sent,
                 received: 0,
                 patience,
             };
             let opened = Instant::now();
-            let answers = stream::unfold(Some((self, step)), move |state| async move {
-                let (this, mut step) = state?;
+            let answers = stream::unfold(Some((self, reader)), move |state| async move {
+                let (this, mut reader) = state?;
                 let began = Instant::now();
-                let answer = step.next(this.peers.this(), this.target).await?;
+                let answer = reader.next(this).await?;
                 if opened.elapsed() >= RESET_TIMEOUT_AFTER * patience {
                     this.retry_timeout = None;
-                    step.patience = this.peers.patience;
+                    reader.patience = this.peers.patience;
                 } else if answer.is_err() {
                     // A new stream that timed out may just be slow, so retry with a longer timeout.
                     let was_silent = began.elapsed() >= patience.min(KEEP_ALIVE);
@@ -485,7 +475,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.
                 let should_continue = matches!(answer, Ok(Ok(_)));
-                Some((answer, should_continue.then_some((this, step))))
+                Some((answer, should_continue.then_some((this, reader))))
             });
             Ok(answers.boxed())
         })
@@ -558,12 +548,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 }
             },
             closed = cancel => Err(StreamingError::Closed(closed)),
-            () = stalled(progress) => Err(StreamingError::Timeout(RpcTimeout {
-                action: RPCTypes::InstallSnapshot,
-                id: self.peers.this(),
-                target: self.target,
-                timeout: SNAPSHOT_STEP_TIMEOUT,
-            })),
+            () = stalled(progress) => {
+                let timeout = self.timed_out(RPCTypes::InstallSnapshot, SNAPSHOT_STEP_TIMEOUT);
+                Err(StreamingError::Timeout(timeout))
+            }
         }
     }
 
@@ -577,15 +565,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             to: *request.to_node_id(),
             last_log_id: request.last_log_id().map(wire::log_id_message),
         };
-        let mut client = self
-            .peers
-            .vote_connection_client(self.target, &self.server());
+        let mut client = self.vote_client();
+        let call = client.transfer_leader(message);
         let response = self
-            .call(
-                RPCTypes::TransferLeader,
-                option.soft_ttl(),
-                client.transfer_leader(message),
-            )
+            .call(RPCTypes::TransferLeader, option.soft_ttl(), call)
             .await?;
         if response.accepted {
             return Ok(Ok(()));

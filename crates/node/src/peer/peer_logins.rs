@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use tonic::Status;
+use tonic::{Response, Status};
 
 use super::{
     peer_status::ANSWER_TIMEOUT,
@@ -28,24 +28,14 @@ impl RaftNode {
         request: &RecentLoginsRequest,
     ) -> Vec<(String, Option<RecentLoginsResponse>)> {
         let state = self.state();
-        let others = state
-            .servers
-            .iter()
-            .filter(|server| server.id != state.this);
-        let asked = others.map(|other| async {
+        let requests = state.others().map(|other| async {
             let peers = &self.parts().peers;
             let mut client = peers.vote_connection_client(other.id, &other.server);
-            let answer = client.recent_logins(request.clone());
-            let answer = timeout(ANSWER_TIMEOUT, answer)
-                .await
-                .ok()
-                .and_then(Result::ok);
-            (
-                other.server.name.clone(),
-                answer.map(|answer| answer.into_inner()),
-            )
+            let answer = timeout(ANSWER_TIMEOUT, client.recent_logins(request.clone())).await;
+            let logins = answer.ok().and_then(Result::ok).map(Response::into_inner);
+            (other.server.name.clone(), logins)
         });
-        join_all(asked).await
+        join_all(requests).await
     }
 }
 

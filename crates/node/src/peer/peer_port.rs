@@ -16,13 +16,12 @@ use crate::{PeerCertificateName, PeerService};
 
 /// Creates the protocol of the port for the other servers of the cluster.
 pub fn protocol(peer_service: &PeerService) -> PortProtocolConfig {
-    let PortProtocolConfig {
-        handler: http,
-        without_tls,
-    } = PortProtocolConfig::http(router(peer_service));
+    let config = PortProtocolConfig::http(router(peer_service));
+    let http = config.handler;
     let peer_service = peer_service.clone();
     let handler: ConnectionHandler = Box::new(move |stream, remote, phase| {
-        let (peer_service, holder) = (peer_service.clone(), remote.holder.clone());
+        let peer_service = peer_service.clone();
+        let holder = remote.holder.clone();
         let served = http(stream, remote, phase);
         Box::pin(async move {
             let result = served.await;
@@ -32,10 +31,7 @@ pub fn protocol(peer_service: &PeerService) -> PortProtocolConfig {
             result
         })
     });
-    PortProtocolConfig {
-        handler,
-        without_tls,
-    }
+    PortProtocolConfig { handler, ..config }
 }
 
 fn router(peer_service: &PeerService) -> axum::Router {
@@ -47,11 +43,8 @@ fn router(peer_service: &PeerService) -> axum::Router {
 
 /// Adds the name of the calling server, as in its certificate, to a request from another server.
 async fn name_peer(mut request: Request, next: Next) -> Response {
-    let holder = request
-        .extensions()
-        .get::<Remote>()
-        .map(|remote| remote.holder.clone());
-    match holder {
+    let remote = request.extensions().get::<Remote>();
+    match remote.map(|remote| remote.holder.clone()) {
         Some(Holder::Server(name)) => {
             request.extensions_mut().insert(PeerCertificateName(name));
             next.run(request).await

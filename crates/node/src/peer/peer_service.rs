@@ -176,14 +176,21 @@ impl PeerService {
         let (running, from) = self.engine(request)?;
         let members = current_members(&running.raft);
         let member = members.membership().get_node(&from);
-        let caller = request.extensions().get::<PeerCertificateName>();
-        if member.map(|member| &member.server.name) != caller.map(|PeerCertificateName(name)| name)
-        {
+        if member.map(|member| member.server.name.as_str()) != caller_name(request) {
             return Err(Status::failed_precondition(
                 "only members may exchange secrets",
             ));
         }
         self.node_for(request)
+    }
+
+    /// Fails if a request is meant for a server with another name.
+    fn check_addressee(&self, name: &str) -> Result<(), Status> {
+        if name == self.local.name {
+            return Ok(());
+        }
+        let why = format!("this is server {}, not {name}", self.local.name);
+        Err(Status::failed_precondition(why))
     }
 
     /// The servers with which this one would form a cluster; none while it waits to be added.
@@ -201,10 +208,10 @@ impl PeerService {
     fn note_caller(&self, metadata: &MetadataMap) {
         let identity = &self.local.identity;
         let is_empty = identity.known().is_none();
-        if is_empty && let Ok(who) = introduction(metadata) {
+        if is_empty && let Ok(caller) = introduction(metadata) {
             identity.note_formed(FormedCluster {
-                cluster_id: who.cluster_id,
-                former_id: Some(who.to),
+                cluster_id: caller.cluster_id,
+                former_id: Some(caller.to),
             });
         }
     }
@@ -216,15 +223,19 @@ impl PeerService {
             self.note_caller(request.metadata());
             return Err(Status::unavailable("this server is still starting"));
         };
-        let who = introduction(request.metadata())?;
-        let PeerCertificateName(name) = request
-            .extensions()
-            .get()
+        let caller = introduction(request.metadata())?;
+        let name = caller_name(request)
             .ok_or_else(|| Status::permission_denied("a server certificate is required"))?;
-        let admitted = self.local.roll.admit(&who, name);
+        let admitted = self.local.roll.admit(&caller, name);
         admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
-        Ok((running, who.from))
+        Ok((running, caller.from))
     }
+}
+
+/// The name in the certificate of the calling server.
+fn caller_name<T>(request: &Request<T>) -> Option<&str> {
+    let PeerCertificateName(name) = request.extensions().get()?;
+    Some(name)
 }
 
 /// Decodes the request header in which another server introduces itself.

@@ -39,15 +39,9 @@ impl RaftNode {
     /// reason why it is missing.
     pub async fn ask_others(&self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
         let state = self.state();
-        let others = state
-            .servers
-            .iter()
-            .filter(|server| server.id != state.this);
-        let asked = others.map(|other| async {
-            let mut client = self
-                .parts()
-                .peers
-                .vote_connection_client(other.id, &other.server);
+        let peers = &self.parts().peers;
+        let requests = state.others().map(|other| async {
+            let mut client = peers.vote_connection_client(other.id, &other.server);
             let answer = timeout(ANSWER_TIMEOUT, client.describe(proto::DescribeRequest {}));
             let result = match answer.await {
                 Ok(Ok(answer)) => {
@@ -62,7 +56,7 @@ impl RaftNode {
             };
             (other.id, result)
         });
-        join_all(asked).await
+        join_all(requests).await
     }
 }
 
@@ -71,8 +65,8 @@ impl RaftNode {
 pub(crate) async fn answer(node: RaftNode) -> Result<proto::DescribeResponse, Status> {
     let threads = Arc::clone(&node.parts().threads);
     let describe = move || node.inner.describe.get().and_then(|describe| describe());
-    let described = threads.run_in_pool(describe).await.or_internal()?;
+    let report = threads.run_in_pool(describe).await.or_internal()?;
     let ServerStatusForPeers { status, site } =
-        described.ok_or_else(|| Status::unavailable("this server is starting or stopping"))?;
+        report.ok_or_else(|| Status::unavailable("this server is starting or stopping"))?;
     Ok(proto::DescribeResponse { status, site })
 }

@@ -37,11 +37,9 @@ impl RoundTrips {
     /// Round-trip time to the farthest of the members whose ids `include` accepts.
     pub(crate) fn longest_to(&self, include: impl Fn(u64) -> bool) -> Option<Duration> {
         let all = self.0.lock();
-        let measured = (all.iter()).filter_map(|(server, samples)| {
-            (include(*server) && samples.len() >= SAMPLES_MIN).then_some(samples)
-        });
-        measured
-            .filter_map(|samples| samples.iter().min())
+        all.iter()
+            .filter(|(server, samples)| include(**server) && samples.len() >= SAMPLES_MIN)
+            .filter_map(|(_, samples)| samples.iter().min())
             .max()
             .copied()
     }

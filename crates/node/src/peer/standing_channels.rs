@@ -38,7 +38,7 @@ struct Channels {
     heartbeats: Channel,
     entries: Channel,
     /// Time of the other server's last answer on this connection, or of the connection's creation.
-    heard: Instant,
+    last_answer: Instant,
 }
 
 impl StandingChannels {
@@ -63,10 +63,10 @@ impl StandingChannels {
         ping_timeout: Duration,
     ) -> Channel {
         let registry = Arc::clone(&self.registry);
-        let known = server.clone();
+        let original = server.clone();
         self.dialer
-            .channel_where(&server.name, ping_timeout, move || {
-                registry.address_of(id, &known)
+            .moving_channel(&server.name, ping_timeout, move || {
+                registry.address_of(id, &original)
             })
     }
 
@@ -77,25 +77,25 @@ impl StandingChannels {
             votes: self.dialer.channel(server),
             heartbeats: self.new_channel(id, server, KEEP_ALIVE),
             entries: self.new_channel(id, server, KEEP_ALIVE),
-            heard: Instant::now(),
+            last_answer: Instant::now(),
         };
         let mut open = self.open.lock();
-        let known = open.entry(key(server)).or_insert_with(create);
+        let channels = open.entry(key(server)).or_insert_with(create);
         // A replaced server may have the name and the address of the former one.
-        if known.id != id {
-            *known = create();
+        if channels.id != id {
+            *channels = create();
         }
         match lane {
-            Lane::Votes => known.votes.clone(),
-            Lane::Heartbeats => known.heartbeats.clone(),
-            Lane::Entries => known.entries.clone(),
+            Lane::Votes => channels.votes.clone(),
+            Lane::Heartbeats => channels.heartbeats.clone(),
+            Lane::Entries => channels.entries.clone(),
         }
     }
 
     /// Records that the other server has answered on its connection for votes.
     pub(crate) fn record_answer(&self, server: &NamedServer) {
-        if let Some(known) = self.open.lock().get_mut(&key(server)) {
-            known.heard = Instant::now();
+        if let Some(channels) = self.open.lock().get_mut(&key(server)) {
+            channels.last_answer = Instant::now();
         }
     }
 
@@ -106,10 +106,10 @@ impl StandingChannels {
     pub(crate) fn record_time_out(&self, server: &NamedServer) {
         let patience = self.dialer.connects_within();
         let mut open = self.open.lock();
-        if let Entry::Occupied(known) = open.entry(key(server))
-            && known.get().heard.elapsed() > patience
+        if let Entry::Occupied(channels) = open.entry(key(server))
+            && channels.get().last_answer.elapsed() > patience
         {
-            known.remove();
+            channels.remove();
         }
     }
 

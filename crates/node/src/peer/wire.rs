@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use openraft::{
     EntryPayload,
     entry::RaftEntry as _,
@@ -93,7 +92,7 @@ pub(crate) fn payload(entry: RaftEntry) -> (RaftLogPosition, LogPayload) {
         EntryPayload::Blank => LogPayload::Blank,
         EntryPayload::Normal(proposal) => LogPayload::Command(proposal.0),
         EntryPayload::Membership(membership) => {
-            LogPayload::Membership(Bytes::from(encode_membership(&membership)))
+            LogPayload::Membership(membership_message(&membership).encode_to_vec().into())
         }
     };
     (at, payload)
@@ -109,10 +108,6 @@ pub(crate) fn entry(
         LogPayload::Membership(bytes) => EntryPayload::Membership(decode_membership(&bytes)?),
     };
     Ok(RaftEntry::new(log_id(at), payload))
-}
-
-fn encode_membership(membership: &RaftMembership) -> Vec<u8> {
-    membership_message(membership).encode_to_vec()
 }
 
 fn decode_membership(bytes: &[u8]) -> Result<RaftMembership, MalformedPeerMessage> {
@@ -213,22 +208,14 @@ pub(crate) fn log_id_message(id: &RaftLogId) -> state::LogId {
 }
 
 pub(crate) fn log_id_from(message: state::LogId) -> RaftLogId {
-    log_id(RaftLogPosition {
-        term: message.term,
-        index: message.index,
-    })
+    RaftLogId::new(message.term.into(), message.index)
 }
 
 pub(crate) fn vote_message(vote: &RaftVote) -> state::Vote {
-    let StoredRaftVote {
-        term,
-        candidate,
-        committed,
-    } = log_vote(vote);
     state::Vote {
-        term,
-        leader: candidate,
-        committed,
+        term: vote.leader_id.term,
+        leader: vote.leader_id.voted_for,
+        committed: vote.committed,
     }
 }
 
@@ -355,19 +342,17 @@ pub(crate) fn append_result_from(
     message: proto::AppendResponse,
 ) -> Result<RaftStreamAppendResult, MalformedPeerMessage> {
     use proto::append_response::Result as Kind;
-    Ok(
-        match message
-            .result
-            .ok_or(MalformedPeerMessage("append response"))?
-        {
-            Kind::Flushed(flushed) => Ok(flushed.last.map(log_id_from)),
-            Kind::Conflict(id) => Err(AppendError::Conflict {
-                log_id: log_id_from(id),
-                hint: hint_from(message.conflict_hint),
-            }),
-            Kind::HigherVote(vote) => Err(AppendError::HigherVote(vote_from(Some(vote))?)),
-        },
-    )
+    let kind = message
+        .result
+        .ok_or(MalformedPeerMessage("append response"))?;
+    Ok(match kind {
+        Kind::Flushed(flushed) => Ok(flushed.last.map(log_id_from)),
+        Kind::Conflict(id) => Err(AppendError::Conflict {
+            log_id: log_id_from(id),
+            hint: hint_from(message.conflict_hint),
+        }),
+        Kind::HigherVote(vote) => Err(AppendError::HigherVote(vote_from(Some(vote))?)),
+    })
 }
 
 /// Decodes a conflict hint. Returns `None` for an empty hint, which the engine would mistake for an

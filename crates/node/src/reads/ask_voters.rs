@@ -39,7 +39,7 @@ pub(crate) struct LeadershipCheckResponse {
     /// sent newer checks since.
     pub(crate) question: u64,
     /// True if the voter's latest Raft vote is still the one that elected this leader.
-    pub(crate) held: bool,
+    pub(crate) is_confirmed: bool,
 }
 
 /// gRPC streams on which a leader asks the other voters to confirm its leadership, for linearizable
@@ -60,7 +60,7 @@ pub(crate) struct LeadershipCheckStreams {
     answer_sender: mpsc::Sender<LeadershipCheckResponse>,
     answers: mpsc::Receiver<LeadershipCheckResponse>,
     /// Number of the last question that was sent to the voters for a read barrier.
-    asked: u64,
+    last_question: u64,
 }
 
 struct LeadershipCheckTaskHandle {
@@ -85,7 +85,7 @@ impl LeadershipCheckStreams {
             tasks: JoinSet::new(),
             answer_sender,
             answers,
-            asked: 0,
+            last_question: 0,
         }
     }
 
@@ -99,8 +99,8 @@ impl LeadershipCheckStreams {
                 std::panic::resume_unwind(panic);
             }
         }
-        let same = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
-        if self.members.as_ref().is_some_and(same) {
+        let is_same = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
+        if self.members.as_ref().is_some_and(is_same) {
             return;
         }
         self.members = Some(Arc::clone(members));
@@ -121,7 +121,7 @@ impl LeadershipCheckStreams {
             let peers = self.peers.clone();
             let to = server.clone();
             let client = move || peers.client(id, &to);
-            let conversation = LeadershipCheckTask {
+            let task = LeadershipCheckTask {
                 from: id,
                 name: server.name.clone(),
                 questions,
@@ -129,7 +129,7 @@ impl LeadershipCheckStreams {
                 patience: self.patience,
                 pause: self.pause,
             };
-            self.tasks.spawn(conversation.run(client));
+            self.tasks.spawn(task.run(client));
             self.voters.push(LeadershipCheckTaskHandle {
                 id,
                 server: server.clone(),
@@ -151,15 +151,15 @@ impl LeadershipCheckStreams {
     /// Asks the selected voters whether `vote` is still their latest Raft vote. Returns the
     /// sequence number of this leadership check.
     pub(crate) fn ask(&mut self, vote: &RaftVote, is_selected: impl Fn(u64) -> bool) -> u64 {
-        self.asked += 1;
+        self.last_question += 1;
         let question = proto::BarrierRequest {
-            id: self.asked,
+            id: self.last_question,
             vote: Some(wire::vote_message(vote)),
         };
         for voter in self.voters.iter().filter(|voter| is_selected(voter.id)) {
             voter.question.send_replace(question);
         }
-        self.asked
+        self.last_question
     }
 
     /// Waits for the next answer of any voter to a leadership check.
@@ -213,7 +213,7 @@ impl LeadershipCheckTask {
     async fn run_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
         let opened = client.barriers(newest(self.questions.clone())).await;
         let mut answers = opened.map_err(StreamError::Broken)?.into_inner();
-        let mut answered = 0;
+        let mut last_answered = 0;
         let mut is_overdue = false;
         loop {
             let answer = match timeout(self.patience, answers.next()).await {
@@ -222,19 +222,19 @@ impl LeadershipCheckTask {
                 // A leadership check may have been sent just before this time-out, so the task
                 // waits one more period for the answer.
                 Err(_) if !is_overdue => {
-                    is_overdue = self.questions.borrow().id != answered;
+                    is_overdue = self.questions.borrow().id != last_answered;
                     continue;
                 }
                 Err(_) => return Err(StreamError::Silent),
             };
-            (answered, is_overdue) = (answer.id, false);
+            (last_answered, is_overdue) = (answer.id, false);
             // Marks the leadership checks so far as seen, so that only a new check opens another
             // stream if this one ends.
             self.questions.mark_unchanged();
             let answer = LeadershipCheckResponse {
                 from: self.from,
                 question: answer.id,
-                held: answer.held,
+                is_confirmed: answer.held,
             };
             if self.answer_sender.send(answer).await.is_err() {
                 return Ok(());

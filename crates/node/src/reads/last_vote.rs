@@ -20,9 +20,9 @@ use crate::types::RaftVote;
 pub(crate) struct LastRaftVoteToPersist {
     last: Mutex<Option<RaftVote>>,
     /// Raft term of the last vote that is on disk.
-    kept: AtomicU64,
+    persisted_term: AtomicU64,
     /// Time at which the last vote of this process reached the disk, and the time that this took.
-    saved: Mutex<Option<(Instant, Duration)>>,
+    last_save: Mutex<Option<(Instant, Duration)>>,
 }
 
 impl LastRaftVoteToPersist {
@@ -33,9 +33,9 @@ impl LastRaftVoteToPersist {
 
     /// Records that a Raft vote is on disk.
     pub(crate) fn record_persisted(&self, vote: &RaftVote, took: Duration) {
-        *self.saved.lock() = Some((Instant::now(), took));
+        *self.last_save.lock() = Some((Instant::now(), took));
         let term = vote.leader_id.term;
-        self.kept.fetch_max(term, Ordering::Relaxed);
+        self.persisted_term.fetch_max(term, Ordering::Relaxed);
     }
 
     pub(crate) fn get(&self) -> Option<RaftVote> {
@@ -44,21 +44,23 @@ impl LastRaftVoteToPersist {
 
     /// Raft term of the last vote that is on disk.
     pub(crate) fn persisted_term(&self) -> u64 {
-        self.kept.load(Ordering::Relaxed)
+        self.persisted_term.load(Ordering::Relaxed)
     }
 
     /// If the last vote is for a candidate that has not won yet: its age, and the time that its
     /// fsync took.
     pub(crate) fn undecided(&self) -> Option<(Duration, Duration)> {
         self.last.lock().filter(|vote| !vote.committed)?;
-        self.saved.lock().map(|(time, took)| (time.elapsed(), took))
+        self.last_save
+            .lock()
+            .map(|(time, took)| (time.elapsed(), took))
     }
 
     /// Returns true if this server gave its last vote to the same candidate and in the same term as
     /// `vote`.
     pub(crate) fn is_for(&self, vote: &RaftVote) -> bool {
-        let given = *self.last.lock();
-        given.is_some_and(|given| given.leader_id == vote.leader_id)
+        let last = *self.last.lock();
+        last.is_some_and(|last| last.leader_id == vote.leader_id)
     }
 }
 
@@ -79,15 +81,15 @@ mod tests {
 
     #[test]
     fn a_vote_is_held_until_a_vote_for_another_leader_or_term() {
-        let given = LastRaftVoteToPersist::default();
-        assert!(!given.is_for(&vote(1, 1, true)));
-        given.note(vote(1, 1, false));
-        assert!(given.is_for(&vote(1, 1, true)));
-        given.note(vote(1, 1, true));
-        assert!(given.is_for(&vote(1, 1, true)));
-        assert!(!given.is_for(&vote(1, 2, true)));
-        given.note(vote(2, 1, false));
-        assert!(!given.is_for(&vote(1, 1, true)));
-        assert!(given.is_for(&vote(2, 1, true)));
+        let last = LastRaftVoteToPersist::default();
+        assert!(!last.is_for(&vote(1, 1, true)));
+        last.note(vote(1, 1, false));
+        assert!(last.is_for(&vote(1, 1, true)));
+        last.note(vote(1, 1, true));
+        assert!(last.is_for(&vote(1, 1, true)));
+        assert!(!last.is_for(&vote(1, 2, true)));
+        last.note(vote(2, 1, false));
+        assert!(!last.is_for(&vote(1, 1, true)));
+        assert!(last.is_for(&vote(2, 1, true)));
     }
 }

@@ -66,7 +66,7 @@ pub(crate) struct Witness {
 /// once for many readers.
 #[derive(Clone)]
 pub(crate) struct ReadBarrier {
-    waiting: mpsc::Sender<ReadBarrierResultSender>,
+    readers: mpsc::Sender<ReadBarrierResultSender>,
     own: OwnState,
     /// Time-out of a round.
     patience: Duration,
@@ -76,7 +76,7 @@ impl ReadBarrier {
     /// Creates a read barrier, and the task that asks the voters. The task ends when the last clone
     /// of the barrier is dropped.
     pub(crate) fn new(parts: &NodeParts) -> (Self, impl Future<Output = ()> + Send + use<>) {
-        let (waiting, queue) = mpsc::channel(WAITING_MAX);
+        let (readers, queue) = mpsc::channel(WAITING_MAX);
         let lease = parts.config.timing.lease();
         let ask_again = parts.config.timing.heartbeat();
         let patience = 2 * lease;
@@ -92,7 +92,7 @@ impl ReadBarrier {
             confirmed_term: None,
         };
         let barrier = Self {
-            waiting,
+            readers,
             own,
             patience,
         };
@@ -104,13 +104,11 @@ impl ReadBarrier {
     pub(crate) async fn pass_with(&self, witness: Option<Witness>) -> Result<(), ReadBarrierError> {
         if let Some(witness) = witness {
             let announced_index = self.own.announced_commit.index();
-            let Leadership {
-                this,
-                vote,
-                members,
-            } = self.own.leadership()?;
+            let leadership = self.own.leadership()?;
+            let vote = leadership.vote;
+            let pair = [leadership.this, witness.server];
             if witness.vote.leader_id == vote.leader_id
-                && is_majority(members.membership(), &[this, witness.server])
+                && is_majority(leadership.members.membership(), &pair)
             {
                 let applied = self.own.applied(|last| {
                     last.leader_id.term >= vote.leader_id.term && last.index >= announced_index
@@ -127,7 +125,7 @@ impl ReadBarrier {
     /// before this call.
     pub(crate) async fn pass(&self) -> Result<(), ReadBarrierError> {
         let (sender, receiver) = oneshot::channel();
-        self.waiting
+        self.readers
             .send(sender)
             .await
             .map_err(|_| ReadBarrierError::Stopped)?;
@@ -164,45 +162,43 @@ impl ReadBarrierTask {
 
     async fn round(&mut self) -> Result<(), ReadBarrierError> {
         let announced_index = self.own.announced_commit.index();
-        let Leadership {
-            this,
-            vote,
-            members,
-        } = self.own.leadership()?;
+        let leadership = self.own.leadership()?;
+        let this = leadership.this;
+        let vote = leadership.vote;
         let is_first_of_term = self.begin(&vote).await?;
-        self.voters.follow(&members, this);
-        let members = members.membership();
-        let mut first = vec![this];
+        self.voters.follow(&leadership.members, this);
+        let members = leadership.members.membership();
+        let mut first_choice = vec![this];
         for id in self.voters.ids() {
             // The first read barrier of a Raft term asks all voters, so that the streams to them
             // are open when later barriers need them.
-            if is_first_of_term || !is_majority(members, &first) {
-                first.push(id);
+            if is_first_of_term || !is_majority(members, &first_choice) {
+                first_choice.push(id);
             }
         }
-        let question = self.voters.ask(&vote, |id| first.contains(&id));
+        let question = self.voters.ask(&vote, |id| first_choice.contains(&id));
         let mut round = ReadBarrierRound::new(question, this);
-        let mut late = false;
-        let mut ask_all = Instant::now() + ASK_OTHERS_AFTER;
-        while !is_majority(members, &round.held) {
+        let mut was_late = false;
+        let mut ask_all_at = Instant::now() + ASK_OTHERS_AFTER;
+        while !is_majority(members, &round.supporters) {
             tokio::select! {
                 biased;
                 answer = self.voters.answer() => round.record_answer(&answer),
-                () = sleep_until(ask_all) => {
+                () = sleep_until(ask_all_at) => {
                     if self.own.leadership()?.vote != vote {
                         return Err(ReadBarrierError::NotLeader);
                     }
-                    self.voters.ask(&vote, |id| !round.held.contains(&id));
-                    ask_all = Instant::now() + self.ask_again;
-                    late = true;
+                    self.voters.ask(&vote, |id| !round.supporters.contains(&id));
+                    ask_all_at = Instant::now() + self.ask_again;
+                    was_late = true;
                 }
             }
             if round.is_lost(members) {
                 return Err(ReadBarrierError::NotLeader);
             }
         }
-        if late {
-            self.voters.prefer(&round.held);
+        if was_late {
+            self.voters.prefer(&round.supporters);
         }
         self.own.applied(|last| last.index >= announced_index).await
     }
@@ -289,42 +285,44 @@ struct ReadBarrierRound {
     /// do not count.
     question: u64,
     /// Server ids of the leader and of the voters that have confirmed its leadership.
-    held: Vec<u64>,
+    supporters: Vec<u64>,
     /// Server ids of the voters that did not confirm the leader: they have voted for another
     /// server, or do not know this leader's vote yet.
-    others: Vec<u64>,
+    objectors: Vec<u64>,
 }
 
 impl ReadBarrierRound {
     fn new(question: u64, leader: u64) -> Self {
         Self {
             question,
-            held: vec![leader],
-            others: Vec::new(),
+            supporters: vec![leader],
+            objectors: Vec::new(),
         }
     }
 
     fn record_answer(&mut self, answer: &LeadershipCheckResponse) {
         let from = answer.from;
-        if answer.question < self.question || self.held.contains(&from) {
+        if answer.question < self.question || self.supporters.contains(&from) {
             return;
         }
-        self.others.retain(|other| *other != from);
-        if answer.held {
-            self.held.push(from)
+        self.objectors.retain(|other| *other != from);
+        if answer.is_confirmed {
+            self.supporters.push(from)
         } else {
-            self.others.push(from)
+            self.objectors.push(from)
         }
     }
 
     /// Returns true if so many voters have given another vote that no majority can confirm this
     /// leader. Then there is another leader, or will be one.
     fn is_lost(&self, members: &RaftMembership) -> bool {
-        if self.others.is_empty() {
+        if self.objectors.is_empty() {
             return false;
         }
-        let left = members.voter_ids().filter(|id| !self.others.contains(id));
-        !is_majority(members, &left.collect::<Vec<_>>())
+        let remaining = members
+            .voter_ids()
+            .filter(|id| !self.objectors.contains(id));
+        !is_majority(members, &remaining.collect::<Vec<_>>())
     }
 }
 
@@ -374,13 +372,13 @@ mod tests {
     #[test]
     fn a_round_counts_each_voter_once_if_it_holds_the_vote_now() {
         let mut round = ReadBarrierRound::new(5, 1);
-        let mut hear = |from, question, held| {
+        let mut hear = |from, question, is_confirmed| {
             round.record_answer(&LeadershipCheckResponse {
                 from,
                 question,
-                held,
+                is_confirmed,
             });
-            round.held.clone()
+            round.supporters.clone()
         };
         assert_eq!(hear(2, 4, true), [1], "asked before the round");
         assert_eq!(hear(2, 5, false), [1], "it has given another vote");
@@ -395,7 +393,7 @@ mod tests {
         let denies = |from, question| LeadershipCheckResponse {
             from,
             question,
-            held: false,
+            is_confirmed: false,
         };
         round.record_answer(&denies(2, 5));
         round.record_answer(&denies(2, 6));
@@ -404,7 +402,7 @@ mod tests {
         round.record_answer(&denies(3, 5));
         assert!(round.is_lost(&three));
         round.record_answer(&LeadershipCheckResponse {
-            held: true,
+            is_confirmed: true,
             ..denies(3, 6)
         });
         assert!(!round.is_lost(&three), "it has heard of the leader since");

@@ -24,7 +24,7 @@ use quorid_storage::{Fault, RaftLogPosition};
 use tokio::sync::Notify;
 
 pub(crate) use self::holder::renew;
-use self::{holder::Held, ledger::Ledger, suspensions::Suspensions};
+use self::{holder::OwnLease, ledger::Ledger, suspensions::Suspensions};
 use crate::ClusterMember;
 
 /// The changes that a read must see.
@@ -63,7 +63,7 @@ pub(crate) struct Leases {
     clock: Arc<dyn Clock>,
     ledger: Mutex<Ledger>,
     suspensions: Mutex<Suspensions>,
-    held: Mutex<Held>,
+    own_lease: Mutex<OwnLease>,
     /// Wakes the renewal task.
     switched_on: Notify,
 }
@@ -74,7 +74,7 @@ impl Leases {
             ledger: Mutex::new(Ledger::new(clock.monotonic())),
             clock,
             suspensions: Mutex::default(),
-            held: Mutex::default(),
+            own_lease: Mutex::default(),
             switched_on: Notify::new(),
         })
     }

@@ -25,13 +25,13 @@ struct RevisionWaiterQueue {
     /// Waiting readers by the revision that they wait for. The second number in the key is unique
     /// for each reader.
     readers: BTreeMap<(Revision, u64), oneshot::Sender<()>>,
-    joined: u64,
-    is_followed: bool,
+    last_ticket: u64,
+    has_waker_task: bool,
 }
 
 /// A reader that waits for a revision. Dropping this value removes the reader from the queue.
 pub(crate) struct RevisionWaiter<'w> {
-    waiting: &'w SharedRevisionWaiterQueue,
+    queue: &'w SharedRevisionWaiterQueue,
     key: (Revision, u64),
     woken: oneshot::Receiver<()>,
 }
@@ -39,17 +39,17 @@ pub(crate) struct RevisionWaiter<'w> {
 impl SharedRevisionWaiterQueue {
     /// Adds a reader to the queue for a revision. Returns `None` if too many readers wait, or if
     /// the revision is too far ahead to exist.
-    pub(crate) fn join(&self, wanted: Revision, applied: Revision) -> Option<RevisionWaiter<'_>> {
+    pub(crate) fn join(&self, revision: Revision, applied: Revision) -> Option<RevisionWaiter<'_>> {
         let mut queue = self.0.lock();
-        if queue.readers.len() == READERS_MAX || wanted.0.saturating_sub(applied.0) > AHEAD_MAX {
+        if queue.readers.len() == READERS_MAX || revision.0.saturating_sub(applied.0) > AHEAD_MAX {
             return None;
         }
-        queue.joined += 1;
-        let key = (wanted, queue.joined);
+        queue.last_ticket += 1;
+        let key = (revision, queue.last_ticket);
         let (wake, woken) = oneshot::channel();
         queue.readers.insert(key, wake);
         Some(RevisionWaiter {
-            waiting: self,
+            queue: self,
             key,
             woken,
         })
@@ -59,7 +59,7 @@ impl SharedRevisionWaiterQueue {
     /// revision. The task calls [`wake`](Self::wake) after each change until `wake` returns false.
     /// Only the first caller gets true.
     pub(crate) fn start_following(&self) -> bool {
-        !std::mem::replace(&mut self.0.lock().is_followed, true)
+        !std::mem::replace(&mut self.0.lock().has_waker_task, true)
     }
 
     /// Wakes all readers whose revision this server has applied. Returns true if other readers
@@ -72,15 +72,15 @@ impl SharedRevisionWaiterQueue {
             // Sending fails only if the reader does not wait any more.
             let _ = reader.remove().send(());
         }
-        queue.is_followed = !queue.readers.is_empty();
-        queue.is_followed
+        queue.has_waker_task = !queue.readers.is_empty();
+        queue.has_waker_task
     }
 
     /// Wakes all waiting readers with an error, because this server will apply no further entries.
     pub(crate) fn end(&self) {
         let mut queue = self.0.lock();
         queue.readers.clear();
-        queue.is_followed = false;
+        queue.has_waker_task = false;
     }
 }
 
@@ -94,7 +94,7 @@ impl RevisionWaiter<'_> {
 
 impl Drop for RevisionWaiter<'_> {
     fn drop(&mut self) {
-        self.waiting.0.lock().readers.remove(&self.key);
+        self.queue.0.lock().readers.remove(&self.key);
     }
 }
 
@@ -108,33 +108,33 @@ mod tests {
 
     #[test]
     fn each_reader_is_woken_by_its_revision() {
-        let waiting = SharedRevisionWaiterQueue::default();
+        let queue = SharedRevisionWaiterQueue::default();
         let mut readers: Vec<_> = [9, 8, 9]
-            .map(|wanted| waiting.join(Revision(wanted), NOW).expect("a place"))
+            .map(|revision| queue.join(Revision(revision), NOW).expect("a place"))
             .into();
-        assert!(waiting.start_following());
-        assert!(!waiting.start_following());
+        assert!(queue.start_following());
+        assert!(!queue.start_following());
         let woken = |reader: &mut RevisionWaiter<'_>| reader.woken().now_or_never();
-        assert!(waiting.wake(Revision(8)));
+        assert!(queue.wake(Revision(8)));
         assert_eq!(
             readers.iter_mut().map(woken).collect::<Vec<_>>(),
             [None, Some(true), None]
         );
         drop(readers.remove(0));
-        assert!(!waiting.wake(Revision(9)));
+        assert!(!queue.wake(Revision(9)));
         assert_eq!(woken(&mut readers[1]), Some(true));
-        assert!(waiting.start_following());
+        assert!(queue.start_following());
 
-        let mut last = waiting.join(Revision(10), NOW).expect("a place");
-        waiting.end();
+        let mut last = queue.join(Revision(10), NOW).expect("a place");
+        queue.end();
         assert_eq!(woken(&mut last), Some(false));
     }
 
     #[test]
     fn impossible_revisions_and_too_many_readers_are_refused() {
-        let waiting = SharedRevisionWaiterQueue::default();
-        assert!(waiting.join(Revision(1 << 63), NOW).is_none());
-        let next = || waiting.join(Revision(8), NOW);
+        let queue = SharedRevisionWaiterQueue::default();
+        assert!(queue.join(Revision(1 << 63), NOW).is_none());
+        let next = || queue.join(Revision(8), NOW);
         let crowd: Vec<_> = std::iter::repeat_with(next)
             .map_while(|waiter| waiter)
             .collect();

@@ -24,10 +24,10 @@ struct RaftLogSyncProgress {
 impl LastSyncedRaftLogIndex {
     /// Records that the Raft log is synced to disk up to this index.
     pub(crate) fn note(&self, index: Option<u64>) {
-        self.0.send_if_modified(|known| {
-            let has_advanced = index > known.index;
+        self.0.send_if_modified(|progress| {
+            let has_advanced = index > progress.index;
             if has_advanced {
-                known.index = index;
+                progress.index = index;
             }
             has_advanced
         });
@@ -35,22 +35,22 @@ impl LastSyncedRaftLogIndex {
 
     /// Records that a write to the Raft log failed.
     pub(crate) fn fail(&self) {
-        self.0.send_modify(|known| known.failed = true);
+        self.0.send_modify(|progress| progress.failed = true);
     }
 
     /// Records that all Raft log entries after this index were removed.
     pub(crate) fn note_truncation(&self, index: Option<u64>) {
         self.0
-            .send_modify(|known| known.index = index.min(known.index));
+            .send_modify(|progress| progress.index = index.min(progress.index));
     }
 
     /// Waits until the Raft log is synced to disk up to this index. Returns a fault if a write to
     /// the log failed.
     async fn wait_synced(&self, index: u64) -> Result<(), Fault> {
-        let mut known = self.0.subscribe();
-        let result = known.wait_for(|known| known.failed || known.index >= Some(index));
+        let mut progress = self.0.subscribe();
+        let result = progress.wait_for(|progress| progress.failed || progress.index >= Some(index));
         match result.await {
-            Ok(known) if known.index >= Some(index) => Ok(()),
+            Ok(progress) if progress.index >= Some(index) => Ok(()),
             // The channel cannot be closed, because `self` owns its sender.
             Ok(_) | Err(_) => Err(Fault::new(
                 "making a checkpoint",

@@ -61,12 +61,12 @@ impl DivergenceDetector {
             )));
         }
         let entries = request.entries.iter().map(|entry| &entry.log_id);
-        let mut theirs = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
-        match theirs.find(|theirs| !can_share_log(*theirs, committed)) {
+        let mut position = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
+        match position.find(|position| !can_share_log(*position, committed)) {
             None => Ok(()),
-            Some(theirs) => Err(self.stop(format!(
+            Some(position) => Err(self.stop(format!(
                 "entry {} of term {} is committed here, but the leader has entry {} of term {}",
-                committed.index, committed.term, theirs.index, theirs.term
+                committed.index, committed.term, position.index, position.term
             ))),
         }
     }
@@ -135,8 +135,8 @@ mod tests {
             (2, 10, false),
             (2, 11, false),
         ] {
-            let theirs = RaftLogPosition { term, index };
-            assert_eq!(can_share_log(theirs, committed), fits, "{theirs}");
+            let position = RaftLogPosition { term, index };
+            assert_eq!(can_share_log(position, committed), fits, "{position}");
         }
     }
 }

@@ -89,27 +89,27 @@ impl DirectoryRaftStateMachine {
     /// Applies log entries on their own thread, and answers the clients that wait for them.
     async fn apply_in_batches(
         &self,
-        mut waiting: VecDeque<EntryResponder<TypeConfig>>,
+        mut pending: VecDeque<EntryResponder<TypeConfig>>,
     ) -> Result<(), Fault> {
-        while !waiting.is_empty() {
+        while !pending.is_empty() {
             let began = Instant::now();
-            let turn = self.store.lock_writer().await;
+            let writer_guard = self.store.lock_writer().await;
             let applier = Applier {
                 store: Arc::clone(&self.store),
                 supports: self.supports,
                 leases: Arc::clone(&self.leases),
             };
             let apply = move || {
-                let _turn = turn;
+                let _writer_guard = writer_guard;
                 applier
-                    .apply_batch(&mut waiting)
-                    .map(|answers| (answers, waiting))
+                    .apply_batch(&mut pending)
+                    .map(|answers| (answers, pending))
             };
             let applied = self.threads.apply(apply).await;
             // Propagate a panic to the engine, because the server may only restart if the engine
             // has ended with one.
             let (answers, rest) = applied.expect("applying commands does not panic")?;
-            waiting = rest;
+            pending = rest;
             if let Some((index, _)) = self.store.last_sum() {
                 self.record_applied(index);
             }
@@ -156,9 +156,9 @@ impl Applier {
     /// Applies the first of the waiting log entries to the directory's state in one transaction.
     fn apply_batch(
         &self,
-        waiting: &mut VecDeque<EntryResponder<TypeConfig>>,
+        pending: &mut VecDeque<EntryResponder<TypeConfig>>,
     ) -> Result<Vec<Answer>, Fault> {
-        if waiting
+        if pending
             .iter()
             .any(|(entry, _)| command_bytes(entry) >= LARGE_COMMAND_BYTES)
         {
@@ -167,14 +167,14 @@ impl Applier {
             self.store.view()?;
         }
         let mut answers = Vec::new();
-        let first = waiting.front().map_or(0, |(entry, _)| entry.log_id.index);
+        let first = pending.front().map_or(0, |(entry, _)| entry.log_id.index);
         let mut last = first;
         let applies_twice = is_planted(PlantedBug::CommandAppliedTwice)
             && self.store.durable().applied == self.store.read()?.position()?.applied;
-        let (level, raised) = self.store.write(|state| {
+        let (level, new_level) = self.store.write(|state| {
             let level = state.level()?;
             while state.changed_rows() < BATCH_ROWS
-                && let Some((entry, responder)) = waiting.pop_front()
+                && let Some((entry, responder)) = pending.pop_front()
             {
                 last = entry.log_id.index;
                 let at = wire::log_pos(&entry.log_id);
@@ -185,8 +185,8 @@ impl Applier {
                         None
                     }
                     EntryPayload::Normal(proposal)
-                        if (responder.is_none() && is_left_out(&proposal.0)?)
-                            || self.is_ignored(&proposal.0)? =>
+                        if (responder.is_none() && is_skipped_by_bug(&proposal.0)?)
+                            || self.is_ignored_by_bug(&proposal.0)? =>
                     {
                         state.applied(at);
                         None
@@ -212,11 +212,11 @@ impl Applier {
             }
             Ok((level, self.check_level(state.level()?)?))
         })?;
-        if raised != level {
+        if new_level != level {
             info!(
                 event = "level_raised",
-                level = raised.0,
-                "the directory is at feature level {raised}"
+                level = new_level.0,
+                "the directory is at feature level {new_level}"
             );
         }
         trace_entries("applied", first, last);
@@ -239,7 +239,7 @@ impl Applier {
 
     /// Returns true if a bug that is injected for testing makes this server skip a command that
     /// needs a higher feature level than it supports.
-    fn is_ignored(&self, command: &[u8]) -> Result<bool, Fault> {
+    fn is_ignored_by_bug(&self, command: &[u8]) -> Result<bool, Fault> {
         if !is_planted(PlantedBug::FieldIgnored) {
             return Ok(false);
         }
@@ -254,27 +254,29 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
     async fn applied_state(&mut self) -> Result<(Option<RaftLogId>, StoredMembership), io::Error> {
         let durable = self.read(|store| store.read()?.position()).await?;
         self.record_applied(durable.applied.map_or(0, |at| at.index));
-        Ok(position(&durable)?)
+        let meta = snapshot_metadata(&durable)?;
+        Ok((meta.last_log_id, meta.last_membership))
     }
 
     async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let (mut waiting, mut bytes) = (VecDeque::new(), 0);
+        let mut pending = VecDeque::new();
+        let mut bytes = 0;
         while let Some((entry, responder)) = entries.try_next().await? {
             let entry = match &self.log {
                 Some(log) => log.load_command(entry).await?,
                 None => entry,
             };
             bytes += command_bytes(&entry);
-            waiting.push_back((entry, responder));
-            if waiting.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
-                self.apply_in_batches(std::mem::take(&mut waiting)).await?;
+            pending.push_back((entry, responder));
+            if pending.len() == BATCH_ENTRIES_MAX || bytes >= BATCH_BYTES {
+                self.apply_in_batches(std::mem::take(&mut pending)).await?;
                 bytes = 0;
             }
         }
-        Ok(self.apply_in_batches(waiting).await?)
+        Ok(self.apply_in_batches(pending).await?)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
@@ -310,11 +312,11 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
                 ));
             }
         };
-        let turn = self.store.lock_writer().await;
+        let writer_guard = self.store.lock_writer().await;
         let store = Arc::clone(&self.store);
         let leases = Arc::clone(&self.leases);
         let install = move || {
-            let _turn = turn;
+            let _writer_guard = writer_guard;
             let durable = store.install(loaded)?;
             leases.opened(&store).map(|()| durable)
         };
@@ -330,15 +332,12 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
 
     async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>, io::Error> {
         let reader = self.read(|store| store.snapshot()).await?;
-        let (last_log_id, last_membership) = position(reader.position())?;
-        if last_log_id.is_none() {
+        let meta = snapshot_metadata(reader.position())?;
+        if meta.last_log_id.is_none() {
             return Ok(None);
         }
         Ok(Some(RaftSnapshot {
-            meta: RaftSnapshotMetadata {
-                last_log_id,
-                last_membership,
-            },
+            meta,
             snapshot: RaftSnapshotData::Outgoing(Box::new(reader)),
         }))
     }
@@ -353,12 +352,9 @@ impl RaftSnapshotBuilder<TypeConfig> for RaftCheckpointBuilder {
 
     async fn build_snapshot(&mut self) -> Result<RaftSnapshot, io::Error> {
         let durable = self.0.write().await?;
-        let (last_log_id, last_membership) = position(&durable)?;
+        let meta = snapshot_metadata(&durable)?;
         Ok(RaftSnapshot {
-            meta: RaftSnapshotMetadata {
-                last_log_id,
-                last_membership,
-            },
+            meta,
             snapshot: RaftSnapshotData::Checkpoint,
         })
     }
@@ -384,16 +380,17 @@ pub(crate) fn store_membership(
     state.membership(wire::log_pos(&log_id), &bytes, highest.unwrap_or(0), level)
 }
 
-pub(crate) fn position(
-    durable: &StatePosition,
-) -> Result<(Option<RaftLogId>, StoredMembership), Fault> {
-    let membership = wire::decode_stored_membership(&durable.membership)?;
-    Ok((durable.applied.map(wire::log_id), membership))
+/// The last applied entry and the membership of a state, in the types of the Raft engine.
+pub(crate) fn snapshot_metadata(position: &StatePosition) -> Result<RaftSnapshotMetadata, Fault> {
+    Ok(RaftSnapshotMetadata {
+        last_log_id: position.applied.map(wire::log_id),
+        last_membership: wire::decode_stored_membership(&position.membership)?,
+    })
 }
 
 /// Returns true if a bug that is injected for testing skips this command on servers where no client
 /// waits for its answer. The bug affects changes of attributes other than usernames.
-fn is_left_out(command: &[u8]) -> Result<bool, Fault> {
+fn is_skipped_by_bug(command: &[u8]) -> Result<bool, Fault> {
     if !is_planted(PlantedBug::EditSkippedByFollower) {
         return Ok(false);
     }

@@ -134,14 +134,12 @@ impl ClusterSecretStore {
         if self.get(secret.fingerprint()).is_some() {
             return Ok(());
         }
-        let stored = self.stored.read();
-        let mut secrets = stored.clone();
-        drop(stored);
+        let mut secrets = self.all();
         secrets.insert(0, Arc::new(secret));
         // An admin may have put a file back since the start.
-        for found in self.disk.cluster_secrets().unwrap_or_default() {
-            if !secrets.iter().any(|secret| *secret.expose() == found) {
-                secrets.push(Arc::new(ClusterSecret::new(found)));
+        for bytes in self.disk.cluster_secrets().unwrap_or_default() {
+            if !secrets.iter().any(|secret| *secret.expose() == bytes) {
+                secrets.push(Arc::new(ClusterSecret::new(bytes)));
             }
         }
         // If too many cluster secrets are stored, the oldest one is dropped, but never the current

@@ -6,17 +6,17 @@ use openraft::raft::SnapshotResponse;
 use quorid_directory::FeatureLevel;
 use quorid_runtime::seams::Executor;
 use quorid_state::DirectoryStore;
-use tokio::{sync::Mutex, time::timeout};
+use tokio::time::timeout;
 use tonic::{Status, Streaming};
 use tracing::info;
 
 use super::SnapshotReceiver;
 use crate::{
     peer::{
-        peer_service::IntoGrpcStatus as _,
+        peer_service::{IntoGrpcStatus as _, RunningRaftEngine},
         wire::proto::{self, snapshot_part::Part},
     },
-    types::{RaftEngine, RaftSnapshot, RaftVote, TypeConfig},
+    types::{RaftSnapshot, RaftVote, TypeConfig},
 };
 
 /// Timeout for the next part of a snapshot. A part of 256 KiB needs this long at 70 kbit/s.
@@ -25,28 +25,24 @@ const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(30);
 /// Receives a snapshot and installs it, if `check` accepts it and the leader's vote. Only one
 /// snapshot is received at a time; further ones wait.
 pub(crate) async fn receive(
-    raft: RaftEngine,
+    engine: &RunningRaftEngine,
     check: impl FnOnce(&RaftVote, &RaftSnapshot) -> Result<(), Status> + Send + 'static,
-    store: &Arc<DirectoryStore>,
-    threads: &dyn Executor,
-    receiving: &Arc<Mutex<()>>,
     supports: FeatureLevel,
     parts: Streaming<proto::SnapshotPart>,
 ) -> Result<SnapshotResponse<TypeConfig>, Status> {
-    let guard = Arc::clone(receiving).lock_owned().await;
+    let raft = engine.raft.clone();
+    let threads = &*engine.threads;
+    let guard = Arc::clone(&engine.receiving).lock_owned().await;
     let why = "the leader's log no longer has the entries that this server is missing";
-    let (vote, snapshot) = load(store, threads, supports, parts, (0, why)).await?;
+    let (vote, snapshot) = load(&engine.store, threads, supports, parts, 0, why).await?;
     let check = move || check(&vote, &snapshot).map(|()| snapshot);
     let snapshot = threads.run_in_pool(check).await.or_internal()??;
     // Once the installation of a snapshot has started, it is completed even if the leader cancels
     // the call. The next snapshot waits for it.
     let install = tokio::spawn(async move {
-        let response = raft
-            .install_full_snapshot(vote, snapshot)
-            .await
-            .or_unavailable();
+        let response = raft.install_full_snapshot(vote, snapshot).await;
         drop(guard);
-        response
+        response.or_unavailable()
     });
     install.await.or_internal()?
 }
@@ -58,7 +54,8 @@ pub(crate) async fn load(
     threads: &dyn Executor,
     supports: FeatureLevel,
     mut parts: Streaming<proto::SnapshotPart>,
-    (revision, why): (u64, &str),
+    revision: u64,
+    why: &str,
 ) -> Result<(RaftVote, RaftSnapshot), Status> {
     let Some(Part::Head(head)) = next_part(&mut parts).await? else {
         return Err(Status::invalid_argument(

@@ -9,13 +9,16 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, Stream, StreamExt as _, future, stream};
+use futures_util::{Stream, StreamExt as _, future, stream};
 use quorid_runtime::seams::Executor;
 use quorid_state::DirectoryStore;
-use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotReader};
+use quorid_storage::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotReader, SnapshotTotals};
 
 use crate::{
-    peer::wire::{self, proto},
+    peer::wire::{
+        self,
+        proto::{self, snapshot_part::Part},
+    },
     types::{RaftSnapshotMetadata, RaftVote},
 };
 
@@ -53,25 +56,20 @@ pub(crate) fn snapshot_parts(
     progress: Arc<AtomicU64>,
 ) -> impl Stream<Item = proto::SnapshotPart> + Send + 'static {
     let part = |part| proto::SnapshotPart { part: Some(part) };
-    let head = part(proto::snapshot_part::Part::Head(head));
+    let head = part(Part::Head(head));
     let rest = stream::unfold(Some(reader), move |reader| {
-        let (threads, progress) = (Arc::clone(&threads), Arc::clone(&progress));
+        let threads = Arc::clone(&threads);
+        let progress = Arc::clone(&progress);
         async move {
             let reader = reader?;
             progress.fetch_add(1, Ordering::Relaxed);
             match read_next_chunk(reader, &*threads).await {
-                Ok((Some(chunk), reader)) => {
-                    let chunk = proto::snapshot_part::Part::Chunk(chunk.into());
-                    Some((part(chunk), Some(reader)))
-                }
+                Ok((Some(chunk), reader)) => Some((part(Part::Chunk(chunk.into())), Some(reader))),
                 Ok((None, reader)) => {
                     progress.store(ALL_SENT, Ordering::Relaxed);
-                    let totals = reader.totals();
-                    let tail = proto::SnapshotTail {
-                        rows: totals.rows,
-                        crc32: totals.crc32,
-                    };
-                    Some((part(proto::snapshot_part::Part::Tail(tail)), None))
+                    let SnapshotTotals { rows, crc32 } = reader.totals();
+                    let tail = proto::SnapshotTail { rows, crc32 };
+                    Some((part(Part::Tail(tail)), None))
                 }
                 Err(fault) => {
                     tracing::error!(%fault, "sending a snapshot failed");
@@ -105,7 +103,7 @@ pub(crate) async fn read_next_chunk(
 pub(crate) async fn stalled(progress: Arc<AtomicU64>) {
     let mut before = progress.load(Ordering::Relaxed);
     loop {
-        tokio::time::sleep(SNAPSHOT_STEP_TIMEOUT).map(drop).await;
+        tokio::time::sleep(SNAPSHOT_STEP_TIMEOUT).await;
         let now = progress.load(Ordering::Relaxed);
         if now == before && now != ALL_SENT {
             return;

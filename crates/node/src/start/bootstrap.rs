@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, time::Duration};
 use quorid_directory::FeatureLevel;
 use quorid_net::named_server::NamedServer;
 use quorid_runtime::seams::RandomByteSource;
-use quorid_storage::{ROW_FORMATS, ServerIdentity};
+use quorid_storage::{IdentityFileClusterMember, ROW_FORMATS, ServerIdentity};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 use tracing::{info, warn};
@@ -37,7 +37,7 @@ use crate::{
 };
 
 /// Pause between two attempts to reach all initial servers of a new cluster.
-const ROUND: Duration = Duration::from_millis(100);
+const ROUND_PAUSE: Duration = Duration::from_millis(100);
 
 /// Time-out for one greeting message to an initial server. The server is asked again in the next
 /// round.
@@ -45,10 +45,10 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Time for which the initial servers wait for calls from the members of an existing cluster. It
 /// covers two of their greetings, which are the only calls that a learner makes.
-const LISTEN: Duration = Duration::from_millis(2200);
+const LISTEN_TIME: Duration = Duration::from_millis(2200);
 
 /// Interval of the log lines that name the initial servers which do not answer yet.
-const REPORT: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Identity of this server, and whether the server has to start the log of a new cluster.
 pub(crate) struct Enlistment {
@@ -94,11 +94,8 @@ pub(crate) async fn find_cluster(
             initial_members: None,
         });
     }
-    if !config
-        .initial_servers
-        .iter()
-        .any(|server| server.name == config.own.name)
-    {
+    let is_own = |server: &NamedServer| server.name == config.own.name;
+    if !config.initial_servers.iter().any(is_own) {
         return Err(StartRefusal::NotListed {
             name: config.own.name.clone(),
             list: describe(&config.initial_servers),
@@ -114,8 +111,8 @@ pub(crate) async fn find_cluster(
         // would be mistaken for lost data.
         biased;
         identity = own.enlisted() => Ok(Enlistment { identity, initial_members: None }),
-        agreed = agree(own, config, dialer) => {
-            if let Some(formed) = agreed? {
+        outcome = await_initial_servers(own, config, dialer) => {
+            if let Some(formed) = outcome? {
                 log_formed(&config.own, &formed);
                 own.note_formed(formed);
             }
@@ -166,11 +163,10 @@ pub(crate) async fn check_address(
     peers: &PeerClientFactory,
 ) -> Result<(), StartRefusal> {
     let id = identity.server_id;
-    let mut known = identity
-        .members
-        .iter()
-        .filter(|member| member.server_id == id);
-    let Some(known) = known.find(|member| member.peer_address != config.own.peer_address) else {
+    let has_other_address = |member: &&IdentityFileClusterMember| {
+        member.server_id == id && member.peer_address != config.own.peer_address
+    };
+    let Some(known) = identity.members.iter().find(has_other_address) else {
         return Ok(());
     };
     let server = NamedServer::from(known);
@@ -182,10 +178,10 @@ pub(crate) async fn check_address(
         // admin has to change its address in the cluster.
         Ok(Err(_)) | Err(_) => return Ok(()),
     };
-    let same = answer.server_id == id && answer.cluster_id == identity.cluster_id;
+    let is_same_server = answer.server_id == id && answer.cluster_id == identity.cluster_id;
     // An answer from this process itself does not indicate a copy: the address that the cluster
     // knows and the configured address may both point to this server.
-    if !same || answer.mark == peers.roll().mark() {
+    if !is_same_server || answer.mark == peers.roll().mark() {
         return Ok(());
     }
     Err(StartRefusal::Copied {
@@ -207,13 +203,12 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 /// Contacts all other initial servers until each one answers, has no data and has the same list of
 /// initial servers, and then for a while longer. Returns early if one of them belongs to a cluster,
 /// or if a member calls. That may be a server that was added after the initial ones.
-async fn agree(
+async fn await_initial_servers(
     own: &OwnServerIdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
 ) -> Result<Option<FormedCluster>, StartRefusal> {
-    let mut reported = Instant::now();
-    let mut first = true;
+    let mut reported_at = None::<Instant>;
     let mut complete_since = None;
     loop {
         if let Some(formed) = own.formed() {
@@ -244,17 +239,17 @@ async fn agree(
         }
         if missing.is_empty() {
             let since = complete_since.get_or_insert_with(Instant::now);
-            if since.elapsed() >= LISTEN {
+            if since.elapsed() >= LISTEN_TIME {
                 return Ok(own.formed().cloned());
             }
         } else {
             complete_since = None;
-            if first || reported.elapsed() >= REPORT {
+            if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
                 info!("waiting for {}", missing.join(", "));
-                (first, reported) = (false, Instant::now());
+                reported_at = Some(Instant::now());
             }
         }
-        sleep(ROUND).await;
+        sleep(ROUND_PAUSE).await;
     }
 }
 
@@ -339,7 +334,7 @@ async fn form(
     debug_assert!(own.known().is_some(), "the first server is enlisted itself");
     let mut members = BTreeMap::new();
     for (id, other) in (1_u64..).zip(&config.initial_servers) {
-        let mut reported = None::<Instant>;
+        let mut reported_at = None::<Instant>;
         let level = loop {
             if other.name == config.own.name {
                 break config.supports;
@@ -349,23 +344,21 @@ async fn form(
                 Err(status) => status,
             };
             if status.code() == tonic::Code::FailedPrecondition {
-                let (other, cluster_id) = (other.name.clone(), identity.cluster_id.clone());
-                let why = status.message().to_owned();
                 return Err(StartRefusal::NotEnlisted {
-                    other,
-                    cluster_id,
-                    why,
+                    other: other.name.clone(),
+                    cluster_id: identity.cluster_id.clone(),
+                    why: status.message().to_owned(),
                 });
             }
-            if reported.is_none_or(|at| at.elapsed() >= REPORT) {
+            if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
                 warn!(
                     "failed to add {} to the cluster: {}; retrying",
                     other.name,
                     status_text(&status)
                 );
-                reported = Some(Instant::now());
+                reported_at = Some(Instant::now());
             }
-            sleep(ROUND).await;
+            sleep(ROUND_PAUSE).await;
         };
         let server = other.clone();
         members.insert(id, RaftMember { server, level });

@@ -3,7 +3,6 @@
 
 use std::{io, sync::Arc, time::Duration};
 
-use quorid_directory::FeatureLevel;
 use quorid_net::named_server::NamedServer;
 use quorid_state::DirectoryStore;
 use quorid_storage::{
@@ -20,16 +19,16 @@ use super::{
 };
 use crate::{
     ClusterNodeConfig,
-    peer::{network::PeerClientFactory, wire::proto},
+    peer::{network::PeerClientFactory, peer_service::IntoGrpcStatus as _, wire::proto},
     replication::log_store::write_durably,
     snapshot::{RaftSnapshotData, receive_snapshot, send_snapshot::SNAPSHOT_PING_TIMEOUT},
 };
 
 /// Pause between two rounds in which a server asks all other members for the directory's state.
-const ROUND: Duration = Duration::from_millis(500);
+const ROUND_PAUSE: Duration = Duration::from_millis(500);
 /// Interval of the log lines of a server that waits for another member to send the directory's
 /// state.
-const REPORT: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Opens the directory's state on disk. A damaged state file is renamed, and an empty state takes
 /// its place. The damaged file is kept until the server has a complete state again.
@@ -70,11 +69,11 @@ pub(crate) async fn complete(
     if others.is_empty() {
         return Err(ServerStartError::StateGone { purged });
     }
-    let mut reported = None::<Instant>;
+    let mut reported_at = None::<Instant>;
     loop {
-        let mut answers = Vec::new();
+        let mut failures = Vec::new();
         for other in &others {
-            match fetch(config, identity, (other, purged), store, peers).await {
+            match fetch(config, identity, other, purged, store, peers).await {
                 Ok(()) => {
                     info!(
                         event = "state_fetched",
@@ -84,7 +83,7 @@ pub(crate) async fn complete(
                     );
                     return Ok(());
                 }
-                Err(status) => answers.push(format!(
+                Err(status) => failures.push(format!(
                     "{} at {}: {}",
                     other.name,
                     other.peer_address,
@@ -92,16 +91,16 @@ pub(crate) async fn complete(
                 )),
             }
         }
-        if reported.is_none_or(|at| at.elapsed() >= REPORT) {
+        if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
             warn!(
                 event = "state_missing",
                 "this server's state is missing and cannot be rebuilt from its log; waiting for \
                  another server to send the state: {}",
-                answers.join("; ")
+                failures.join("; ")
             );
-            reported = Some(Instant::now());
+            reported_at = Some(Instant::now());
         }
-        sleep(ROUND).await;
+        sleep(ROUND_PAUSE).await;
     }
 }
 
@@ -112,8 +111,7 @@ pub(crate) async fn truncate_superseded(
     log: &dyn DurableRaftLog,
     store: &DirectoryStore,
 ) -> io::Result<()> {
-    let (last, applied) = (log.state().last, store.durable().applied);
-    let Some((last, applied)) = last.zip(applied) else {
+    let Some((last, applied)) = log.state().last.zip(store.durable().applied) else {
         return Ok(());
     };
     if last >= applied || last.index < applied.index {
@@ -161,7 +159,8 @@ fn others(config: &ClusterNodeConfig, identity: &ServerIdentity) -> Vec<NamedSer
 async fn fetch(
     config: &ClusterNodeConfig,
     identity: &ServerIdentity,
-    (from, revision): (&NamedServer, u64),
+    from: &NamedServer,
+    revision: u64,
     store: &Arc<DirectoryStore>,
     peers: &PeerClientFactory,
 ) -> Result<(), Status> {
@@ -169,23 +168,18 @@ async fn fetch(
     if hello.cluster_id != identity.cluster_id {
         return Err(Status::failed_precondition("it is in another cluster"));
     }
-    if let Some(heard) = hello.roll {
-        peers.roll().update_from_peer(heard);
+    if let Some(members) = hello.roll {
+        peers.roll().update_from_peer(members);
     }
     let mut client = peers.bulk_client(hello.server_id, from, SNAPSHOT_PING_TIMEOUT);
     let request = proto::FetchSnapshotRequest {};
     let parts = client.fetch_snapshot(request).await?.into_inner();
-    let (threads, supports): (_, FeatureLevel) = (peers.threads(), config.supports);
+    let threads = &**peers.threads();
     let why = "this server's own state is damaged or missing";
     let (_, snapshot) =
-        receive_snapshot::load(store, &**threads, supports, parts, (revision, why)).await?;
+        receive_snapshot::load(store, threads, config.supports, parts, revision, why).await?;
     match snapshot.snapshot {
-        RaftSnapshotData::Incoming(loaded) => {
-            let installed = store.install(*loaded);
-            installed
-                .map(drop)
-                .map_err(|fault| Status::internal(fault.to_string()))
-        }
+        RaftSnapshotData::Incoming(loaded) => store.install(*loaded).map(drop).or_internal(),
         RaftSnapshotData::Checkpoint | RaftSnapshotData::Outgoing(_) => {
             Err(Status::internal("the received data is not a snapshot"))
         }

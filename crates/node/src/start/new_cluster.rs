@@ -83,7 +83,8 @@ pub fn begin_new_cluster(
     entropy: &dyn RandomByteSource,
 ) -> Result<ServerIdentity, Fault> {
     const BEGINNING: &str = "beginning a new cluster";
-    let (view, log_state) = (state.read()?, log.state());
+    let view = state.read()?;
+    let log_state = log.state();
     let last = view.position()?.applied.unwrap_or_default();
     let terms = [
         last.term,
@@ -95,13 +96,10 @@ pub fn begin_new_cluster(
     let increment = |number: u64, by| {
         let next = number.checked_add(by).filter(|next| *next < NUMBER_MAX);
         next.ok_or_else(|| {
-            Fault::new(
-                BEGINNING,
-                format!(
-                    "a revision, term or server id is {number}, which is too large to \
-                    increment"
-                ),
-            )
+            let why = format!(
+                "a revision, term or server id is {number}, which is too large to increment"
+            );
+            Fault::new(BEGINNING, why)
         })
     };
     let at = RaftLogPosition {

@@ -76,7 +76,7 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         for other in [number, third] {
             let knows = cluster.roll(other);
             wait("a greeting of the follower", || {
-                (knows.heard_of(follower as u64 + 1).index >= revision.0).then_some(())
+                (knows.reported_progress(follower as u64 + 1).index >= revision.0).then_some(())
             })
             .await;
         }

@@ -120,7 +120,7 @@ async fn heartbeats_of_unknown_servers_and_for_another_leader_are_refused() {
             id: from,
             server: cluster.servers[other].clone(),
             starts: u64::MAX,
-            kept: Box::new(|| DurableProgress {
+            durable: Box::new(|| DurableProgress {
                 term: u64::MAX,
                 last_index: u64::MAX,
                 ..DurableProgress::default()

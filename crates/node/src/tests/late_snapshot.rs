@@ -13,11 +13,11 @@ use tempfile::TempDir;
 use super::{network, open};
 use crate::{
     peer::wire,
-    replication::state_machine::position,
+    replication::state_machine::snapshot_metadata,
     snapshot::RaftSnapshotData,
     types::{
         RaftAppendRequest, RaftEngine, RaftEntry, RaftLogId, RaftMember, RaftMembership,
-        RaftSnapshot, RaftSnapshotMetadata, RaftVote, StoredMembership,
+        RaftSnapshot, RaftVote, StoredMembership,
     },
 };
 
@@ -90,12 +90,9 @@ async fn install(raft: &RaftEngine, folder: &TempDir, last: u64) -> RaftVote {
     });
     written.expect("a state of the leader");
     let reader = store.snapshot().expect("a snapshot");
-    let (last_log_id, last_membership) = position(reader.position()).expect("its position");
+    let meta = snapshot_metadata(reader.position()).expect("its position");
     let snapshot = RaftSnapshot {
-        meta: RaftSnapshotMetadata {
-            last_log_id,
-            last_membership,
-        },
+        meta,
         snapshot: RaftSnapshotData::Outgoing(Box::new(reader)),
     };
     let response = raft.install_full_snapshot(vote(), snapshot).await;

@@ -169,7 +169,7 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
             id,
             server: cluster.servers[3].clone(),
             starts: u64::MAX,
-            kept: Box::new(DurableProgress::default),
+            durable: Box::new(DurableProgress::default),
         });
         let network = cluster.peer_network_of(3, Arc::new(roll), PATIENCE);
         let mut client = network.client(2, &cluster.servers[1]);

@@ -87,7 +87,7 @@ impl ClusterMemberRegistryData {
         }
     }
 
-    pub(super) fn heard_of(&self, id: u64) -> ExpectedProgress {
+    pub(super) fn reported_progress(&self, id: u64) -> ExpectedProgress {
         self.acknowledged.get(&id).copied().unwrap_or_default()
     }
 

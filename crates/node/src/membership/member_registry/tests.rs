@@ -26,7 +26,7 @@ fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> ClusterMemberRe
         id,
         server: member(id),
         starts: marks.len() as u64,
-        kept: Box::new(move || DurableProgress {
+        durable: Box::new(move || DurableProgress {
             term,
             entry_term: term,
             last_index: index,

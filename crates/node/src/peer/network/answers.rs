@@ -9,12 +9,12 @@ use std::{
 };
 
 use openraft::{
-    errors::{RPCError, Timeout as RpcTimeout, Unreachable},
+    errors::{RPCError, Unreachable},
     network::RPCTypes,
 };
 use tokio::time::timeout;
 
-use super::{RaftRpcError, rpc_error};
+use super::{RaftPeerClient, RaftRpcError, rpc_error};
 use crate::{
     peer::wire::{self, proto},
     types::RaftStreamAppendResult,
@@ -33,25 +33,25 @@ pub(super) struct AppendResponses {
 pub(super) struct SentAppendRequestCount {
     pub(super) requests: AtomicU64,
     /// True if all append requests were sent, so that no further responses follow.
-    pub(super) all: AtomicBool,
+    pub(super) is_finished: AtomicBool,
 }
 
 impl AppendResponses {
     pub(super) async fn next(
         &mut self,
-        this: u64,
-        target: u64,
+        client: &RaftPeerClient,
     ) -> Option<Result<RaftStreamAppendResult, RaftRpcError>> {
         loop {
-            let waiting = self.sent.requests.load(Ordering::Relaxed) > self.received;
+            let is_waiting = self.sent.requests.load(Ordering::Relaxed) > self.received;
             match timeout(self.patience, self.responses.message()).await {
                 Ok(Ok(Some(response))) => {
                     self.received += 1;
                     return Some(wire::append_result_from(response).map_err(RaftRpcError::from));
                 }
                 Ok(Ok(None)) => {
-                    let answered = self.sent.requests.load(Ordering::Relaxed) == self.received;
-                    if answered && self.sent.all.load(Ordering::Relaxed) {
+                    let is_all_answered =
+                        self.sent.requests.load(Ordering::Relaxed) == self.received;
+                    if is_all_answered && self.sent.is_finished.load(Ordering::Relaxed) {
                         return None;
                     }
                     // A stream that ends early is reported as an error. Only then does the Raft
@@ -62,14 +62,10 @@ impl AppendResponses {
                 }
                 Ok(Err(status)) => return Some(Err(rpc_error(&status))),
                 // A time-out is ignored if no append request was unanswered when the wait began.
-                Err(_) if !waiting => {}
+                Err(_) if !is_waiting => {}
                 Err(_) => {
-                    return Some(Err(RPCError::Timeout(RpcTimeout {
-                        action: RPCTypes::AppendEntries,
-                        id: this,
-                        target,
-                        timeout: self.patience,
-                    })));
+                    let timeout = client.timed_out(RPCTypes::AppendEntries, self.patience);
+                    return Some(Err(RPCError::Timeout(timeout)));
                 }
             }
         }

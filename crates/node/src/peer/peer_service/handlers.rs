@@ -12,13 +12,11 @@ use openraft::{
 };
 use quorid_directory::{FeatureLevel, PlantedBug, Revision, Time, is_planted};
 use quorid_state::PartlyDecodedLogCommand;
-use quorid_storage::{ROW_FORMATS, StoredRaftVote};
+use quorid_storage::ROW_FORMATS;
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{error, warn};
 
-use super::{
-    IntoGrpcStatus as _, PeerCertificateName, PeerService, RunningRaftEngine, introduction,
-};
+use super::{IntoGrpcStatus as _, PeerService, RunningRaftEngine, caller_name, introduction};
 use crate::{
     forwarding::answer_followers,
     metrics::Pick as _,
@@ -29,15 +27,13 @@ use crate::{
             proto::{self, peer_server::Peer},
         },
     },
-    replication::{compare_sums, state_machine::position},
+    replication::{compare_sums, state_machine::snapshot_metadata},
     secrets::share_secrets,
     snapshot::{
         receive_snapshot,
         send_snapshot::{snapshot_head, snapshot_parts, stalled},
     },
-    types::{
-        RaftAppendRequest, RaftEngine, RaftSnapshot, RaftSnapshotMetadata, RaftVote, TypeConfig,
-    },
+    types::{RaftAppendRequest, RaftEngine, RaftSnapshot, RaftVote, TypeConfig},
 };
 
 /// Maximum number of terms by which a received Raft vote may be ahead of this server's term. An
@@ -51,52 +47,41 @@ impl Peer for PeerService {
         &self,
         request: Request<proto::HelloRequest>,
     ) -> Result<Response<proto::HelloResponse>, Status> {
-        let peer = request.extensions().get::<PeerCertificateName>().cloned();
-        let metadata = request.metadata().clone();
-        let hello = request.into_inner();
-        if peer
-            .as_ref()
-            .is_some_and(|PeerCertificateName(name)| *name != hello.name)
-        {
+        let peer = caller_name(&request);
+        let hello = request.get_ref();
+        if peer.is_some_and(|name| name != hello.name) {
             return Err(Status::permission_denied(
                 "the name in the request does not match the name in the certificate",
             ));
         }
-        if hello.to != self.local.name {
-            return Err(Status::failed_precondition(format!(
-                "this is server {}, not {}",
-                self.local.name, hello.to
-            )));
-        }
-        self.note_caller(&metadata);
+        self.check_addressee(&hello.to)?;
+        self.note_caller(request.metadata());
         // A greeting message is answered even if its sender is no member, so the result of `admit`
         // is ignored. The call only records a member's progress, or logs why the sender is refused.
-        if let (Ok(who), Some(PeerCertificateName(name))) = (introduction(&metadata), &peer) {
-            drop(self.local.roll.admit(&who, name));
+        if let Ok(caller) = introduction(request.metadata())
+            && let Some(name) = peer
+        {
+            drop(self.local.roll.admit(&caller, name));
         }
-        let identity = self.local.identity.known().clone();
-        let (leader_id, asker_id) = self.local.running.get().map_or((0, 0), |running| {
+        let identity = self.local.identity.known().clone().unwrap_or_default();
+        // In the response, 0 stands for an unknown server.
+        let mut leader_id = 0;
+        let mut asker_id = 0;
+        if let Some(running) = self.local.running.get() {
             let metrics = running.raft.server_metrics().pick(Clone::clone);
-            let members = metrics.membership_config.membership();
-            let asker = members
-                .nodes()
-                .find(|(_, peer)| peer.server.name == hello.name);
-            (
-                metrics.current_leader.unwrap_or(0),
-                asker.map_or(0, |(id, _)| *id),
-            )
-        });
-        let formed = identity.as_ref().is_some_and(|identity| identity.formed);
-        let (cluster_id, server_id) =
-            identity.map_or((String::new(), 0), |id| (id.cluster_id, id.server_id));
+            let mut members = metrics.membership_config.membership().nodes();
+            let asker = members.find(|(_, member)| member.server.name == hello.name);
+            leader_id = metrics.current_leader.unwrap_or(0);
+            asker_id = asker.map_or(0, |(id, _)| *id);
+        }
         Ok(Response::new(proto::HelloResponse {
             name: self.local.name.clone(),
-            cluster_id,
-            server_id,
+            cluster_id: identity.cluster_id,
+            server_id: identity.server_id,
             format_version: ROW_FORMATS.newest,
             initial_servers: self.initial_servers().to_vec(),
             found_formed: self.local.identity.has_found_formed(),
-            formed,
+            formed: identity.formed,
             asker_id,
             leader_id,
             level: self.local.supports.0,
@@ -111,10 +96,9 @@ impl Peer for PeerService {
         &self,
         request: Request<proto::EnlistRequest>,
     ) -> Result<Response<proto::EnlistResponse>, Status> {
-        let peer = request.extensions().get::<PeerCertificateName>().cloned();
-        let enlistment = request.into_inner();
-        if let (Some(PeerCertificateName(peer)), Some(first)) =
-            (peer, self.initial_servers().first())
+        let enlistment = request.get_ref();
+        if let Some(peer) = caller_name(&request)
+            && let Some(first) = self.initial_servers().first()
             && peer != first.name
         {
             return Err(Status::failed_precondition(format!(
@@ -122,12 +106,7 @@ impl Peer for PeerService {
                 self.local.name, first.name
             )));
         }
-        if enlistment.name != self.local.name {
-            return Err(Status::failed_precondition(format!(
-                "this is server {}, not {}",
-                self.local.name, enlistment.name
-            )));
-        }
+        self.check_addressee(&enlistment.name)?;
         self.local
             .identity
             .enlist(&enlistment.cluster_id, enlistment.server_id)
@@ -148,19 +127,19 @@ impl Peer for PeerService {
         let raft = running.raft.clone();
         // The stream of append requests ends at a connection error or an invalid message. The
         // leader then opens a new stream and continues after the last response.
-        let (leader, engine) = (Arc::clone(&self.local.contact), raft.clone());
-        let (supports, divergence) = (self.local.supports, running.divergence.clone());
+        let contact = Arc::clone(&self.local.contact);
+        let engine = raft.clone();
+        let supports = self.local.supports;
+        let divergence = running.divergence.clone();
         let requests = request.into_inner().scan((), move |(), message| {
-            let request = message
-                .ok()
-                .and_then(|message| entries(message, supports).ok());
-            let request =
-                request.filter(|request| check_vote(&engine, from, &request.vote).is_ok());
-            let request = request.filter(|request| divergence.check_append(request).is_ok());
-            if let Some(request) = &request {
-                leader.record_message(&engine, request);
-            }
-            std::future::ready(request)
+            let request = message.and_then(|message| {
+                let request = decode_append(message, supports)?;
+                check_vote(&engine, from, &request.vote)?;
+                divergence.check_append(&request)?;
+                contact.record_message(&engine, &request);
+                Ok(request)
+            });
+            std::future::ready(request.ok())
         });
         let answers = raft
             .stream_append(requests)
@@ -177,18 +156,19 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::HeartbeatsStream>, Status> {
         let (running, from) = self.engine(&request)?;
         let raft = running.raft.clone();
-        let (leader, divergence) = (Arc::clone(&self.local.contact), running.divergence.clone());
+        let contact = Arc::clone(&self.local.contact);
+        let divergence = running.divergence.clone();
         let answers = request.into_inner().then(move |message| {
             let checked = message.and_then(|message| {
                 let request = wire::heartbeat_from(&message)?;
                 check_vote(&raft, from, &request.vote)?;
                 divergence.check_append(&request)?;
-                leader.record_message(&raft, &request);
-                leader.set_write_delay(message.write_delay_ms);
+                contact.record_message(&raft, &request);
+                contact.set_write_delay(message.write_delay_ms);
                 Ok((message.id, request))
             });
             let raft = raft.clone();
-            let tracker = Arc::clone(leader.tracker());
+            let tracker = Arc::clone(contact.tracker());
             async move {
                 let (id, request) = checked?;
                 let outcome = raft.append_entries(request).await.or_unavailable()?;
@@ -210,11 +190,11 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::BarriersStream>, Status> {
         self.engine(&request)?;
         let given = Arc::clone(&self.local.given);
-        let answers = request.into_inner().map(move |question| {
-            let question = question?;
-            let vote = wire::vote_from(question.vote)?;
+        let answers = request.into_inner().map(move |check| {
+            let check = check?;
+            let vote = wire::vote_from(check.vote)?;
             Ok(proto::BarrierResponse {
-                id: question.id,
+                id: check.id,
                 held: given.is_for(&vote) || is_planted(PlantedBug::VoteHeldForGood),
             })
         });
@@ -294,16 +274,8 @@ impl Peer for PeerService {
             check_vote(&raft, from, vote)?;
             divergence.check_snapshot(snapshot)
         };
-        let received = receive_snapshot::receive(
-            running.raft.clone(),
-            check,
-            &running.store,
-            &*running.threads,
-            &running.receiving,
-            self.local.supports,
-            request.into_inner(),
-        );
-        let response = received.await;
+        let parts = request.into_inner();
+        let response = receive_snapshot::receive(running, check, self.local.supports, parts).await;
         if let Err(status) = &response {
             warn!(
                 event = "snapshot_failed",
@@ -323,7 +295,7 @@ impl Peer for PeerService {
         request: Request<proto::FetchSnapshotRequest>,
     ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
         let (running, _) = self.engine(&request)?;
-        let parts = snapshot_for(running, request.extensions().get()).await?;
+        let parts = snapshot_for(running, caller_name(&request)).await?;
         Ok(Response::new(parts.map(Ok).boxed()))
     }
 
@@ -455,14 +427,13 @@ impl Peer for PeerService {
 
 /// Returns an error if a Raft vote is not the sender's own, or if its term is implausibly high.
 fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Status> {
-    let StoredRaftVote {
-        term, candidate, ..
-    } = wire::log_vote(vote);
-    let known = raft.server_metrics().pick(|now| now.vote.leader_id.term);
+    let term = vote.leader_id.term;
+    let candidate = vote.leader_id.voted_for;
+    let own_term = raft.server_metrics().pick(|now| now.vote.leader_id.term);
     let why = if candidate != from {
         format!("server {from} sent the vote of server {candidate}")
-    } else if term > known.saturating_add(TERMS_AHEAD_MAX) {
-        format!("server {from} sent a vote of term {term}, but this server is in term {known}")
+    } else if term > own_term.saturating_add(TERMS_AHEAD_MAX) {
+        format!("server {from} sent a vote of term {term}, but this server is in term {own_term}")
     } else {
         return Ok(());
     };
@@ -472,7 +443,7 @@ fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Statu
 
 /// Decodes an append request. Returns an error if one of its commands cannot be decoded, because
 /// such a log entry would stop each server that applies it, at every start.
-fn entries(
+fn decode_append(
     message: proto::AppendRequest,
     supports: FeatureLevel,
 ) -> Result<RaftAppendRequest, Status> {
@@ -495,26 +466,22 @@ fn entries(
 /// Streams the whole directory state as a snapshot to a member that asks for it.
 async fn snapshot_for(
     running: &RunningRaftEngine,
-    peer: Option<&PeerCertificateName>,
+    peer: Option<&str>,
 ) -> Result<impl Stream<Item = proto::SnapshotPart> + Send + use<>, Status> {
     let store = Arc::clone(&running.store);
     let reader = running.threads.run_in_pool(move || store.snapshot()).await;
     let reader = reader.flatten().or_internal()?;
-    let (last_log_id, last_membership) = position(reader.position()).or_internal()?;
+    let meta = snapshot_metadata(reader.position()).or_internal()?;
     let is_member = |name: &str| {
-        let mut members = last_membership.membership().nodes();
+        let mut members = meta.last_membership.membership().nodes();
         members.any(|(_, member)| member.server.name == name)
     };
-    if peer.is_some_and(|PeerCertificateName(name)| !is_member(name)) {
+    if peer.is_some_and(|name| !is_member(name)) {
         return Err(Status::permission_denied(
             "only members may fetch the state",
         ));
     }
     let vote = running.raft.metrics().pick(|now| now.vote);
-    let meta = RaftSnapshotMetadata {
-        last_log_id,
-        last_membership,
-    };
     let head = snapshot_head(&vote, &meta, &reader).or_internal()?;
     let progress = Arc::new(AtomicU64::new(0));
     let threads = Arc::clone(&running.threads);

@@ -19,7 +19,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(25);
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Held {
+pub(super) struct OwnLease {
     /// Expiry by the monotonic and by the wall clock; the earlier one applies. The monotonic clock
     /// stops while the host is suspended, and the wall clock can be set back.
     end: Option<(Instant, Time)>,
@@ -28,7 +28,7 @@ pub(super) struct Held {
     is_returned: bool,
 }
 
-impl Held {
+impl OwnLease {
     /// Stores a lease, counting its length from the time at which it was requested.
     fn renew(&mut self, (instant, time): (Instant, Time), lease: Lease) {
         self.floor = self.floor.max(lease.floor);
@@ -36,8 +36,11 @@ impl Held {
         self.end = Some((instant + length, time.after(length.as_millis() as u64)));
     }
 
-    fn is_valid(&self, now: (Instant, Time)) -> bool {
-        !self.is_returned && self.end.is_some_and(|end| now.0 < end.0 && now.1 < end.1)
+    fn is_valid(&self, (instant, time): (Instant, Time)) -> bool {
+        let Some((end_instant, end_time)) = self.end else {
+            return false;
+        };
+        !self.is_returned && instant < end_instant && time < end_time
     }
 }
 
@@ -48,8 +51,8 @@ impl Leases {
 
     /// Makes all later leased reads wait for at least this revision.
     pub(crate) fn raise_floor(&self, floor: Revision) {
-        let mut held = self.held.lock();
-        held.floor = held.floor.max(floor);
+        let mut own_lease = self.own_lease.lock();
+        own_lease.floor = own_lease.floor.max(floor);
     }
 }
 
@@ -59,7 +62,7 @@ pub(crate) async fn renew(
     leases: Arc<Leases>,
     mut cluster: watch::Receiver<Arc<ObservedCluster>>,
 ) {
-    while !leases.held.lock().is_returned {
+    while !leases.own_lease.lock().is_returned {
         let length = leases.length();
         if length.is_zero() {
             leases.switched_on.notified().await;
@@ -71,7 +74,7 @@ pub(crate) async fn renew(
         if let Some(node) = node.upgrade()
             && let Some(lease) = node.ask_for_lease(&state).await
         {
-            leases.held.lock().renew(requested_at, lease);
+            leases.own_lease.lock().renew(requested_at, lease);
         }
         let next = began + (length / RENEWALS).max(INTERVAL_MIN);
         if let Ok(Err(_stopped)) = timeout_at(next, cluster.changed()).await {
@@ -85,13 +88,13 @@ impl RaftNode {
     /// clock, which would misjudge expiry times.
     pub(crate) fn lease_floor(&self) -> Option<Revision> {
         let leases = &self.parts().leases;
-        let held = *leases.held.lock();
+        let own_lease = *leases.own_lease.lock();
         let floor = if is_planted(PlantedBug::LeaseIgnoresFloor) {
             Revision(0)
         } else {
-            held.floor
+            own_lease.floor
         };
-        (held.is_valid(leases.now()) && !self.parts().own_clock.is_wrong()).then_some(floor)
+        (own_lease.is_valid(leases.now()) && !self.parts().own_clock.is_wrong()).then_some(floor)
     }
 
     /// Whether a running request may have used a lease, so that the state may lack an acknowledged
@@ -99,21 +102,21 @@ impl RaftNode {
     #[must_use]
     pub fn may_lack_logins(&self) -> bool {
         let leases = &self.parts().leases;
-        let end = leases.held.lock().end;
+        let end = leases.own_lease.lock().end;
         end.is_some_and(|(end, _)| leases.clock.monotonic() < end + REQUEST_TIME)
     }
 
     /// Stops using leases, and tells the leader, so that no change waits for this server.
     pub(crate) async fn return_lease(&self) {
         let leases = &self.parts().leases;
-        leases.held.lock().is_returned = true;
+        leases.own_lease.lock().is_returned = true;
         let state = self.state();
         if let Some(leader) = state.leader_member()
             && !state.leads()
             && !leases.length().is_zero()
         {
-            let until = Instant::now() + leases.length() / 2;
-            self.inner.leader.return_lease(self, leader, until).await;
+            let deadline = Instant::now() + leases.length() / 2;
+            self.inner.leader.return_lease(self, leader, deadline).await;
         }
     }
 
@@ -121,11 +124,11 @@ impl RaftNode {
         if state.leads() {
             return self.grant_lease(None, None).await.ok();
         }
-        let floor = self.parts().leases.held.lock().floor;
-        let until = Instant::now() + self.config().write_timeout;
+        let floor = self.parts().leases.own_lease.lock().floor;
+        let deadline = Instant::now() + self.config().write_timeout;
         self.inner
             .leader
-            .read_lease(self, state.leader_member()?, floor, until)
+            .read_lease(self, state.leader_member()?, floor, deadline)
             .await
     }
 }
@@ -139,13 +142,13 @@ mod tests {
         let start = Instant::now();
         let at =
             |monotonic_ms, wall_ms| (start + Duration::from_millis(monotonic_ms), Time(wall_ms));
-        let mut held = Held {
+        let mut own_lease = OwnLease {
             floor: Revision(9),
-            ..Held::default()
+            ..OwnLease::default()
         };
-        assert!(!held.is_valid(at(0, 0)));
+        assert!(!own_lease.is_valid(at(0, 0)));
 
-        held.renew(
+        own_lease.renew(
             at(0, 0),
             Lease {
                 length: Duration::from_secs(1),
@@ -153,8 +156,8 @@ mod tests {
             },
         );
 
-        assert_eq!(held.floor, Revision(9), "a late answer lowers nothing");
-        assert!(held.is_valid(at(899, 899)));
-        assert!(!held.is_valid(at(900, 0)) && !held.is_valid(at(0, 900)));
+        assert_eq!(own_lease.floor, Revision(9), "a late answer lowers nothing");
+        assert!(own_lease.is_valid(at(899, 899)));
+        assert!(!own_lease.is_valid(at(900, 0)) && !own_lease.is_valid(at(0, 900)));
     }
 }

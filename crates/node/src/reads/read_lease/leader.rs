@@ -52,13 +52,8 @@ impl RaftNode {
             return;
         };
         let wait = async {
-            join_all(
-                pending
-                    .holders
-                    .iter()
-                    .map(|holder| self.await_holder(holder, pending.revision)),
-            )
-            .await;
+            let holders = pending.holders.iter();
+            join_all(holders.map(|holder| self.await_holder(holder, pending.revision))).await;
             self.wait_while(pending.unknown_end, || true).await;
         };
         wait.boxed().await;
@@ -95,17 +90,13 @@ impl RaftNode {
         let began = self.parts().leases.clock.monotonic();
         let lacks = || ledger.lock().lacks(*id, revision);
         let notify = async {
-            let _send_guard = holder.line.lock().await;
+            let _send_guard = holder.send_lock.lock().await;
             while lacks() {
                 let floor = ledger.lock().last_change();
-                let mut client = self
-                    .parts()
-                    .peers
-                    .standing_client(Lane::Heartbeats, *id, server);
-                match client
-                    .raise_floor(proto::RaiseFloorRequest { floor: floor.0 })
-                    .await
-                {
+                let peers = &self.parts().peers;
+                let mut client = peers.standing_client(Lane::Heartbeats, *id, server);
+                let request = proto::RaiseFloorRequest { floor: floor.0 };
+                match client.raise_floor(request).await {
                     Ok(_) => ledger.lock().confirm(*id, floor),
                     Err(_) => sleep(PAUSE).await,
                 }

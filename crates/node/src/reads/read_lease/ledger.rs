@@ -42,7 +42,7 @@ pub(super) struct Holder {
     starts: u64,
     is_returned: bool,
     /// Lock for messages to the holder, so that the changes which wait share the next message.
-    pub(super) line: Arc<tokio::sync::Mutex<()>>,
+    pub(super) send_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Holder {
@@ -137,7 +137,7 @@ impl Ledger {
                 floor,
                 starts,
                 is_returned: false,
-                line: Arc::default(),
+                send_lock: Arc::default(),
             });
             holder.end = holder.end.max(end);
             if starts > holder.starts {
