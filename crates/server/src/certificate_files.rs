@@ -53,19 +53,12 @@ pub(crate) fn save(
 ) -> Result<(), CertError> {
     let renewals = certificates.renewals_of(server).into_iter();
     let renewals = renewals.flat_map(|renewals| &renewals.certificates);
+    let renewals: String = renewals.map(|der| to_pem(der)).collect();
     let ca_key = certificates.ca_key.iter();
-    for (name, content) in [
-        (
-            RENEWALS,
-            renewals.map(|der| to_pem(der)).collect::<String>(),
-        ),
-        (
-            CA_KEY,
-            ca_key
-                .map(|key| BASE64.encode(&key.ciphertext) + "\n")
-                .collect::<String>(),
-        ),
-    ] {
+    let ca_key: String = ca_key
+        .map(|key| BASE64.encode(&key.ciphertext) + "\n")
+        .collect();
+    for (name, content) in [(RENEWALS, renewals), (CA_KEY, ca_key)] {
         let path = data_dir.join(name);
         if !content.is_empty() && fs::read(&path).ok().as_deref() != Some(content.as_bytes()) {
             write_file(&path, &content, 0o600, true)?;

@@ -87,13 +87,10 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
         .is_some_and(|identity| identity.is_alone());
     // Report this problem first, because the advice is taken from the first problem, and this one
     // may warn that the data directory is the only copy of some changes.
-    let identity_error = identity
-        .iter()
-        .find_map(|identity| StartRefusal::check_identity(identity).err());
-    let mut problems: Vec<_> = identity_error
-        .map(DataDirectoryProblem::at_start)
-        .into_iter()
-        .collect();
+    let mut problems = Vec::new();
+    if let Some(Err(refusal)) = identity.as_ref().map(StartRefusal::check_identity) {
+        problems.push(DataDirectoryProblem::at_start(refusal));
+    }
     let log = directory.log().map_err(|error| {
         let what = format!("reading the log: {error}");
         problems.push(DataDirectoryProblem::new(what, remedy(&error, is_alone)));
@@ -111,16 +108,13 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
             problems.push(DataDirectoryProblem::new(fault, advice));
         }
     }
-    let summary = state.as_ref().map(|(summary, _)| summary);
-    problems.extend(secrets::check(
-        path,
-        &*directory,
-        summary.and_then(|summary| summary.secret),
-    ));
+    let state = state.map(|(summary, _)| summary);
+    let secret = state.as_ref().and_then(|state| state.secret);
+    problems.extend(secrets::check(path, &*directory, secret));
     Ok(DataDirectoryCheckReport {
         identity,
         log,
-        state: state.map(|(content, _)| content),
+        state,
         problems,
     })
 }
@@ -154,35 +148,26 @@ fn check_start(
     state: &StatePosition,
     level: FeatureLevel,
 ) -> Result<(), DataDirectoryProblem> {
-    let RaftLogFilesSummary {
-        last,
-        purged,
-        committed,
-        vote,
-        ..
-    } = *log;
     let Some(identity) = identity else {
-        if last.or(state.applied).is_none() {
+        if log.last.or(state.applied).is_none() {
             return Ok(());
         }
         return Err(DataDirectoryProblem::at_start(StartRefusal::IdentityGone));
     };
     let supports = FeatureLevel::SUPPORTED;
     if state.applied.is_some() && level > supports {
-        return Err(DataDirectoryProblem::at_start(ServerStartError::Level {
-            level,
-            supports,
-        }));
+        let error = ServerStartError::Level { level, supports };
+        return Err(DataDirectoryProblem::at_start(error));
     }
     let summary = RaftLogSummary {
-        last,
-        purged,
-        committed,
-        vote,
+        last: log.last,
+        purged: log.purged,
+        committed: log.committed,
+        vote: log.vote,
     };
     StartRefusal::check_log(identity, &summary, state).map_err(DataDirectoryProblem::at_start)?;
-    if state.log_coverage(last, purged) == LogCoverage::StateBehind {
-        let [purged, applied] = [purged, state.applied].map(|at| at.map_or(0, |at| at.index));
+    if state.log_coverage(log.last, log.purged) == LogCoverage::StateBehind {
+        let [purged, applied] = [log.purged, state.applied].map(|at| at.map_or(0, |at| at.index));
         let what =
             format!("the log begins after entry {purged}, but the state ends at entry {applied}");
         let advice = state_advice(Some(log), identity.is_alone(), true);

@@ -247,11 +247,9 @@ impl ValidatedServerConfig {
             ("acme.https_listen", &settings.acme.https_listen),
             ("acme.http_listen", &settings.acme.http_listen),
         ] {
-            address
-                .as_deref()
-                .map(check_address)
-                .transpose()
-                .map_err(invalid_setting(key))?;
+            if let Some(address) = address {
+                check_address(address).map_err(invalid_setting(key))?;
+            }
         }
         let client_address = advertised(
             "client_address",

@@ -214,7 +214,9 @@ fn survey(
     let path_text = || path.display().to_string();
     let (cluster_id, server_id, server, others) = match identity {
         Ok(Some(identity)) if identity.formed => {
-            let (own, others): (Vec<_>, Vec<_>) = (identity.members.into_iter())
+            let (own, others): (Vec<_>, Vec<_>) = identity
+                .members
+                .into_iter()
                 .partition(|member| member.server_id == identity.server_id);
             let own = own
                 .first()

@@ -20,7 +20,7 @@ use quorid_directory::{Certificates, FeatureLevel, Restore, Revision, StateView 
 use quorid_net::named_server::NamedServer;
 use quorid_node::{begin_new_cluster, secrets};
 use quorid_runtime::seams::ThreadRandom;
-use quorid_state::DirectoryStore;
+use quorid_state::{DirectoryStore, StateWriteBatch};
 use quorid_storage::{
     DataDirError, DataDirectory, DataDirectoryReplacement, Disk, Fault, IntoStorageFault as _,
     LogOptions, ServerIdentity, StateStoreOptions, secret_candidates,
@@ -326,6 +326,19 @@ fn create_cluster(
         lacks_secret: secret
             .is_some_and(|secret| secrets::find(secret_candidates(directory), secret).is_none()),
         level,
+    })
+}
+
+/// Changes a state without a log entry: its log position stays the same.
+fn amend(
+    state: &DirectoryStore,
+    change: impl FnOnce(&mut StateWriteBatch<'_, '_>) -> Result<(), Fault>,
+) -> Result<(), Fault> {
+    let applied = state.read()?.position()?.applied.unwrap_or_default();
+    state.write(|batch| {
+        change(batch)?;
+        batch.applied(applied);
+        Ok(())
     })
 }
 

@@ -2,7 +2,7 @@
 
 mod fail_fast;
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt::Display, sync::Arc, time::Duration};
 
 use axum::{
     Router,
@@ -176,24 +176,24 @@ fn ready_for_browsers(web: &Web, uri: &Uri) -> Response {
     }
     let response = match web.check_entrance() {
         Ok(()) => readiness(web),
-        Err(why) => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("not ready: {why}\n"),
-        )
-            .into_response(),
+        Err(why) => not_ready(why),
     };
     ([(FLOATING_IP_HEADER, web.entrance.floating_ip())], response).into_response()
 }
 
 fn readiness(web: &Web) -> Response {
-    let reason = if web.phase() != ShutdownPhase::Serving {
-        "not ready: the server is shutting down\n".to_owned()
-    } else if let Err(reason) = web.service.cluster().check_ready() {
-        format!("not ready: {reason}\n")
-    } else {
-        return ready_body(&web.service).into_response();
-    };
-    (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
+    if web.phase() != ShutdownPhase::Serving {
+        return not_ready("the server is shutting down");
+    }
+    match web.service.cluster().check_ready() {
+        Ok(()) => ready_body(&web.service).into_response(),
+        Err(why) => not_ready(why),
+    }
+}
+
+fn not_ready(why: impl Display) -> Response {
+    let text = format!("not ready: {why}\n");
+    (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
 }
 
 /// Handles `/leader`, which succeeds if this server is the Raft leader. Load balancers use it to
@@ -204,11 +204,8 @@ async fn leads(State(web): State<Arc<Web>>) -> Response {
     if leads {
         "leads\n".into_response()
     } else {
-        (
-            StatusCode::SERVICE_UNAVAILABLE,
-            "another server is the leader, or there is none\n",
-        )
-            .into_response()
+        let text = "another server is the leader, or there is none\n";
+        (StatusCode::SERVICE_UNAVAILABLE, text).into_response()
     }
 }
 
@@ -232,50 +229,45 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
     if let Some(networks) = &web.metrics_from
         && !remote.is_some_and(|remote| may_read_metrics(remote, networks))
     {
-        return (
-            StatusCode::FORBIDDEN,
-            "your IP address is not in the metrics_from setting\n",
-        )
-            .into_response();
+        let text = "your IP address is not in the metrics_from setting\n";
+        return (StatusCode::FORBIDDEN, text).into_response();
     }
     let in_flight = remote.map(Remote::begin);
     if let Some(None) = in_flight {
         let text = "too many requests from your IP address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     }
-    let service = &web.service;
-    let status = match service.cluster().status() {
-        Ok(status) => status,
-        Err(error) => return fault(&error),
+    let text = match metrics_text(&web) {
+        Ok(text) => text,
+        Err(error) => {
+            return (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response();
+        }
     };
-    match service.account_invitations().counts() {
-        Ok(counts) => web.metrics.count_invitations(counts),
-        Err(error) => return fault(&error),
-    }
-    match service.deliveries().statuses() {
-        Ok(targets) => web.metrics.show_targets(&targets),
-        Err(error) => return fault(&error),
-    }
-    match service.sources().stored() {
-        Ok(sources) => web.metrics.show_sources(&sources, service.time()),
-        Err(error) => return fault(&error),
-    }
-    web.metrics
-        .count_slow_searches(service.objects().slow_searches());
-    let text = web.metrics.text(
-        &status,
-        web.expiry.now(),
-        service.passwords().passwords_in_flight(),
-        service.passwords().failed_logins(),
-        service.history().watchers() + web.live_pages(),
-        service.admission().refused(),
-    );
     let content_type = [(
         header::CONTENT_TYPE,
         "text/plain; version=0.0.4; charset=utf-8",
     )];
     let response = (content_type, text).into_response();
     response.map(|body| until_taken(body, in_flight))
+}
+
+/// Updates the metrics that are read from the state, and formats all metrics for Prometheus.
+fn metrics_text(web: &Web) -> Result<String, ServiceError> {
+    let service = &web.service;
+    let metrics = &web.metrics;
+    let status = service.cluster().status()?;
+    metrics.count_invitations(service.account_invitations().counts()?);
+    metrics.show_targets(&service.deliveries().statuses()?);
+    metrics.show_sources(&service.sources().stored()?, service.time());
+    metrics.count_slow_searches(service.objects().slow_searches());
+    Ok(metrics.text(
+        &status,
+        web.expiry.now(),
+        service.passwords().passwords_in_flight(),
+        service.passwords().failed_logins(),
+        service.history().watchers() + web.live_pages(),
+        service.admission().refused(),
+    ))
 }
 
 fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
@@ -286,10 +278,6 @@ fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
     networks
         .iter()
         .any(|network| network.contains(remote.address.ip()))
-}
-
-fn fault(error: &ServiceError) -> Response {
-    (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response()
 }
 
 /// Responds to a request with an unknown path: with a gRPC status for gRPC clients, else with HTTP

@@ -23,12 +23,15 @@ const LINES_MAX: usize = 1024;
 
 /// Wraps a recipient and appends the history stanza to its stanzas. The history cannot be a
 /// separate recipient, because age requires all recipients to have the same labels.
-struct WithHistory<'a>(&'a dyn Recipient, Option<HistoryChecksum>);
+struct WithHistory<'a> {
+    recipient: &'a dyn Recipient,
+    history: Option<HistoryChecksum>,
+}
 
 impl Recipient for WithHistory<'_> {
     fn wrap_file_key(&self, key: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
-        let (mut stanzas, labels) = self.0.wrap_file_key(key)?;
-        stanzas.extend(self.1.map(|history| Stanza {
+        let (mut stanzas, labels) = self.recipient.wrap_file_key(key)?;
+        stanzas.extend(self.history.map(|history| Stanza {
             tag: HISTORY_TAG.to_owned(),
             args: vec![HEXLOWER.encode(&history)],
             body: Vec::new(),
@@ -37,14 +40,17 @@ impl Recipient for WithHistory<'_> {
     }
 }
 
-/// Begins an encrypted file. Fails without recipients.
+/// Begins an encrypted file. The first recipient carries `history`. Fails without recipients.
 pub(super) fn encryptor<'a>(
     recipients: impl IntoIterator<Item = &'a BackupPublicKey>,
     mut history: Option<HistoryChecksum>,
 ) -> io::Result<Encryptor> {
     let recipients: Vec<_> = recipients
         .into_iter()
-        .map(|key| WithHistory(key.as_age(), history.take()))
+        .map(|key| WithHistory {
+            recipient: key.as_age(),
+            history: history.take(),
+        })
         .collect();
     Encryptor::with_recipients(recipients.iter().map(|key| key as &dyn Recipient))
         .map_err(io::Error::other)
@@ -76,8 +82,8 @@ pub(super) fn read_rest(reader: impl BufRead, header: &mut Vec<u8>) -> Result<()
             return Ok(());
         }
     }
-    Err(BackupFileError::Damaged(
-        "its encryption header is too large".to_owned(),
+    Err(BackupFileError::damaged(
+        "its encryption header is too large",
     ))
 }
 

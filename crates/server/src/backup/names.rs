@@ -99,6 +99,15 @@ impl Backup {
         }
     }
 
+    /// The state in this backup.
+    #[must_use]
+    pub fn point(&self) -> Point {
+        Point {
+            revision: self.revision,
+            time: self.time,
+        }
+    }
+
     /// Recognizes a scheduled backup by its name. Other files are never removed.
     pub(crate) fn named(name: &str, bytes: u64) -> Option<(Origin<'_>, Self)> {
         let origin = Origin::of_backup(name)?;
@@ -186,17 +195,6 @@ pub struct Point {
 impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "revision {} ({})", self.revision, self.time)
-    }
-}
-
-impl Backup {
-    /// The state in this backup.
-    #[must_use]
-    pub fn point(&self) -> Point {
-        Point {
-            revision: self.revision,
-            time: self.time,
-        }
     }
 }
 

@@ -1,7 +1,10 @@
 //! Reads backup files. The lengths in a file are checked before memory is allocated, so a few
 //! megabytes of memory suffice for any file, even a malicious one.
 
-use std::io::{self, BufRead as _, BufReader, Read};
+use std::{
+    fmt,
+    io::{self, BufRead as _, BufReader, Read},
+};
 
 use age::{DecryptError, Decryptor};
 use bytes::Bytes;
@@ -82,6 +85,10 @@ impl BackupFileError {
         }
     }
 
+    pub(crate) fn damaged(why: impl fmt::Display) -> Self {
+        Self::Damaged(why.to_string())
+    }
+
     /// Converts an error from reading the decrypted or decompressed content of a backup. The
     /// libraries report damage as `InvalidData` or `Other`.
     pub(super) fn from_io(error: io::Error) -> Self {
@@ -90,7 +97,7 @@ impl BackupFileError {
         if kind == UnexpectedEof {
             Self::Truncated
         } else if [InvalidData, Other].contains(&kind) {
-            Self::Damaged(error.to_string())
+            Self::damaged(error)
         } else {
             Self::Io(error)
         }
@@ -99,7 +106,7 @@ impl BackupFileError {
 
 impl From<Fault> for BackupFileError {
     fn from(fault: Fault) -> Self {
-        Self::Damaged(fault.to_string())
+        Self::damaged(fault)
     }
 }
 
@@ -111,7 +118,7 @@ impl From<DecryptError> for BackupFileError {
         if matches!(error, DecryptError::NoMatchingKeys) {
             return Self::OtherKeys;
         }
-        Self::Damaged(error.to_string())
+        Self::damaged(error)
     }
 }
 
@@ -237,8 +244,8 @@ pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileErro
     // there, zstd checks its checksum and age its end marker.
     let expect_eof = |from: &mut dyn Read| match from.read(&mut [0]) {
         Ok(0) => Ok(()),
-        Ok(_) => Err(BackupFileError::Damaged(
-            "it has unexpected data at the end".to_owned(),
+        Ok(_) => Err(BackupFileError::damaged(
+            "it has unexpected data at the end",
         )),
         Err(error) => Err(BackupFileError::from_io(error)),
     };
@@ -247,7 +254,7 @@ pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileErro
 }
 
 fn out_of_order() -> BackupFileError {
-    BackupFileError::Damaged("its parts are out of order".to_owned())
+    BackupFileError::damaged("its parts are out of order")
 }
 
 /// Reads one part of a backup: its length as 4 bytes, big-endian, then the protobuf message.
@@ -268,8 +275,7 @@ fn next_part(from: &mut impl Read) -> Result<Part, BackupFileError> {
     if bytes.len() < length as usize {
         return Err(BackupFileError::Truncated);
     }
-    let part = BackupPart::decode(Bytes::from(bytes))
-        .map_err(|error| BackupFileError::Damaged(error.to_string()))?;
+    let part = BackupPart::decode(Bytes::from(bytes)).map_err(BackupFileError::damaged)?;
     part.part.ok_or_else(out_of_order)
 }
 
@@ -346,8 +352,8 @@ pub fn check(
 ) -> Result<VerifiedBackupSummary, BackupFileError> {
     let mut reader = BackupReader::open(from, keys)?;
     if reader.head.cluster_secret.is_some() && cluster_secret(&reader.head).is_none() {
-        return Err(BackupFileError::Damaged(
-            "its cluster secret has the wrong length".to_owned(),
+        return Err(BackupFileError::damaged(
+            "its cluster secret has the wrong length",
         ));
     }
     let mut check = DirectoryStore::check_snapshot();
@@ -361,8 +367,8 @@ pub fn check(
     let totals = reader.totals();
     let content = check.finish(totals)?;
     if content.applied.map_or(0, |at| at.index) != reader.head.revision {
-        return Err(BackupFileError::Damaged(
-            "its rows do not match its stated revision".to_owned(),
+        return Err(BackupFileError::damaged(
+            "its rows do not match its stated revision",
         ));
     }
     let digest = HEXLOWER.encode(&content.digest);

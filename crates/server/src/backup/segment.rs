@@ -14,7 +14,7 @@ use super::{
     BackupDecryptionKeys, BackupFileError, BackupPublicKey,
     header::encryptor,
     reader::{expect_end, open_content},
-    writer::COMPRESSION_LEVEL,
+    writer::begin_content,
 };
 
 /// First bytes after decryption and decompression. The last one is the version of the layout.
@@ -63,13 +63,7 @@ impl Segment {
         applied: AppliedEntries,
         confirmed: Option<Time>,
     ) -> Self {
-        let last_command = || {
-            applied
-                .entries
-                .iter()
-                .rev()
-                .find_map(|(_, payload)| command_time(payload))
-        };
+        let last_command = || last_command_time(&applied.entries);
         let time = confirmed.or_else(last_command).unwrap_or_default();
         let first = applied.entries.first().map_or(0, |(at, _)| at.index);
         let entries = applied.entries.into_iter().map(|(at, payload)| {
@@ -111,22 +105,16 @@ impl Segment {
     }
 
     pub(crate) fn entries(&self) -> impl Iterator<Item = (RaftLogPosition, LogPayload)> {
-        self.entries
-            .iter()
-            .zip(self.first..=self.last())
-            .map(|(entry, index)| {
+        (self.first..=self.last())
+            .zip(&self.entries)
+            .map(|(index, entry)| {
                 let payload = match (&entry.command, &entry.membership) {
                     (Some(command), _) => LogPayload::Command(command.clone()),
                     (None, Some(membership)) => LogPayload::Membership(membership.clone()),
                     (None, None) => LogPayload::Blank,
                 };
-                (
-                    RaftLogPosition {
-                        term: entry.term,
-                        index,
-                    },
-                    payload,
-                )
+                let term = entry.term;
+                (RaftLogPosition { term, index }, payload)
             })
     }
 
@@ -137,9 +125,7 @@ impl Segment {
         history: Option<HistoryChecksum>,
     ) -> io::Result<Vec<u8>> {
         let sealed = encryptor(recipients, history)?.wrap_output(Vec::new())?;
-        let mut encoder = zstd::Encoder::new(sealed, COMPRESSION_LEVEL)?;
-        encoder.include_checksum(true)?;
-        encoder.write_all(MAGIC)?;
+        let mut encoder = begin_content(sealed, MAGIC)?;
         encoder.write_all(&self.encode_to_vec())?;
         encoder.finish()?.finish()
     }
@@ -157,9 +143,14 @@ impl Segment {
             .read_to_end(&mut bytes);
         read.map_err(BackupFileError::from_io)?;
         expect_end(&mut content)?;
-        Self::decode(Bytes::from(bytes))
-            .map_err(|error| BackupFileError::Damaged(error.to_string()))
+        Self::decode(Bytes::from(bytes)).map_err(BackupFileError::damaged)
     }
+}
+
+/// The time of the last command among these entries.
+pub(crate) fn last_command_time(entries: &[(RaftLogPosition, LogPayload)]) -> Option<Time> {
+    let mut newest_first = entries.iter().rev();
+    newest_first.find_map(|(_, payload)| command_time(payload))
 }
 
 /// The time at which a server received a command. Other entries have none.

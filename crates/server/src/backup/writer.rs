@@ -12,7 +12,7 @@ use super::{BackupDecryptionKeys, BackupPublicKey, MAGIC, PART_BYTES_MAX, encryp
 
 /// Default zstd compression level of backups. Higher levels take much longer and save only a few
 /// percent.
-pub(super) const COMPRESSION_LEVEL: i32 = 3;
+const COMPRESSION_LEVEL: i32 = 3;
 
 /// Writes a backup file part by part.
 pub struct BackupWriter<W: Write> {
@@ -57,19 +57,14 @@ impl<W: Write> BackupWriter<W> {
         recipients: &[BackupPublicKey],
         history: Option<HistoryChecksum>,
     ) -> io::Result<(Self, BackupDecryptionKeys)> {
-        let (sink, keys) = match recipients {
-            [] => (Sink::Plain(output), BackupDecryptionKeys::default()),
-            recipients => {
-                let (encryptor, keys) = encrypt(recipients, history)?;
-                (
-                    Sink::Encrypted(Box::new(encryptor.wrap_output(output)?)),
-                    keys,
-                )
-            }
+        let (sink, keys) = if recipients.is_empty() {
+            (Sink::Plain(output), BackupDecryptionKeys::default())
+        } else {
+            let (encryptor, keys) = encrypt(recipients, history)?;
+            let output = encryptor.wrap_output(output)?;
+            (Sink::Encrypted(Box::new(output)), keys)
         };
-        let mut encoder = Encoder::new(sink, COMPRESSION_LEVEL)?;
-        encoder.include_checksum(true)?;
-        encoder.write_all(MAGIC)?;
+        let encoder = begin_content(sink, MAGIC)?;
         Ok((Self { encoder }, keys))
     }
 
@@ -102,4 +97,12 @@ impl<W: Write> BackupWriter<W> {
             Sink::Encrypted(output) => output.finish(),
         }
     }
+}
+
+/// Begins the compressed content of a backup or a log segment, whose first bytes are `magic`.
+pub(super) fn begin_content<W: Write>(output: W, magic: &[u8]) -> io::Result<Encoder<'static, W>> {
+    let mut encoder = Encoder::new(output, COMPRESSION_LEVEL)?;
+    encoder.include_checksum(true)?;
+    encoder.write_all(magic)?;
+    Ok(encoder)
 }

@@ -98,7 +98,7 @@ pub(super) fn console_address(
     }
     if !path.is_empty() && !quorid_web::is_plain_path(path) {
         let why = format!("`{path}` is not a path such as /id: use letters, digits and `-._~`");
-        return Err(invalid_setting("console_address")(why));
+        return Err(invalid("console_address", why));
     }
     Ok(address)
 }
@@ -414,10 +414,11 @@ pub(super) fn password(
         length_min: flags.length_min,
         shared_networks: parse_all("password.shared_networks", &flags.shared_networks)?,
     };
-    let (lanes, memory) = (settings.parallelism, settings.memory_kib);
+    let lanes = settings.parallelism;
     within("password.parallelism", lanes, 1..=PARALLELISM_MAX)?;
     // Argon2 needs at least eight blocks of 1 KiB for each lane (degree of parallelism).
-    within("password.memory_kib", memory, 8 * lanes..=MEMORY_KIB_MAX)?;
+    let memory_bounds = 8 * lanes..=MEMORY_KIB_MAX;
+    within("password.memory_kib", memory_kib, memory_bounds)?;
     let iterations = settings.iterations;
     within("password.iterations", iterations, 1..=ITERATIONS_MAX)?;
     within("password.threads", settings.threads, 1..=256)?;

@@ -1,7 +1,7 @@
 //! Reads configuration files. Error messages name the file, the unknown key and the most similar
 //! valid key.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use quorid_formats::text::read_text;
 
@@ -49,9 +49,9 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
         &mut settings.fallback.backup_directory,
         &mut settings.fallback.audit_log,
     ] {
-        *entry = entry
-            .take()
-            .map(|relative: PathBuf| config_dir.join(relative));
+        if let Some(path) = entry {
+            *path = config_dir.join(&*path);
+        }
     }
     let audit_log = settings.audit_log.take();
     settings.audit_log = audit_log.map(|relative| relative.from_directory(config_dir));
@@ -129,13 +129,8 @@ fn misplaced_key_hint(key: &str) -> Option<String> {
     }
     let tables = TABLES.iter().filter(|(_, keys)| keys.contains(&key));
     let headings: Vec<_> = tables.map(|(name, _)| format!("`[{name}]`")).collect();
-    (!headings.is_empty()).then(|| {
-        format!(
-            "it belongs under the table header \
-        {}",
-            headings.join(" or ")
-        )
-    })
+    let headings = headings.join(" or ");
+    (!headings.is_empty()).then(|| format!("it belongs under the table header {headings}"))
 }
 
 /// Returns the valid key that is most similar to an unknown one, if the user probably meant it.

@@ -4,20 +4,17 @@ use quorid_directory::{HolderName, HolderRevocation, StateChangeEvent, StateView
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
-use super::Revocations;
+use super::{Revocations, amend};
 
 pub(super) fn revoke(state: &DirectoryStore, revocations: &Revocations) -> Result<(), Fault> {
     let view = state.read()?;
-    let mut events: Vec<_> = revocations
-        .servers
-        .map(|issued_until| {
-            StateChangeEvent::Revoked(HolderRevocation {
-                holder: HolderName::all_servers(),
-                issued_until,
-            })
-        })
-        .into_iter()
-        .collect();
+    let mut events = Vec::new();
+    if let Some(issued_until) = revocations.servers {
+        events.push(StateChangeEvent::Revoked(HolderRevocation {
+            holder: HolderName::all_servers(),
+            issued_until,
+        }));
+    }
     let mut certificates = view.certificates()?;
     if revocations.drops_ca && certificates != Default::default() {
         certificates.ca_key.clear();
@@ -26,20 +23,18 @@ pub(super) fn revoke(state: &DirectoryStore, revocations: &Revocations) -> Resul
         certificates.admins.clear();
         events.push(StateChangeEvent::CertificatesStored(Box::new(certificates)));
     }
-    if let (Some(recipients), Some(mut sso)) = (&revocations.recipients, view.sso_configuration()?)
+    if let Some(mut sso) = view.sso_configuration()?
+        && let Some(recipients) = &revocations.recipients
         && !sso.site.backups.recipients.is_empty()
     {
         sso.site.backups.recipients.clone_from(recipients);
         events.push(StateChangeEvent::SsoConfigured(Box::new(sso)));
     }
-    let applied = view.position()?.applied.unwrap_or_default();
     drop(view);
     if events.is_empty() {
         return Ok(());
     }
-    state.write(|batch| {
-        events.iter().try_for_each(|event| batch.record(event))?;
-        batch.applied(applied);
-        Ok(())
+    amend(state, |batch| {
+        events.iter().try_for_each(|event| batch.record(event))
     })
 }

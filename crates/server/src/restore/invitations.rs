@@ -5,12 +5,13 @@ use quorid_directory::{InvitationFailure, InvitationStage, InvitationState, Stat
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
+use super::amend;
+
 /// Number of invitations per transaction.
 const PAGE: usize = 1024;
 
 /// Fails all queued invitations, so that an admin can list them and send them again.
 pub(super) fn fail_queued(state: &DirectoryStore) -> Result<(), Fault> {
-    let applied = state.read()?.position()?.applied.unwrap_or_default();
     let time = state.read()?.last_time()?;
     let reason = InvitationFailure::Restored;
     let failed = InvitationState::Failed { time, reason };
@@ -21,12 +22,11 @@ pub(super) fn fail_queued(state: &DirectoryStore) -> Result<(), Fault> {
         if queued.is_empty() {
             return Ok(());
         }
-        state.write(|batch| {
+        amend(state, |batch| {
             for mut invitation in queued {
                 invitation.state = failed.clone();
                 batch.record(&StateChangeEvent::InvitationStored(Box::new(invitation)))?;
             }
-            batch.applied(applied);
             Ok(())
         })?;
     }

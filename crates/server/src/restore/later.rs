@@ -8,6 +8,8 @@ use quorid_directory::{
 use quorid_state::{DirectoryStore, ReadView};
 use quorid_storage::Fault;
 
+use super::amend;
+
 /// Number of tokens or objects that are read at a time.
 const PAGE_ROWS: usize = 1024;
 
@@ -106,15 +108,13 @@ impl LaterRevocations {
 
     /// Repeats the revocations of tokens and certificates in the restored state.
     pub(super) fn repeat(&self, state: &DirectoryStore) -> Result<(), Fault> {
-        let applied = state.read()?.position()?.applied.unwrap_or_default();
-        state.write(|batch| {
+        amend(state, |batch| {
             for (id, _) in &self.tokens {
                 batch.record(&StateChangeEvent::TokenRemoved { id: *id })?;
             }
             for revocation in &self.certificates {
                 batch.record(&StateChangeEvent::Revoked(revocation.clone()))?;
             }
-            batch.applied(applied);
             Ok(())
         })
     }

@@ -5,20 +5,20 @@ use quorid_directory::StateChangeEvent;
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
+use super::amend;
+
 pub(super) fn pause_all(state: &DirectoryStore) -> Result<(), Fault> {
     let targets = state.read()?.provisioning_targets()?;
     if targets.is_empty() {
         return Ok(());
     }
-    let applied = state.read()?.position()?.applied.unwrap_or_default();
     let revision = state.read()?.revision()?;
     let level = state.read()?.level()?;
-    state.write(|batch| {
+    amend(state, |batch| {
         for mut target in targets {
             target.pause_after_restore(revision, level);
             batch.record(&StateChangeEvent::TargetStored(Box::new(target)))?;
         }
-        batch.applied(applied);
         Ok(())
     })
 }

@@ -31,7 +31,7 @@ use crate::backup::{
     BackupDecryptionKeys, BackupFileError, BackupReader, VerifiedBackupSummary,
     archive::{Archive, Lineage},
     names::{Backup, Point, SegmentName},
-    segment::{Segment, command_time},
+    segment::{Segment, command_time, last_command_time},
 };
 
 /// The folder in the data directory in which the state is rebuilt.
@@ -292,13 +292,8 @@ impl Rebuild<'_> {
         if revision != backup.revision || revision != reader.head.revision {
             return Err(misnamed());
         }
-        Ok((
-            reader.head,
-            Point {
-                revision,
-                time: view.last_time()?,
-            },
-        ))
+        let time = view.last_time()?;
+        Ok((reader.head, Point { revision, time }))
     }
 
     fn replay(&self, replay: &mut Replay<'_>) -> Result<(), RebuildError> {
@@ -311,12 +306,8 @@ impl Rebuild<'_> {
             (self.progress)(Progress::Replayed(replay.point));
             let revision = replay.point.revision;
             // A backup of the same revision proves that nothing has happened until then.
-            for backup in self
-                .lineage
-                .backups
-                .iter()
-                .filter(|backup| backup.revision == revision)
-            {
+            let backups = self.lineage.backups.iter();
+            for backup in backups.filter(|backup| backup.revision == revision) {
                 replay.point.time = replay.point.time.max(backup.time);
             }
             let is_reached = self.until.is_reached(replay.point, end);
@@ -329,31 +320,30 @@ impl Rebuild<'_> {
             }));
             candidates.retain(|segment| segment.last > revision);
             candidates.sort_by_key(|segment| std::cmp::Reverse(segment.last));
-            let (why, needs_key) = match self.read_any(&candidates, &replay.head.cluster_id)? {
+            let gap = match self.read_any(&candidates, replay) {
                 Ok(Some(segment)) => {
                     if replay.apply(&segment, self.until)? {
                         return Ok(());
                     }
                     continue;
                 }
-                _ if is_reached && self.is_final(replay.point) => {
-                    replay.stop_at(self.until);
-                    return Ok(());
-                }
                 Ok(None) if revision >= end.revision => {
-                    return Err(RebuildError::TooLate(self.until, replay.point));
+                    RebuildError::TooLate(self.until, replay.point)
                 }
-                Ok(None) => (
-                    format!("the archive has no log for revision {}", revision + 1),
-                    false,
-                ),
-                Err(failure) => failure,
+                Ok(None) => RebuildError::Gap {
+                    why: format!("the archive has no log for revision {}", revision + 1),
+                    good: replay.point,
+                    needs_key: false,
+                },
+                Err(gap @ RebuildError::Gap { .. }) => gap,
+                Err(unavailable) => return Err(unavailable),
             };
-            return Err(RebuildError::Gap {
-                why,
-                good: replay.point,
-                needs_key,
-            });
+            // The replay cannot continue, which is fine if nothing before the target is missing.
+            if is_reached && self.is_final(replay.point) {
+                replay.stop_at(self.until);
+                return Ok(());
+            }
+            return Err(gap);
         }
     }
 
@@ -371,14 +361,13 @@ impl Rebuild<'_> {
             && self.dates().is_none_or(|dates| dates.is_final(point))
     }
 
-    /// Reads the first usable segment among `candidates`. If none is usable, the inner error
-    /// describes the first failure and says whether another key is needed. The outer error means
-    /// that a segment is temporarily unavailable.
+    /// Reads the first usable segment among `candidates`; `None` if there are no candidates. If
+    /// none is usable, the error is a gap that describes the first failure.
     fn read_any(
         &self,
         candidates: &[&SegmentName],
-        cluster_id: &str,
-    ) -> Result<Result<Option<Segment>, (String, bool)>, RebuildError> {
+        replay: &Replay<'_>,
+    ) -> Result<Option<Segment>, RebuildError> {
         let on_retry = |error: &_| (self.progress)(Progress::Waiting(error));
         let mut first_error = None;
         for name in candidates {
@@ -389,13 +378,13 @@ impl Rebuild<'_> {
                 .and_then(|file| Segment::open(file, self.keys));
             let needs_key = matches!(opened, Err(BackupFileError::OtherKeys));
             let why = match opened {
-                Ok(segment) if segment.cluster_id != cluster_id => {
+                Ok(segment) if segment.cluster_id != replay.head.cluster_id => {
                     "it belongs to another cluster".to_owned()
                 }
                 Ok(segment) if (segment.first, segment.last()) != (name.first, name.last) => {
                     misnamed().to_string()
                 }
-                Ok(segment) => return Ok(Ok(Some(segment))),
+                Ok(segment) => return Ok(Some(segment)),
                 Err(BackupFileError::Io(error)) if !is_missing(&error) => {
                     return Err(RebuildError::Unavailable(path.clone(), error));
                 }
@@ -404,9 +393,13 @@ impl Rebuild<'_> {
                 }
                 Err(error) => error.to_string(),
             };
-            first_error.get_or_insert((format!("`{path}` cannot be replayed: {why}"), needs_key));
+            first_error.get_or_insert(RebuildError::Gap {
+                why: format!("`{path}` cannot be replayed: {why}"),
+                good: replay.point,
+                needs_key,
+            });
         }
-        Ok(first_error.map_or(Ok(None), Err))
+        first_error.map_or(Ok(None), Err)
     }
 }
 
@@ -415,7 +408,7 @@ fn is_missing(error: &io::Error) -> bool {
 }
 
 fn misnamed() -> BackupFileError {
-    BackupFileError::Damaged("its content does not match its name".to_owned())
+    BackupFileError::damaged("its content does not match its name")
 }
 
 impl<'a> Replay<'a> {
@@ -492,16 +485,10 @@ impl<'a> Replay<'a> {
             ));
         }
         self.update_secret(segment);
-        let last_command = || {
-            entries
-                .iter()
-                .rev()
-                .find_map(|(_, payload)| command_time(payload))
-        };
         let time = if is_complete {
             Some(Time(segment.time_ms))
         } else {
-            last_command()
+            last_command_time(&entries)
         };
         self.point = Point {
             revision,
@@ -643,11 +630,11 @@ impl RebuildError {
                     "--until {}, which accepts the loss of later changes",
                     good.revision
                 );
-                needs_key
-                    .then(|| KEY.to_owned())
-                    .into_iter()
-                    .chain([accept])
-                    .collect()
+                if *needs_key {
+                    vec![KEY.to_owned(), accept]
+                } else {
+                    vec![accept]
+                }
             }
             Self::Unavailable(..) => vec![AGAIN.to_owned()],
             Self::Undated { revisions, .. } => vec![
@@ -675,14 +662,8 @@ impl Rebuilt {
             .move_state_from(&scratch)
             .and_then(|()| fs::remove_dir_all(&scratch));
         moved.or_fault("moving the rebuilt state")?;
-        install(
-            directory,
-            replacement,
-            server,
-            options,
-            &self.summary,
-            |state| Ok(self.later.repeat(state)?),
-        )
+        let load = |state: &DirectoryStore| Ok(self.later.repeat(state)?);
+        install(directory, replacement, server, options, &self.summary, load)
     }
 }
 

@@ -9,26 +9,26 @@ use quorid_directory::{Remedy, Time};
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
+use super::amend;
+
 /// Number of tokens read per transaction.
 const PAGE_TOKENS: usize = 1024;
 
 /// Revokes the sessions, grants, remembered devices and password links of all accounts, and stores
 /// back-channel logouts.
 pub(crate) fn end_all(state: &DirectoryStore, now: Time) -> Result<(), Fault> {
-    let applied = state.read()?.position()?.applied.unwrap_or_default();
     let mut cursor = None;
     loop {
         let (tokens, next) = state
             .read()?
             .tokens(cursor, PAGE_TOKENS, PAGE_TOKENS, |_| true)?;
         let accounts: BTreeSet<_> = tokens.iter().map(|token| token.account).collect();
-        state.write(|batch| {
+        amend(state, |batch| {
             for account in &accounts {
                 for event in Remedy::Restored.apply(&*batch, now, account, None)? {
                     batch.record(&event)?;
                 }
             }
-            batch.applied(applied);
             Ok(())
         })?;
         if next.is_none() {

@@ -371,6 +371,15 @@ async fn read_barrier(node: &RaftNode) -> std::result::Result<(), ServerUnavaila
         .await
 }
 
+/// The cluster's backups in a place, the oldest first.
+#[derive(Default)]
+struct Listing {
+    /// The backups of this writer.
+    own: Vec<Backup>,
+    /// The backups of other servers that share the directory.
+    others: Vec<Backup>,
+}
+
 /// A directory or the bucket, with its settings.
 struct Place<'a> {
     node: &'a RaftNode,
@@ -545,15 +554,14 @@ impl Place<'_> {
         Ok(Backup { bytes, ..created })
     }
 
-    /// Returns the cluster's backups, the oldest first: those of this writer, and those of other
-    /// servers that share the directory. Also removes partial files left by a killed process.
-    async fn list(&self) -> Result<(Vec<Backup>, Vec<Backup>)> {
+    /// Lists the cluster's backups. Also removes partial files left by a killed process.
+    async fn list(&self) -> Result<Listing> {
         let files = if let Some(bucket) = self.bucket()? {
             bucket.list(&self.prefix()).await?
         } else {
             let names = self.folder.names().await?;
             let is_own =
-                |name: &str| Backup::named(name, 0).is_some_and(|backup| self.owns(&backup));
+                |name: &str| Backup::named(name, 0).is_some_and(|(origin, _)| self.owns(&origin));
             self.folder.remove_unfinished(&names, is_own).await;
             self.folder.sizes(names).await?
         };
@@ -568,13 +576,18 @@ impl Place<'_> {
             let is_plausible = self.is_plausible(backup.time);
             (backup.timeline, backup.revision, is_plausible, backup.time)
         });
-        let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|backup| self.owns(backup));
-        let backups =
-            |named: Vec<(_, Backup)>| named.into_iter().map(|(_, backup)| backup).collect();
-        Ok((backups(own), backups(others)))
+        let mut listing = Listing::default();
+        for (origin, backup) in all {
+            if self.owns(&origin) {
+                listing.own.push(backup);
+            } else {
+                listing.others.push(backup);
+            }
+        }
+        Ok(listing)
     }
 
-    fn owns(&self, (origin, _): &(Origin<'_>, Backup)) -> bool {
+    fn owns(&self, origin: &Origin<'_>) -> bool {
         origin.name_prefix == self.name_prefix(origin.timeline)
     }
 
@@ -589,20 +602,20 @@ impl Place<'_> {
     /// Prunes old backups and returns the remaining ones.
     async fn remove_old(&self) -> Result<Vec<Backup>> {
         let old =
-            names::backups_to_prune(self.list().await?.0, self.job.keep as usize, self.every());
+            names::backups_to_prune(self.list().await?.own, self.job.keep as usize, self.every());
         let names = old.into_iter().map(|backup| backup.name).collect();
         match self.bucket()? {
             Some(bucket) => bucket.remove(names).await?,
             None => self.folder.remove(names).await?,
         }
-        Ok(self.list().await?.0)
+        Ok(self.list().await?.own)
     }
 
     /// Removes the segments before the oldest backup of each timeline, also if archiving is off
     /// now.
     async fn remove_old_segments(&self, survey: &Survey) {
         let removed = async {
-            let (kept, _) = self.list().await?;
+            let kept = self.list().await?.own;
             let newest = kept.last().map_or(0, |backup| backup.timeline);
             let oldest_pruned = survey.timeline.saturating_sub(PRUNED_TIMELINES_MAX);
             for timeline in oldest_pruned.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {

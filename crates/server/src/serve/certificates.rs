@@ -72,7 +72,8 @@ impl CertificateReloader {
     /// Reads the server's certificate files. Returns true if they had new certificates, which are
     /// in use now.
     async fn read(&self) -> Result<Result<bool, TlsSetupError>, Fault> {
-        let (tls, own) = (Arc::clone(&self.tls), self.own.clone());
+        let tls = Arc::clone(&self.tls);
+        let own = self.own.clone();
         self.threads.run_in_pool(move || tls.renew(&own)).await
     }
 

@@ -6,10 +6,11 @@
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use prost::Message as _;
 use quorid_node::RecentLoginsResponse;
 use quorid_runtime::seams::Executor;
@@ -82,7 +83,7 @@ impl LoginFile {
     }
 
     fn write(&self) -> anyhow::Result<()> {
-        let mut content = self.content.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut content = self.content.lock();
         let bytes = self.service.logins().save()?.encode_to_vec();
         if bytes != *content {
             let partial = self.path.with_extension("partial");

@@ -140,13 +140,11 @@ impl PublicPortTask {
         }
 
         let mut errors = Vec::new();
+        let mut record_error = |error: anyhow::Error| errors.push(format!("{error:#}"));
         if let (Some(number), None) = (https_port, &installed.https) {
             let protocol = PortProtocolConfig::http(self.router.clone());
             let opened = self.open("https", &self.settings.https_listen, number, protocol);
-            installed.https = opened
-                .await
-                .map_err(|error| errors.push(format!("{error:#}")))
-                .ok();
+            installed.https = opened.await.map_err(&mut record_error).ok();
         }
         if is_acme_enabled && installed.http.is_none() {
             let protocol = PortProtocolConfig {
@@ -154,10 +152,7 @@ impl PublicPortTask {
                 ..PortProtocolConfig::http(routes::redirect_router(frontend))
             };
             let opened = self.open("redirect", &self.settings.http_listen, 80, protocol);
-            installed.http = opened
-                .await
-                .map_err(|error| errors.push(format!("{error:#}")))
-                .ok();
+            installed.http = opened.await.map_err(record_error).ok();
         }
         let error = errors.join("; ");
         if !error.is_empty() {

@@ -137,12 +137,11 @@ impl RunningServer {
         let expiry = tls.expiry(Arc::clone(&clock), config.certificate_warning_days);
         let audit = match &config.audit_log {
             Some(destination) => {
-                let (name, clock) = (&config.own.name, Arc::clone(&clock));
                 let audit = AuditLineQueue::start(
                     destination,
                     config.audit_log_bytes,
-                    name,
-                    clock,
+                    &config.own.name,
+                    Arc::clone(&clock),
                     Arc::clone(&metrics.audit),
                 );
                 let audit = audit

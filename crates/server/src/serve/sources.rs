@@ -36,7 +36,8 @@ pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
             running
                 .entry(source.settings.name.clone())
                 .or_insert_with(|| {
-                    let (frontend, client) = (Arc::clone(&frontend), client.clone());
+                    let frontend = Arc::clone(&frontend);
+                    let client = client.clone();
                     tasks.spawn(async move {
                         let is_stored = sync(&frontend, &client, source).await;
                         drop(frontend);

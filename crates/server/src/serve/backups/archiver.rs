@@ -215,11 +215,8 @@ impl Archiver {
         let is_complete = applied.is_complete;
         let history = applied.history;
         let cluster_id = place.node.cluster().borrow().cluster_id.clone();
-        let mut segment = Segment::new(
-            cluster_id,
-            applied,
-            (is_confirmed && is_complete).then_some(now),
-        );
+        let confirmed_at = (is_confirmed && is_complete).then_some(now);
+        let mut segment = Segment::new(cluster_id, applied, confirmed_at);
         segment.time_ms = segment.time_ms.max(end.time.0).min(now.0);
         self.upload(place, segment, history).await?;
         if is_complete {
@@ -280,12 +277,12 @@ impl Archiver {
         }
         // Listing a day's segments takes many requests to a bucket.
         let is_costly = self.job.bucket.is_some() && self.gap.is_none();
-        self.next_scan = Instant::now()
-            + if is_costly {
-                RETRY_INTERVAL
-            } else {
-                SCAN_EVERY
-            };
+        let pause = if is_costly {
+            RETRY_INTERVAL
+        } else {
+            SCAN_EVERY
+        };
+        self.next_scan = Instant::now() + pause;
         Ok(())
     }
 

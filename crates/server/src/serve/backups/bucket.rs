@@ -26,10 +26,8 @@ pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> 
         Some(_) => Some(Zeroizing::default()),
         None => frontend.service.sso().site_secret(&settings.secret),
     };
-    let access = Access::new(
-        settings,
-        &secret.ok_or(ScheduledBackupFailure::BucketSecret)?,
-    );
+    let secret = secret.ok_or(ScheduledBackupFailure::BucketSecret)?;
+    let access = Access::new(settings, &secret);
     let clock = Arc::clone(&frontend.clock);
     Ok(Client::new(settings, access, &frontend.apps, clock)?)
 }
@@ -95,9 +93,8 @@ impl<'a> BucketStore<'a> {
         let stored = async {
             self.send(name, bytes).await?;
             self.verify(name, bytes).await?;
-            self.client
-                .put(&format!("{name}{VERIFIED_SUFFIX}"), Bytes::new())
-                .await?;
+            let marker = format!("{name}{VERIFIED_SUFFIX}");
+            self.client.put(&marker, Bytes::new()).await?;
             Ok(bytes)
         };
         let stored = stored.await;
@@ -164,11 +161,8 @@ impl<'a> BucketStore<'a> {
     /// Removes these backups, if the access key has permission.
     pub(super) async fn remove(&self, names: Vec<String>) -> Result<()> {
         for name in names {
-            if !self
-                .client
-                .delete(&format!("{name}{VERIFIED_SUFFIX}"))
-                .await?
-            {
+            let marker = format!("{name}{VERIFIED_SUFFIX}");
+            if !self.client.delete(&marker).await? {
                 break;
             }
             self.client.delete(&name).await?;

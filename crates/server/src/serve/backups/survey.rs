@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use quorid_directory::{PlantedBug, Revision, is_planted};
 use tracing::warn;
 
-use super::{Place, Result, ScheduledBackupFailure, read_barrier, segments::SegmentStore};
+use super::{Listing, Place, Result, ScheduledBackupFailure, read_barrier, segments::SegmentStore};
 use crate::backup::{
     header,
     names::{Backup, FIRST_TIMELINE, SegmentName},
@@ -58,16 +58,13 @@ impl Survey {
 impl Place<'_> {
     /// Lists the place. Begins the next timeline if the cluster has abandoned the last one.
     pub(super) async fn survey(&self) -> Result<Survey> {
-        let (backups, other_servers) = self.list().await?;
-        let listed = backups
-            .iter()
-            .chain(&other_servers)
-            .map(|backup| backup.timeline);
+        let Listing { own, others } = self.list().await?;
+        let listed = own.iter().chain(&others).map(|backup| backup.timeline);
         let lowest_timeline = self.link.timeline.load(Ordering::Relaxed);
         let timeline = listed.fold(lowest_timeline.max(FIRST_TIMELINE), u32::max);
         let mut survey = Survey {
             timeline,
-            backups,
+            backups: own,
             ..Survey::default()
         };
         let (revision, path) = if let Some(base) = survey.current().last().cloned() {
@@ -76,10 +73,7 @@ impl Place<'_> {
             let ends = survey.segments.iter().map(|segment| segment.last);
             let revision = ends.fold(base.revision, u64::max);
             (revision, file_at(revision, &base, &survey.segments))
-        } else if let Some(other) = other_servers
-            .last()
-            .filter(|backup| backup.timeline == timeline)
-        {
+        } else if let Some(other) = others.last().filter(|backup| backup.timeline == timeline) {
             // Servers that share a directory share its timelines, because a restore merges them.
             (other.revision, other.name.clone())
         } else {
