@@ -65,7 +65,8 @@ impl TotpSeed {
     /// become spaces, because apps split the label at a colon even if it is escaped.
     pub fn uri(&self, organisation: &str, username: &str) -> Zeroizing<String> {
         let escape = |name: &str| utf8_percent_encode(&name.replace(':', " "), ESCAPED).to_string();
-        let (organisation, username) = (escape(organisation), escape(username));
+        let organisation = escape(organisation);
+        let username = escape(username);
         let (label, issuer) = if organisation.is_empty() {
             (username, String::new())
         } else {

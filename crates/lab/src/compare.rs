@@ -121,12 +121,12 @@ impl ComparisonBenchmarkResult {
     /// Median over all rounds of the ratio between the times of the second and the first kind of
     /// requests.
     pub fn ratio(&self) -> f64 {
-        let middle = self.ratios.len() / 2;
-        let upper = self.ratios.get(middle).copied().unwrap_or(f64::NAN);
-        match self.ratios.len() % 2 {
-            0 => (self.ratios.get(middle.wrapping_sub(1)).unwrap_or(&upper) + upper) / 2.0,
-            _ => upper,
+        let count = self.ratios.len();
+        if count == 0 {
+            return f64::NAN;
         }
+        // With an odd count, both indexes are the same.
+        (self.ratios[(count - 1) / 2] + self.ratios[count / 2]) / 2.0
     }
 
     /// Difference between the median latencies of two kinds of requests in ms: the second kind

@@ -77,7 +77,8 @@ impl PasskeyPublicKey {
             let bits = 8 * number.len() - number.first()?.leading_zeros() as usize;
             (number.last()? % 2 == 1).then_some(bits)
         };
-        let (modulus, exponent) = (trim(modulus), trim(exponent));
+        let modulus = trim(modulus);
+        let exponent = trim(exponent);
         let is_valid = (2048..=8192).contains(&bit_length_if_odd(&modulus)?)
             && (2..=33).contains(&bit_length_if_odd(&exponent)?);
         is_valid.then_some(Self::Rs256 { modulus, exponent })

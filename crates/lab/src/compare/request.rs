@@ -32,15 +32,15 @@ pub(super) enum BenchmarkedRequest {
     },
     /// Sets an attribute of an account to a single value.
     Set {
-        login_name: String,
+        username: String,
         attribute: &'static str,
         value: String,
     },
     /// Looks up an account by username.
-    Get { login_name: String, read: Read },
+    Get { username: String, read: Read },
     /// Looks up an account with its groups, and checks the number of groups.
     GetWithGroups {
-        login_name: String,
+        username: String,
         groups: usize,
         read: Read,
     },
@@ -85,7 +85,7 @@ impl BenchmarkedRequest {
                 client.change_members(change).await?;
             }
             Self::Set {
-                login_name: username,
+                username,
                 attribute,
                 value,
             } => {
@@ -96,14 +96,11 @@ impl BenchmarkedRequest {
                 };
                 client.update_account(change).await?;
             }
-            Self::Get {
-                login_name: username,
-                read,
-            } => {
+            Self::Get { username, read } => {
                 client.get_account(&login(username), *read).await?;
             }
             Self::GetWithGroups {
-                login_name: username,
+                username,
                 groups,
                 read,
             } => {
@@ -111,9 +108,8 @@ impl BenchmarkedRequest {
                 let account = client.get_account_with_groups(&name, *read).await?;
                 let found = account.groups.len();
                 if found != *groups {
-                    return unexpected_response(format!(
-                        "{username} is in {found} groups, not in {groups}"
-                    ));
+                    let what = format!("{username} is in {found} groups, not in {groups}");
+                    return Err(LabError::fault(what));
                 }
             }
             Self::Find {
@@ -124,7 +120,8 @@ impl BenchmarkedRequest {
                 let filter = format!("{attribute}={value}");
                 let mut found = Box::pin(client.accounts_where(&filter, *read));
                 if found.next().await.transpose()?.is_none() {
-                    return unexpected_response(format!("no account has the {attribute} {value}"));
+                    let what = format!("no account has the {attribute} {value}");
+                    return Err(LabError::fault(what));
                 }
             }
         }
@@ -134,8 +131,4 @@ impl BenchmarkedRequest {
 
 pub(super) fn login(name: &str) -> AccountName {
     AccountName::Login(name.to_owned())
-}
-
-fn unexpected_response(what: String) -> LabResult {
-    Err(LabError::fault(what))
 }

@@ -39,6 +39,12 @@ pub(super) struct ComparisonBenchmarkData {
     pub(super) setting: String,
 }
 
+#[derive(Clone, Copy)]
+enum MemberChange {
+    Add,
+    Remove,
+}
+
 impl ComparisonBenchmarkData {
     pub(super) async fn make(
         options: &ComparisonBenchmarkOptions,
@@ -61,7 +67,7 @@ impl ComparisonBenchmarkData {
                 progress(format!("a group of {} members", members.len()));
                 let group = BenchmarkedRequest::CreateGroup(data.group.clone());
                 send_all(sessions, vec![group]).await?;
-                send_all(sessions, data.members(&members, true)).await?;
+                send_all(sessions, data.members(&members, MemberChange::Add)).await?;
                 data.setting = format!("a group of {} members", members.len());
                 data.names = data.usernames(options.requests);
                 send_all(sessions, data.new_accounts()).await?;
@@ -90,7 +96,7 @@ impl ComparisonBenchmarkData {
     /// Removes the group members that the last round of the comparison added.
     pub(super) async fn reset(&self, sessions: &[(Client, Handle)]) -> LabResult {
         if self.pair == ComparisonKind::Member {
-            send_all(sessions, self.members(&self.names, false)).await?;
+            send_all(sessions, self.members(&self.names, MemberChange::Remove)).await?;
         }
         Ok(())
     }
@@ -107,10 +113,11 @@ impl ComparisonBenchmarkData {
             } else {
                 random.random_range(0..self.names.len())
             };
-            let (username, read) = (self.names[index].clone(), self.read);
+            let username = self.names[index].clone();
+            let read = self.read;
             match (self.pair, side) {
                 (ComparisonKind::Member, 0) => BenchmarkedRequest::Set {
-                    login_name: username,
+                    username,
                     attribute: "title",
                     value: format!("Round {round}"),
                 },
@@ -119,12 +126,9 @@ impl ComparisonBenchmarkData {
                     add: vec![account(&username)],
                     remove: Vec::new(),
                 },
-                (_, 0) => BenchmarkedRequest::Get {
-                    login_name: username,
-                    read,
-                },
+                (_, 0) => BenchmarkedRequest::Get { username, read },
                 (ComparisonKind::Groups, _) => BenchmarkedRequest::GetWithGroups {
-                    login_name: username,
+                    username,
                     groups: GROUPS,
                     read,
                 },
@@ -161,13 +165,12 @@ impl ComparisonBenchmarkData {
     }
 
     /// Returns requests that add accounts to the large test group or remove them.
-    fn members(&self, names: &[String], add: bool) -> Vec<BenchmarkedRequest> {
+    fn members(&self, names: &[String], change: MemberChange) -> Vec<BenchmarkedRequest> {
         let requests = names.chunks(MEMBERS_PER_REQUEST).map(|names| {
             let accounts = names.iter().map(|name| account(name)).collect();
-            let (add, remove) = if add {
-                (accounts, Vec::new())
-            } else {
-                (Vec::new(), accounts)
+            let (add, remove) = match change {
+                MemberChange::Add => (accounts, Vec::new()),
+                MemberChange::Remove => (Vec::new(), accounts),
             };
             BenchmarkedRequest::Members {
                 group: self.group.clone(),
@@ -182,7 +185,8 @@ impl ComparisonBenchmarkData {
     /// at the next nesting level.
     async fn join_groups(&self, sessions: &[(Client, Handle)]) -> LabResult {
         send_all(sessions, self.new_accounts()).await?;
-        let groups = numbered(&self.group, GROUPS);
+        let groups = (0..GROUPS).map(|number| format!("{}-{number}", self.group));
+        let groups: Vec<_> = groups.collect();
         let new = groups.iter().cloned().map(BenchmarkedRequest::CreateGroup);
         send_all(sessions, new.collect()).await?;
         let layer = GROUPS / DEPTH;
@@ -215,12 +219,6 @@ async fn existing_usernames(
     } else {
         Ok(names)
     }
-}
-
-fn numbered(name: &str, count: usize) -> Vec<String> {
-    (0..count)
-        .map(|number| format!("{name}-{number}"))
-        .collect()
 }
 
 fn account(name: &str) -> MemberName {

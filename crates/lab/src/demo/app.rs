@@ -3,13 +3,7 @@
 //! The issuer URL points to a small load balancer, which forwards each connection to a server that
 //! accepts it. Logins therefore keep working after a server is killed.
 
-use std::{
-    collections::HashMap,
-    io,
-    net::Ipv4Addr,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::HashMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
@@ -17,6 +11,7 @@ use http::{HeaderName, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use quorid_api::{AccountName, Attribute, ChangeSsoRequest, NewAccount, NewToken, TokenName, pem};
 use rustls::ClientConfig;
 use serde_json::Value as Json;
@@ -164,7 +159,7 @@ impl DemoSsoWebApp {
         let cookies = cookie.unwrap_or_default().split(';');
         let mut ids =
             cookies.filter_map(|cookie| cookie.trim().strip_prefix(COOKIE)?.strip_prefix('='));
-        let users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let users = self.users.lock();
         match ids.find_map(|id| users.get(id)) {
             Some(user) => format!("<h1>Hello, {}</h1><p>Quorid has told this app who you are.</p>", escape(user)),
             None => "<h1>Demo app</h1><p>You are not logged in here.</p><p><a href=\"/login\">Log in with Quorid</a></p>".to_owned(),
@@ -183,12 +178,8 @@ impl DemoSsoWebApp {
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
     /// user who logged in.
     async fn finish_login(&self, query: &str) -> LabResult<String> {
-        let mut code = query
-            .split('&')
-            .filter_map(|pair| pair.strip_prefix("code="));
-        let code = code
-            .next()
-            .ok_or_else(|| LabError::fault("Quorid sent no code"))?;
+        let code = query.split('&').find_map(|pair| pair.strip_prefix("code="));
+        let code = code.ok_or_else(|| LabError::fault("Quorid sent no code"))?;
         let form = format!(
             "grant_type=authorization_code&code={code}&redirect_uri={}/callback&client_id={CLIENT_ID}&client_secret={}",
             self.address, self.secret
@@ -230,8 +221,7 @@ impl DemoSsoWebApp {
 
     fn log_in(&self, user: String) -> Response<Full<Bytes>> {
         let id = random_id();
-        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
-        users.insert(id.clone(), user);
+        self.users.lock().insert(id.clone(), user);
         redirect("/", &format!("{COOKIE}={id}"))
     }
 }

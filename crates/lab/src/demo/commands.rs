@@ -8,10 +8,12 @@ use std::{
     process::Stdio,
 };
 
-use crate::testbed::Testbed;
 use tokio::process::Command;
 
-use crate::error::{IoErrorContextExt as _, LabResult};
+use crate::{
+    error::{IoErrorContextExt as _, LabResult},
+    testbed::Testbed,
+};
 
 /// Runs `quorid` client commands against the cluster of the demonstration.
 pub(super) struct DemoCliRunner {

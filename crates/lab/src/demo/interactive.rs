@@ -155,23 +155,16 @@ fn print_ldap(cluster: &Testbed, out: Printer) -> LabResult {
     let (Some(base), Some(first)) = (cluster.ldap_base(), urls.first()) else {
         return Ok(());
     };
-    print_heading(
-        &format!(
-            "Apps can authenticate users via LDAP, with base DN {}, at:",
-            escape(&base)
-        ),
-        out,
-    )?;
+    let heading = format!("Apps can authenticate users via LDAP, with base DN {base}, at:");
+    print_heading(&escape(&heading), out)?;
     out.line(format!("  {}\n", escape(&urls.join(" "))))?;
     let authority = quoted(&cluster.authority().to_string_lossy());
-    let (ana, base) = (quoted(&format!("uid=ana,ou=people,{base}")), quoted(&base));
+    let ana = quoted(&format!("uid=ana,ou=people,{base}"));
+    let base = quoted(&base);
     out.line("  quorid modify ana --new-password")?;
-    out.line(format!(
-        "  {}\n",
-        escape(&format!(
-            "LDAPTLS_CACERT={authority} ldapsearch -x -H {first} -D {ana} -W -b {base}"
-        ))
-    ))
+    let search =
+        format!("LDAPTLS_CACERT={authority} ldapsearch -x -H {first} -D {ana} -W -b {base}");
+    out.line(format!("  {}\n", escape(&search)))
 }
 
 fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -> LabResult {
@@ -180,7 +173,7 @@ fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -
             json!({
                 "name": cluster.name(server),
                 "client_address": cluster.client_address(server),
-            "ldap_address": cluster.ldap_address(server),
+                "ldap_address": cluster.ldap_address(server),
                 "process": cluster.process_id(server),
                 "log": cluster.log(server),
             })
@@ -194,10 +187,11 @@ fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -
             "servers": servers.collect::<Vec<_>>(),
             "environment": environment,
             "directory": cluster.directory(),
-        "ldap_base": cluster.ldap_base(),
+            "ldap_base": cluster.ldap_base(),
         }));
     }
-    let (count, name) = (cluster.len(), cluster.name(leader));
+    let count = cluster.len();
+    let name = cluster.name(leader);
     let servers = if count == 1 {
         "server is running"
     } else {

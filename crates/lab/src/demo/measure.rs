@@ -218,7 +218,7 @@ impl DemoBenchmarkRunner {
             kills.push((gap_ms, cluster.status(next).await?.term - before.term));
             cluster.start(leader).await?;
         }
-        kills.sort_by(|one, other| one.0.total_cmp(&other.0));
+        kills.sort_by(|(gap, _), (other_gap, _)| gap.total_cmp(other_gap));
         let (gaps_ms, terms) = kills.into_iter().unzip();
         Ok(Kills { gaps_ms, terms })
     }

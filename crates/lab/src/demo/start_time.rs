@@ -22,16 +22,20 @@ impl ClockReading {
 
     /// Time in ms from the start of the time line until `at`. Negative if `at` is earlier.
     pub(super) fn millis_until(self, at: Instant) -> f64 {
-        millis(at.checked_duration_since(self.process), || {
-            self.process - at
-        })
+        if at >= self.process {
+            millis(at - self.process)
+        } else {
+            -millis(self.process - at)
+        }
     }
 
     /// Time in ms from the start of the time line until `at`, which is a time of the system clock,
     /// as in the server logs.
     pub(super) fn millis_until_wall(self, at: SystemTime) -> f64 {
-        let before = || self.wall.duration_since(at).unwrap_or_default();
-        millis(at.duration_since(self.wall).ok(), before)
+        match at.duration_since(self.wall) {
+            Ok(after) => millis(after),
+            Err(before) => -millis(before.duration()),
+        }
     }
 
     /// Time in whole ms from the start of the time line until `at`.
@@ -46,11 +50,8 @@ impl ClockReading {
     }
 }
 
-fn millis(since: Option<Duration>, before: impl FnOnce() -> Duration) -> f64 {
-    match since {
-        Some(since) => since.as_secs_f64() * 1e3,
-        None => before().as_secs_f64() * -1e3,
-    }
+fn millis(duration: Duration) -> f64 {
+    duration.as_secs_f64() * 1e3
 }
 
 #[cfg(test)]

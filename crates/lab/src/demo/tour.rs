@@ -18,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use crate::testbed::{ParsedServerLogLine, Testbed};
+use quorid_api::ServerStatus;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -36,6 +36,7 @@ use crate::{
     error::{LabError, LabResult},
     interrupted,
     terminal::Printer,
+    testbed::{ParsedServerLogLine, Testbed, TestbedResult},
 };
 
 /// Number of clients that create accounts at the same time.
@@ -97,9 +98,10 @@ pub(super) async fn run(
     let result = result.and_then(|()| narrator.finish(began.elapsed()));
     let saved = record.map_or(Ok(()), |file| {
         let servers = (0..cluster.len()).map(|server| cluster.name(server).to_owned());
-        let (servers, chapters) = (servers.collect(), narrator.take_chapters());
-        let (what, took) = (cluster.what(), began.elapsed());
-        DemoTourResults::new(what, servers, chapters, took, result.is_ok()).save(&file)
+        let chapters = narrator.take_chapters();
+        let took = began.elapsed();
+        let what = cluster.what();
+        DemoTourResults::new(what, servers.collect(), chapters, took, result.is_ok()).save(&file)
     });
     result.and(saved).map_err(|error| {
         if error.is_closed_pipe() {
@@ -190,6 +192,13 @@ impl DemoTourState<'_> {
             .await?)
     }
 
+    /// Waits until a server has applied a revision, and returns its status.
+    async fn wait_applied(&self, server: usize, revision: u64) -> TestbedResult<ServerStatus> {
+        self.cluster
+            .wait_applied(server, revision, EVENT_TIMEOUT)
+            .await
+    }
+
     /// Index of the last server that is not the leader.
     fn follower_of(&self, leader: usize) -> usize {
         let follower = (0..self.cluster.len()).rfind(|server| *server != leader);
@@ -244,6 +253,14 @@ impl DemoTourState<'_> {
             None => "none".to_owned(),
         }
     }
+}
+
+/// Index of the last entry that a restarted server found in its log, according to its events.
+fn revision_at_start(events: &[ParsedServerLogLine]) -> u64 {
+    let opened = events.iter().find(|event| event.is("opened"));
+    opened
+        .and_then(|event| event.number("last_log"))
+        .unwrap_or(0)
 }
 
 /// Converts a duration to whole milliseconds.

@@ -227,10 +227,8 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let kill = format!("leader {old_name} is killed with SIGKILL");
     let mut timeline = vec![moment(0.0, &old_name, "killed", &kill)];
     for event in &events {
-        let (ms, who) = (
-            killed.millis_until_wall(event.at),
-            cluster.name(event.server),
-        );
+        let ms = killed.millis_until_wall(event.at);
+        let who = cluster.name(event.server);
         timeline.push(moment(ms, who, &event.event, &event.message));
     }
     let heard_ms = killed.millis_until(heard.at);

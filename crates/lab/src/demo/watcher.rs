@@ -23,13 +23,10 @@ pub(super) struct TimestampedClusterView {
 impl TimestampedClusterView {
     /// Describes the received view of the cluster: which server named which leader, in which term.
     pub(super) fn sentence(&self) -> String {
-        let view = &self.view;
+        let sender = self.sender();
         let leader = self.leader();
-        let sender = name(view, view.answered_by);
-        format!(
-            "learns from {sender} that {leader} is the leader in term {}",
-            view.term
-        )
+        let term = self.view.term;
+        format!("learns from {sender} that {leader} is the leader in term {term}")
     }
 
     pub(super) fn leader(&self) -> String {

@@ -71,10 +71,12 @@ impl DemoAccountCreationTasks {
     /// Starts one task for each client. It creates one account after the other, with at least
     /// `pace` between two.
     pub(super) fn start(clients: Vec<Client>, prefix: &str, pace: Duration) -> Self {
-        let (written, stop) = (watch::Sender::default(), watch::Sender::new(false));
+        let written = watch::Sender::default();
+        let stop = watch::Sender::new(false);
         let mut tasks = JoinSet::new();
         for (client, number) in clients.into_iter().zip(1..) {
-            let (prefix, stopped) = (format!("{prefix}-{number}"), stop.subscribe());
+            let prefix = format!("{prefix}-{number}");
+            let stopped = stop.subscribe();
             tasks.spawn(write(client, prefix, pace, written.clone(), stopped));
         }
         Self {

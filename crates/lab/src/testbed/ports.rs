@@ -34,7 +34,8 @@ impl ReservedLoopbackPorts {
     }
 
     fn reserve_in(range: Range<u16>, count: usize) -> io::Result<Self> {
-        let (mut claims, mut listeners) = (Vec::new(), Vec::new());
+        let mut claims = Vec::new();
+        let mut listeners = Vec::new();
         let mut last_error = None;
         for _ in 0..ATTEMPTS_MAX {
             if listeners.len() == count {

@@ -177,8 +177,8 @@ impl RemoteTestbedServers {
     }
 
     pub(super) async fn part(&self, one: usize, other: usize) -> TestbedResult {
-        let (one, other) = (self.name(one), self.name(other));
-        self.call(&["part", one, other]).await.map(drop)
+        let arguments = ["part", self.name(one), self.name(other)];
+        self.call(&arguments).await.map(drop)
     }
 
     pub(super) async fn heal(&mut self) -> TestbedResult {

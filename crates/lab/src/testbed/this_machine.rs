@@ -92,10 +92,8 @@ impl LocalTestbedServers {
     }
 
     pub(super) fn signal(&mut self, server: usize, signal: Signal) -> TestbedResult {
-        let program = self.programs[server].clone();
-        self.process(server)?
-            .signal(signal)
-            .or_cannot("signal", program)
+        let sent = self.process(server)?.signal(signal);
+        sent.or_cannot("signal", &self.programs[server])
     }
 
     /// Waits until the process of a server that has received SIGTERM has ended.
@@ -104,13 +102,8 @@ impl LocalTestbedServers {
         server: usize,
         time_limit: Duration,
     ) -> TestbedResult {
-        let program = self.programs[server].clone();
-        let process = self.process(server)?;
-        let ended = process
-            .wait(time_limit)
-            .await
-            .or_cannot("wait for", program)?;
-        let Some(status) = ended else {
+        let ended = self.process(server)?.wait(time_limit).await;
+        let Some(status) = ended.or_cannot("wait for", &self.programs[server])? else {
             let node = self.node(server);
             return Err(TestbedError::TimedOut {
                 what: format!("{} stopped by SIGTERM", node.server.name),

@@ -34,7 +34,8 @@ impl ConditionWait {
     /// last check found.
     pub(super) async fn pause(&self, last: String) -> TestbedResult {
         if self.time_left().is_zero() {
-            let (what, waited) = (self.condition.clone(), self.time_limit);
+            let what = self.condition.clone();
+            let waited = self.time_limit;
             return Err(TestbedError::TimedOut { what, waited, last });
         }
         sleep(POLL).await;

@@ -1,10 +1,9 @@
 //! A chapter in the tour of `quorid demo`: the servers start and elect a leader.
 
-use crate::testbed::Testbed;
 use serde_json::json;
 
 use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT};
-use crate::{demo::narrator::DemoTourPrinter, error::LabResult};
+use crate::{demo::narrator::DemoTourPrinter, error::LabResult, testbed::Testbed};
 
 const TIMELINE_EVENTS: [&str; 6] = [
     "listening",

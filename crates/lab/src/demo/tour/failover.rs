@@ -1,12 +1,12 @@
 //! Output and checks for a change of leader after a failure, in the tour of `quorid demo`.
 
-use crate::testbed::ParsedServerLogLine;
 use serde_json::json;
 
 use super::{ClockReading, DemoTimeline, DemoTourState, PAUSE_MAX, whole_ms};
 use crate::{
     demo::{narrator::ms, watcher::TimestampedClusterView, writers::WriteResults},
     error::LabResult,
+    testbed::ParsedServerLogLine,
 };
 
 /// Data about the replacement of a failed leader by another server.
@@ -30,12 +30,9 @@ impl DemoFailoverMeasurement {
     /// Prints the events of the change of leader as a time line.
     pub(super) fn show(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
         let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
-        let failure_kind = format!(
-            "leader {} {}",
-            tour.name(self.old),
-            self.failure_description
-        );
-        timeline.begin_with(self.failure_kind, &failure_kind);
+        let old = tour.name(self.old);
+        let what = format!("leader {old} {}", self.failure_description);
+        timeline.begin_with(self.failure_kind, &what);
         timeline.add_leader_report(&self.heard);
         if let Some(resumed) = written.resumed(self.began.process) {
             let what = "the first write is acknowledged by the new leader";

@@ -6,7 +6,9 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, whole_ms};
+use super::{
+    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, revision_at_start, whole_ms,
+};
 use crate::{
     demo::narrator::ms,
     error::{LabError, LabResult},
@@ -50,19 +52,13 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
         .wait_event(follower, "snapshot_installed", began)
         .await?;
     let target_revision = tour.cluster.status(leader).await?.applied_index;
-    let status = tour
-        .cluster
-        .wait_applied(follower, target_revision, EVENT_TIMEOUT)
-        .await?;
+    let status = tour.wait_applied(follower, target_revision).await?;
     let caught_up = began.process.elapsed();
     let written = tour.stop_writers(writers, CREATES).await?;
 
     let mut events = tour.logged_events(began, &TIMELINE_EVENTS)?;
     events.retain(|event| event.server == follower);
-    let opened = events.iter().find(|event| event.is("opened"));
-    let from_revision = opened
-        .and_then(|event| event.number("last_log"))
-        .unwrap_or(0);
+    let from_revision = revision_at_start(&events);
     tour.narrator.facts(&[
         (
             "killed",

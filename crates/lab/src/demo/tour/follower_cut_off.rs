@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-use crate::testbed::{ParsedServerLogLine, PartitionKind};
 use serde_json::json;
 
 use super::{
     ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, NETWORK_EVENTS, ledger, whole_ms,
 };
-use crate::{demo::narrator::ms, error::LabResult};
+use crate::{
+    demo::narrator::ms,
+    error::LabResult,
+    testbed::{ParsedServerLogLine, PartitionKind},
+};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of account creations to wait for in each phase: before the follower is cut off, while it
@@ -41,10 +44,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let healed = ClockReading::now();
     tour.cluster.heal().await?;
     let target_revision = tour.cluster.status(leader).await?.applied_index;
-    let status = tour
-        .cluster
-        .wait_applied(follower, target_revision, EVENT_TIMEOUT)
-        .await?;
+    let status = tour.wait_applied(follower, target_revision).await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;

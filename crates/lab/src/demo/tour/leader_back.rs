@@ -3,7 +3,9 @@
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, whole_ms};
+use super::{
+    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, revision_at_start, whole_ms,
+};
 use crate::error::LabResult;
 
 const TIMELINE_EVENTS: [&str; 5] = [
@@ -27,10 +29,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
     let target_revision = tour.cluster.status(leader).await?.applied_index;
     let began = ClockReading::now();
     tour.cluster.start(old).await?;
-    let status = tour
-        .cluster
-        .wait_applied(old, target_revision, EVENT_TIMEOUT)
-        .await?;
+    let status = tour.wait_applied(old, target_revision).await?;
     let caught_up_at = Instant::now();
     let caught_up = whole_ms(caught_up_at - began.process);
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
@@ -42,11 +41,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
     timeline.add_catch_up(caught_up_at, &name, &status);
     tour.narrator.timeline(timeline.events)?;
 
-    let from_revision = events
-        .iter()
-        .find(|event| event.is("opened"))
-        .and_then(|event| event.number("last_log"))
-        .unwrap_or(0);
+    let from_revision = revision_at_start(&events);
     tour.narrator.figures(json!({
         "server": name,
         "leader": tour.name(leader),

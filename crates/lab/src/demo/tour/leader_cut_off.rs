@@ -3,14 +3,13 @@
 
 use std::time::Duration;
 
-use crate::testbed::PartitionKind;
 use serde_json::json;
 
 use super::{
     ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, NETWORK_EVENTS, WRITERS,
     failover::DemoFailoverMeasurement, ledger, whole_ms,
 };
-use crate::error::LabResult;
+use crate::{error::LabResult, testbed::PartitionKind};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// Time limit for the old leader to stop serving, from when a client hears of the new one. Both
@@ -46,10 +45,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.cluster.heal().await?;
     let stepped_down = tour.wait_event(old, "stepped_down", healed).await?;
     let target_revision = tour.cluster.status(new).await?.applied_index;
-    let status = tour
-        .cluster
-        .wait_applied(old, target_revision, EVENT_TIMEOUT)
-        .await?;
+    let status = tour.wait_applied(old, target_revision).await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;

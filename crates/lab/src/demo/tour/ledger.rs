@@ -55,18 +55,13 @@ impl DemoAcknowledgedAccounts {
         let mut difference = DemoAccountDiscrepancies::default();
         let mut found = 0;
         for account in stored {
-            match self.usernames.get(&account.id) {
-                Some(name) => {
-                    found += 1;
-                    if *name != account.login_name {
-                        difference.renamed += 1;
-                    }
+            if let Some(name) = self.usernames.get(&account.id) {
+                found += 1;
+                if *name != account.login_name {
+                    difference.renamed += 1;
                 }
-                None => {
-                    if !self.possible.contains(&account.login_name) {
-                        difference.unexpected += 1;
-                    }
-                }
+            } else if !self.possible.contains(&account.login_name) {
+                difference.unexpected += 1;
             }
         }
         difference.missing = self.usernames.len() - found;
