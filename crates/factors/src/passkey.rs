@@ -104,7 +104,7 @@ impl RelyingParty {
         existing: &[&[u8]],
         challenge: [u8; 32],
     ) -> Result<PasskeyChallenge, PasskeyError> {
-        self.registration(user, existing, challenge, false)
+        self.registration(user, existing, challenge, /* is_passwordless */ false)
     }
 
     /// Like [`begin_registration`](Self::begin_registration), for an account without a password.
@@ -115,7 +115,7 @@ impl RelyingParty {
         existing: &[&[u8]],
         challenge: [u8; 32],
     ) -> Result<PasskeyChallenge, PasskeyError> {
-        self.registration(user, existing, challenge, true)
+        self.registration(user, existing, challenge, /* is_passwordless */ true)
     }
 
     fn registration(

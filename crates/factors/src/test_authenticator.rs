@@ -52,10 +52,11 @@ impl TestAuthenticator {
     pub fn register(&mut self, origin: &str, options: &str) -> String {
         let options: Value = serde_json::from_str(options).expect("the options are JSON");
         self.user_handle = Some(text(&options, "/user/id").to_owned());
-        let point = self.key.verifying_key().to_sec1_point(false);
+        let point = self.key.verifying_key().to_sec1_point(/* compress */ false);
         let (x, y) = point.as_bytes()[1..].split_at(32);
 
-        let mut data = self.authenticator_data(text(&options, "/rp/id"), true);
+        let mut data =
+            self.authenticator_data(text(&options, "/rp/id"), /* has_credential */ true);
         // An AAGUID of zeros, and the length of the credential id.
         data.extend([0; 16]);
         data.extend(32_u16.to_be_bytes());
@@ -82,7 +83,8 @@ impl TestAuthenticator {
     pub fn assert(&mut self, origin: &str, options: &str) -> String {
         let options: Value = serde_json::from_str(options).expect("the options are JSON");
         self.sign_count = self.sign_count.saturating_add(self.counts.into());
-        let data = self.authenticator_data(text(&options, "/rpId"), false);
+        let data =
+            self.authenticator_data(text(&options, "/rpId"), /* has_credential */ false);
         let client_data = client_data("webauthn.get", origin, &options);
         let message = [data.as_slice(), &Sha256::digest(&client_data)].concat();
         let signature: Signature = self.key.sign(&message);

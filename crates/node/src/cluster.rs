@@ -213,18 +213,21 @@ fn majority_silence(raft: &RaftEngine, elected: Instant) -> Duration {
     silence.map_or(since_election, |silence| silence.min(since_election))
 }
 
+/// Logs what has changed about the leader and this server's role. `handed_over` tells whether the
+/// last leader has announced a handover, and forgets that announcement.
 fn log_role_change(
     before: &ObservedCluster,
-    now: &ObservedCluster,
-    old: Option<RaftRole>,
-    new: RaftRole,
+    after: &ObservedCluster,
+    old_role: Option<RaftRole>,
+    new_role: RaftRole,
     handed_over: impl FnOnce() -> bool,
 ) {
-    let term = now.term;
-    let is_still_leader =
-        old == Some(RaftRole::Leader) && new == RaftRole::Leader && before.term == now.term;
-    if before.leader != now.leader || before.term != now.term {
-        match (before.leader, now.leader) {
+    let term = after.term;
+    let is_still_leader = old_role == Some(RaftRole::Leader)
+        && new_role == RaftRole::Leader
+        && before.term == after.term;
+    if before.leader != after.leader || before.term != after.term {
+        match (before.leader, after.leader) {
             (Some(_), None) if is_still_leader => warn!(
                 event = "majority_lost",
                 term,
@@ -237,17 +240,17 @@ fn log_role_change(
                 "regained contact with the majority: this server is still the leader in term \
                  {term}"
             ),
-            (_, Some(leader)) if leader == now.this => {
+            (_, Some(leader)) if leader == after.this => {
                 info!(event = "elected", term, "elected leader in term {term}");
             }
             (_, Some(leader)) => {
-                let leader = now.name_of(leader);
+                let leader = after.name_of(leader);
                 info!(
                     event = "follows",
                     term, leader, "following leader {leader} in term {term}"
                 );
             }
-            (Some(old), None) if old != now.this && handed_over() => {
+            (Some(old), None) if old != after.this && handed_over() => {
                 let old = before.name_of(old);
                 info!(
                     event = "handed_over",
@@ -256,7 +259,7 @@ fn log_role_change(
                     "leader {old} is transferring leadership"
                 );
             }
-            (Some(lost), None) if lost != now.this => {
+            (Some(lost), None) if lost != after.this => {
                 let lost = before.name_of(lost);
                 info!(
                     event = "leader_lost",
@@ -268,10 +271,12 @@ fn log_role_change(
             (_, None) => {}
         }
     }
-    if old == Some(RaftRole::Leader) && new != RaftRole::Leader {
+    if old_role == Some(RaftRole::Leader) && new_role != RaftRole::Leader {
         info!(event = "stepped_down", term, "stepped down as leader");
     }
-    if new == RaftRole::Candidate && (old != Some(RaftRole::Candidate) || before.term != now.term) {
+    if new_role == RaftRole::Candidate
+        && (old_role != Some(RaftRole::Candidate) || before.term != after.term)
+    {
         info!(
             event = "candidate",
             term, "starting an election in term {term}"
@@ -279,8 +284,8 @@ fn log_role_change(
     }
 }
 
-fn log_member_changes(before: &ObservedCluster, now: &ObservedCluster) {
-    for member in &now.servers {
+fn log_member_changes(before: &ObservedCluster, after: &ObservedCluster) {
+    for member in &after.servers {
         let role = if member.voter { "voter" } else { "learner" };
         match before.member(member.id) {
             None => info!(
@@ -302,7 +307,7 @@ fn log_member_changes(before: &ObservedCluster, now: &ObservedCluster) {
         }
     }
     for member in &before.servers {
-        if now.member(member.id).is_none() {
+        if after.member(member.id).is_none() {
             warn!(
                 event = "member_removed",
                 id = member.id,

@@ -259,9 +259,11 @@ struct RunningRaftNodeInner {
     write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
     barrier: ReadBarrier,
     leader: RequestToLeaderForwarder,
+    // The upper layers set these callbacks, which answer requests of other servers.
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
     logins: OnceLock<LoginsCallback>,
+    /// The readers that wait for a revision.
     waiting: Arc<SharedRevisionWaiterQueue>,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     may_have_old_data: bool,
@@ -304,12 +306,12 @@ impl RaftNode {
         self.check_leader()?;
         let write = self.raft().client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
-        match self.timed_write(|until| timeout_at(until, write)).await {
-            Ok(Err(no_leader)) => Err(no_leader),
-            Ok(Ok(Ok(response))) => Ok(response.data),
-            Ok(Ok(Err(error))) => Err(self.write_refused(error)),
-            Err(_) => Err(ServerUnavailable::OutcomeUnknown),
-        }
+        let result = self
+            .timed_write(|deadline| timeout_at(deadline, write))
+            .await;
+        let result = result.map_err(|_elapsed| ServerUnavailable::OutcomeUnknown)??;
+        let response = result.map_err(|error| self.write_refused(error))?;
+        Ok(response.data)
     }
 
     /// Runs a write with a deadline that grows after slow writes.
@@ -378,7 +380,7 @@ impl RaftNode {
     /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had
     /// at the time of the call.
     pub async fn wait_log_applied(&self) -> Result<(), ServerUnavailable> {
-        let index = self.read_index(None, false).await?;
+        let index = self.read_index(None, /* awaits_holders */ false).await?;
         self.wait_applied(index.last).await
     }
 

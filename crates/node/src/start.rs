@@ -382,7 +382,8 @@ fn progress_reader(
     // Term of the last Raft vote that the server gave before this start.
     let term = log.state().vote.map_or(0, |vote| vote.term);
     Box::new(move || {
-        let (log, applied) = (log.state(), store.durable().applied);
+        let log = log.state();
+        let applied = store.durable().applied;
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
         let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
         let term = given.persisted_term().max(term);

@@ -150,12 +150,17 @@ pub(super) async fn note_moves(parts: Arc<NodeParts>) {
             let nodes = members.membership().nodes();
             let moved: BTreeMap<u64, RaftMember> = nodes
                 .filter_map(|(id, known)| {
-                    let (server, level) = (moved.get(id)?.clone(), known.level);
+                    let server = moved.get(id)?.clone();
+                    let level = known.level;
                     Some((*id, RaftMember { server, level }))
                 })
                 .collect();
             let change = ChangeMembers::SetNodes(moved);
-            match parts.raft.change_membership(change, true).await {
+            match parts
+                .raft
+                .change_membership(change, /* retain */ true)
+                .await
+            {
                 Ok(_) => info!(
                     event = "members_moved",
                     "recorded the new member addresses in the log"

@@ -61,7 +61,7 @@ pub(crate) fn save(
     for (name, content) in [(RENEWALS, renewals), (CA_KEY, ca_key)] {
         let path = data_dir.join(name);
         if !content.is_empty() && fs::read(&path).ok().as_deref() != Some(content.as_bytes()) {
-            write_file(&path, &content, 0o600, true)?;
+            write_file(&path, &content, 0o600, /* force */ true)?;
             // A restore may run as root.
             let chowned = fs::metadata(data_dir).and_then(|owner| {
                 if rustix::process::geteuid().is_root() {

@@ -170,7 +170,7 @@ fn check_start(
         let [purged, applied] = [log.purged, state.applied].map(|at| at.map_or(0, |at| at.index));
         let what =
             format!("the log begins after entry {purged}, but the state ends at entry {applied}");
-        let advice = state_advice(Some(log), identity.is_alone(), true);
+        let advice = state_advice(Some(log), identity.is_alone(), /* is_detected */ true);
         return Err(DataDirectoryProblem::new(what, advice));
     }
     Ok(())

@@ -1,5 +1,5 @@
 //! Configuration of a server. The settings come from command-line flags, environment variables and
-//! a file, and are validated together. A `Config` value is always valid.
+//! a file, and are validated together. A [`ValidatedServerConfig`] is always valid.
 
 mod checks;
 mod display;

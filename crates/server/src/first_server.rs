@@ -27,7 +27,7 @@ pub fn begin_cluster(directory: &Path, name: &str) -> Result<String, DataDirErro
     saved.map_err(|error| DataDirError::Io {
         path: directory.display().to_string(),
         action: "write the identity",
-        remedy: remedy(&error, true),
+        remedy: remedy(&error, /* is_alone */ true),
         error,
     })?;
     Ok(identity.cluster_id)

@@ -211,37 +211,7 @@ fn survey(
     tail: &LogTail,
     accept_loss: bool,
 ) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
-    let path_text = || path.display().to_string();
-    let (cluster_id, server_id, server, others) = match identity {
-        Ok(Some(identity)) if identity.formed => {
-            let (own, others): (Vec<_>, Vec<_>) = identity
-                .members
-                .into_iter()
-                .partition(|member| member.server_id == identity.server_id);
-            let own = own
-                .first()
-                .ok_or_else(|| ClusterRecoveryError::NoAddress(path_text()))?;
-            let others = others.into_iter().map(|member| member.name).collect();
-            (
-                Some(identity.cluster_id),
-                identity.server_id,
-                own.into(),
-                others,
-            )
-        }
-        // Without an identity, the state identifies the server only if the cluster has one member.
-        unusable_identity => match sole_member(state)? {
-            Some((id, server)) => (None, id, server, Vec::new()),
-            None => {
-                unusable_identity.or_fault("reading the identity")?;
-                return Err(if tail.last().is_some() {
-                    ClusterRecoveryError::NoAddress(path_text())
-                } else {
-                    ClusterRecoveryError::Nobody(path_text())
-                });
-            }
-        },
-    };
+    let survivor = identify(path, identity, state, tail)?;
     let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
     let log = tail.summary;
     let checkpoint = state.durable();
@@ -257,7 +227,8 @@ fn survey(
         return Err(Fault::new(READING, "its beginning is missing, and so is the state").into());
     }
     let loss = tail.gap.as_ref().map(|gap| {
-        let (kept, last) = (index(tail.last()), index(log.last));
+        let kept = index(tail.last());
+        let last = index(log.last);
         if last > kept {
             format!("the log had entries up to {last}, but is only usable up to {kept}: {gap}")
         } else {
@@ -270,14 +241,59 @@ fn survey(
         return Err(ClusterRecoveryError::Loss(loss.clone()));
     }
     Ok(SurvivingServerSummary {
-        cluster_id,
-        server_id,
-        server,
-        others,
+        cluster_id: survivor.cluster_id,
+        server_id: survivor.server_id,
+        server: survivor.server,
+        others: survivor.others,
         last: tail.last(),
         committed: log.committed.max(checkpoint.applied).min(tail.last()),
         loss,
         is_log_behind: coverage == LogCoverage::LogBehind,
         is_end_proven: tail.is_end_proven,
     })
+}
+
+/// The surviving server as a member of the old cluster.
+struct Survivor {
+    cluster_id: Option<String>,
+    server_id: u64,
+    server: NamedServer,
+    others: Vec<String>,
+}
+
+/// Finds out which server the data directory belongs to.
+fn identify(
+    path: &Path,
+    identity: io::Result<Option<ServerIdentity>>,
+    state: &DirectoryStore,
+    tail: &LogTail,
+) -> Result<Survivor, ClusterRecoveryError> {
+    let no_address = || ClusterRecoveryError::NoAddress(path.display().to_string());
+    if let Ok(Some(identity)) = &identity
+        && identity.formed
+    {
+        let members = identity.members.iter();
+        let (own, others): (Vec<&_>, Vec<&_>) =
+            members.partition(|member| member.server_id == identity.server_id);
+        return Ok(Survivor {
+            cluster_id: Some(identity.cluster_id.clone()),
+            server_id: identity.server_id,
+            server: NamedServer::from(*own.first().ok_or_else(no_address)?),
+            others: others.iter().map(|member| member.name.clone()).collect(),
+        });
+    }
+    // Without an identity, the state identifies the server only if the cluster has one member.
+    if let Some((server_id, server)) = sole_member(state)? {
+        return Ok(Survivor {
+            cluster_id: None,
+            server_id,
+            server,
+            others: Vec::new(),
+        });
+    }
+    identity.or_fault("reading the identity")?;
+    if tail.last().is_some() {
+        return Err(no_address());
+    }
+    Err(ClusterRecoveryError::Nobody(path.display().to_string()))
 }

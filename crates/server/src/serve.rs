@@ -233,6 +233,7 @@ async fn serve(
         threads: Arc::clone(&seams.threads),
     };
     tokio::spawn(certificates.clone().follow(hangup));
+    // A server that is starting never counts as stalled.
     let starting = tokio::spawn(service_manager::keep_alive(|| false));
     let own_revoked = || RevokedError {
         remedy: tls.remedy(&certificates.own),
@@ -284,7 +285,10 @@ async fn serve(
     // handover.
     let save = async move { logins.save().await };
     let limit = SHUTDOWN_TIMEOUT + Duration::from_millis(server.config().shutdown_delay_ms);
-    let stop = async { tokio::join!(biased; save, server.stop()).1 };
+    let stop = async {
+        let ((), stopped) = tokio::join!(biased; save, server.stop());
+        stopped
+    };
     tokio::select! {
         done = timeout(limit, stop) => {
             done.context("the shutdown took too long; acknowledged changes are safe in the log")?

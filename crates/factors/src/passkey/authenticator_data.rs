@@ -41,6 +41,7 @@ impl<'a> PasskeyAuthenticatorData<'a> {
             let _aaguid: [u8; 16] = read_array(&mut bytes)?;
             Some(read_field(&mut bytes).filter(|id| (1..=ID_BYTES_MAX).contains(&id.len()))?)
         };
+        // The rest is CBOR: a credential's key and then the extensions, each only if flagged.
         let credential = match (id, flags & HAS_EXTENSIONS != 0) {
             (Some(id), true) => CborMap::decode(bytes).map(|[key, _extensions]| Some((id, key))),
             (Some(id), false) => CborMap::decode(bytes).map(|[key]| Some((id, key))),

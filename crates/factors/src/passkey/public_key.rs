@@ -62,6 +62,7 @@ impl PasskeyPublicKey {
     /// Returns an ES256 key if the point is on the curve. `ring` would check this only at the first
     /// login.
     fn es256(x: &[u8; 32], y: &[u8]) -> Option<Self> {
+        // The prefix 4 marks an uncompressed point.
         let point = [[4].as_slice(), x, y].concat();
         p256::PublicKey::from_sec1_bytes(&point).ok()?;
         Some(Self::Es256(point.try_into().ok()?))

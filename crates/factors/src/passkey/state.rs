@@ -22,6 +22,9 @@ pub(super) struct PasskeyCeremonyState {
 }
 
 impl PasskeyCeremonyState {
+    /// The first byte is the ceremony: 1 for a registration, 4 for a passwordless one, 2 for a
+    /// passwordless login, 3 for a second factor. A registration's owner, the challenge and the
+    /// digests follow.
     pub(super) fn encode(&self) -> Vec<u8> {
         let (tag, owner): (u8, &[u8]) = match &self.ceremony {
             PasskeyCeremonyKind::Registration {

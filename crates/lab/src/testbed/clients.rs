@@ -154,7 +154,8 @@ impl Testbed {
 
     /// Returns the status of a server.
     pub async fn status(&self, server: usize) -> TestbedResult<ServerStatus> {
-        self.request_status(server, false, 0, REQUEST_TIMEOUT).await
+        self.request_status(server, /* digest */ false, 0, REQUEST_TIMEOUT)
+            .await
     }
 
     /// Returns the status of each reachable server that answers.
@@ -176,7 +177,10 @@ impl Testbed {
         let wait = ConditionWait::begin(condition, time_limit);
         loop {
             let left = wait.time_left().min(REQUEST_TIMEOUT);
-            let last = match self.request_status(server, false, revision, left).await {
+            let last = match self
+                .request_status(server, /* digest */ false, revision, left)
+                .await
+            {
                 Ok(status) if status.applied_index >= revision => return Ok(status),
                 Ok(status) => format!("it has {}", status.applied_index),
                 Err(error) => error.to_string(),
@@ -193,7 +197,9 @@ impl Testbed {
         loop {
             let left = wait.time_left();
             let responses = self.reachable().map(|server| async move {
-                let status = self.request_status(server, true, revision, left).await?;
+                let status = self
+                    .request_status(server, /* digest */ true, revision, left)
+                    .await?;
                 Ok::<_, TestbedError>((server, status))
             });
             let responses: Result<Vec<_>, _> = stream::iter(responses)

@@ -113,14 +113,16 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
             drop(parts.raft.trigger().transfer_leader(successor).await);
         }
         let leadership_change = async {
-            let (mut was_leader, mut knew_leader) = (leads, true);
+            let mut was_leader = leads;
+            let mut knew_leader = true;
             while metrics.changed().await.is_ok() {
                 let (leads, leader) =
                     metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
                 if (leads && !was_leader) || (knew_leader && leader.is_none()) {
                     return;
                 }
-                (was_leader, knew_leader) = (leads, leader.is_some());
+                was_leader = leads;
+                knew_leader = leader.is_some();
             }
             pending().await
         };
@@ -147,8 +149,10 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
     let mut others = others.to_vec();
     others.sort_unstable_by_key(|(_, ahead)| *ahead);
     let majority = voters / 2 + 1;
+    // Looks for a majority whose clocks are close to each other, and all far from this server's.
     let agree = |window: &&[(u64, i64)]| {
-        let (first, last) = (window[0].1, window[majority - 1].1);
+        let (_, first) = window[0];
+        let (_, last) = window[majority - 1];
         let contradicts = |ahead: i64| ahead.saturating_abs() > DIFFERENCE_MAX_MS;
         last.saturating_sub(first) <= DIFFERENCE_MAX_MS
             && window.iter().all(|(_, ahead)| contradicts(*ahead))

@@ -136,7 +136,7 @@ impl NodeParts {
                 return Ok(());
             }
             if !succession.yields() && !succession.awaits_result() {
-                self.raft.trigger().elect(true).await?;
+                self.raft.trigger().elect(/* pre_vote */ true).await?;
             }
             pause = round;
         }

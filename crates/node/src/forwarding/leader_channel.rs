@@ -301,8 +301,8 @@ impl RequestToLeaderForwarder {
         answered.map(Response::into_inner)
     }
 
-    /// Waits for the answer to a client's request, and counts it. `no_answer` is the error if there is
-    /// no answer.
+    /// Waits for the answer to a client's request, and counts it. `no_answer` creates the error
+    /// for a request whose outcome the leader has not reported.
     async fn ask<A>(
         &self,
         node: &RaftNode,
@@ -335,7 +335,8 @@ impl RequestToLeaderForwarder {
             Some((id, client)) if *id == leader.id => client.clone(),
             Some(_) | None => {
                 let client = self.peers.client(leader.id, &leader.server);
-                connection.insert((leader.id, client)).1.clone()
+                *connection = Some((leader.id, client.clone()));
+                client
             }
         }
     }

@@ -145,7 +145,8 @@ impl RaftNode {
     pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.wait_log_applied().await {
             Err(why) if policy == IfNotLeader::Forward => {
-                self.catch_up(why, false, |index| index.last).await
+                self.catch_up(why, /* awaits_holders */ false, |index| index.last)
+                    .await
             }
             settled => settled,
         }
@@ -244,7 +245,8 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
         }
         let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
         let result = timeout_at(self.deadline, self.cluster.wait_for(is_known)).await;
-        let result = result.map(|result| result.map(|state| Arc::clone(&state)));
+        // Cloning ends the borrow of the channel.
+        let result = result.map(|change| change.map(|state| Arc::clone(&state)));
         let state = match result {
             // A closed channel still names the last leader.
             Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,

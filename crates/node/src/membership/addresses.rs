@@ -46,7 +46,9 @@ impl MemberAddressUpdateError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Directory(error) => Some(error.hint()),
-            Self::Identity(_, error) => Some(quorid_storage::remedy(error, false)),
+            Self::Identity(_, error) => {
+                Some(quorid_storage::remedy(error, /* is_alone */ false))
+            }
             Self::Nobody(_) | Self::Address(_) => None,
             Self::OtherMembers { .. } => Some("specify the addresses of each member exactly once"),
         }

@@ -231,6 +231,7 @@ impl RaftNode {
         let silent: Vec<_> = silent
             .map(|(other, _)| other.server.name.as_str())
             .collect();
+        // The remaining voters have a majority if fewer than half of them are silent.
         let why = match (others.len(), silent.len()) {
             (0, _) => "it is the only voter; add another server first".to_owned(),
             (others, silent) if 2 * silent < others => return Ok(()),
@@ -473,7 +474,9 @@ impl RaftNode {
         });
         let added = async {
             self.prefer_snapshot().await?;
-            self.raft().add_learner(id, member, true).await
+            self.raft()
+                .add_learner(id, member, /* blocking */ true)
+                .await
         };
         match timeout(CATCH_UP_TIMEOUT, added).await {
             Ok(result) => result.map(drop).map_err(|error| self.change_error(error))?,
@@ -524,7 +527,8 @@ impl RaftNode {
     }
 
     async fn change(&self, change: ChangeMembers<u64, RaftMember>) -> Result<(), MembershipError> {
-        let change = self.raft().change_membership(change, true);
+        // A removed voter stays a learner, until its departure is finished.
+        let change = self.raft().change_membership(change, /* retain */ true);
         let change = self.while_leader_known(change, || ServerUnavailable::OutcomeUnknown);
         match timeout(CHANGE_TIMEOUT, change).await {
             Ok(result) => result?.map(drop).map_err(|error| self.change_error(error)),

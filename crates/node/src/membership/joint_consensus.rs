@@ -42,8 +42,8 @@ pub(crate) async fn complete_changes(parts: Arc<NodeParts>) {
         if let Ok(_guard) = parts.changing.try_lock() {
             // This entry also removes the outgoing voters, because no command demotes a voter to a
             // permanent learner.
-            let second_step =
-                raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
+            let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
+            let second_step = raft.change_membership(no_change, /* retain */ false);
             match timeout(CHANGE_TIMEOUT, second_step).await {
                 Ok(Ok(_)) => info!(
                     event = "member_change_completed",

@@ -486,7 +486,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
-        self.ask_vote(rpc, option, false).await
+        self.ask_vote(rpc, option, /* is_pre_vote */ false).await
     }
 
     async fn pre_vote(
@@ -494,7 +494,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
-        self.ask_vote(rpc, option, true).await
+        self.ask_vote(rpc, option, /* is_pre_vote */ true).await
     }
 
     async fn full_snapshot(

@@ -227,7 +227,8 @@ impl LeadershipCheckTask {
                 }
                 Err(_) => return Err(StreamError::Silent),
             };
-            (last_answered, is_overdue) = (answer.id, false);
+            last_answered = answer.id;
+            is_overdue = false;
             // Marks the leadership checks so far as seen, so that only a new check opens another
             // stream if this one ends.
             self.questions.mark_unchanged();

@@ -55,7 +55,8 @@ pub(crate) enum ReadBarrierError {
     Stopped,
 }
 
-/// The last vote of another server, at a time after a read has begun.
+/// The vote that a follower sends with its request for a read. It was read after the read had
+/// begun, so it counts as that follower's confirmation of the leader.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Witness {
     pub(crate) server: u64,

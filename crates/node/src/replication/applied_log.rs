@@ -28,7 +28,8 @@ pub struct AppliedEntries {
 /// last command, and of the positions of the entries from there to the revision.
 pub type HistoryChecksum = [u8; 16];
 
-/// The feature level and the fingerprint of the cluster secret.
+/// The feature level and the fingerprint of the cluster secret. When either changes, the archive
+/// asks for a full backup.
 pub type Epoch = (FeatureLevel, Option<[u8; 16]>);
 
 impl RaftNode {

@@ -185,7 +185,8 @@ fn judge(voters: Vec<(String, VoterDiskSpaceStatus)>) -> Option<VotersShortOfDis
         .iter()
         .filter(|(_, space)| matches!(space, VoterDiskSpaceStatus::Room))
         .count();
-    let (mut low, mut silent) = (Vec::new(), Vec::new());
+    let mut low = Vec::new();
+    let mut silent = Vec::new();
     for (name, space) in voters {
         match space {
             VoterDiskSpaceStatus::Room => {}

@@ -61,8 +61,8 @@ impl DivergenceDetector {
             )));
         }
         let entries = request.entries.iter().map(|entry| &entry.log_id);
-        let mut position = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
-        match position.find(|position| !can_share_log(*position, committed)) {
+        let mut positions = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
+        match positions.find(|position| !can_share_log(*position, committed)) {
             None => Ok(()),
             Some(position) => Err(self.stop(format!(
                 "entry {} of term {} is committed here, but the leader has entry {} of term {}",
@@ -100,7 +100,8 @@ fn are_rival_leaders(one: StoredRaftVote, other: StoredRaftVote) -> bool {
 
 /// Whether one log can have entries at both positions. Terms never decrease in a log.
 fn can_share_log(one: RaftLogPosition, other: RaftLogPosition) -> bool {
-    let (earlier, later) = (one.min(other), one.max(other));
+    let earlier = one.min(other);
+    let later = one.max(other);
     earlier.term == later.term || earlier.index < later.index
 }
 

@@ -63,6 +63,7 @@ struct State {
     applied: u64,
     /// Commit indexes above `applied`, ascending, with the time at which each became known.
     pending: VecDeque<(u64, Instant)>,
+    /// The last result of [`LagTracker::keeps_up`], which selects the next limit.
     keeps_up: bool,
 }
 

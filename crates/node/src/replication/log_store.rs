@@ -258,7 +258,8 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     {
         let entries: Vec<_> = entries.into_iter().map(wire::payload).collect();
         let index = |entry: Option<&(RaftLogPosition, _)>| entry.map_or(0, |(at, _)| at.index);
-        let (first, last) = (index(entries.first()), index(entries.last()));
+        let first = index(entries.first());
+        let last = index(entries.last());
         let bytes: usize = entries.iter().map(|(_, entry)| entry.bytes().len()).sum();
         let permits = Arc::clone(&self.unsynced_bytes)
             .acquire_many_owned(bytes.min(UNSYNCED_BYTES_MAX) as u32)

@@ -12,7 +12,7 @@ use openraft::{
     storage::{ApplyResponder, EntryResponder, RaftStateMachine},
 };
 use quorid_directory::{
-    CommandReply, FeatureLevel, Impact, LOGIN_NAME, Operation, PlantedBug, RequestId, is_planted,
+    FeatureLevel, Impact, LOGIN_NAME, Operation, PlantedBug, RequestId, is_planted,
 };
 use quorid_runtime::seams::Executor;
 use quorid_state::{
@@ -102,7 +102,7 @@ impl DirectoryRaftStateMachine {
             let apply = move || {
                 let _writer_guard = writer_guard;
                 applier
-                    .apply_batch(&mut pending)
+                    .apply_batch(&mut pending, began)
                     .map(|answers| (answers, pending))
             };
             let applied = self.threads.apply(apply).await;
@@ -113,12 +113,8 @@ impl DirectoryRaftStateMachine {
             if let Some((index, _)) = self.store.last_sum() {
                 self.record_applied(index);
             }
-            for (responder, reply, impact) in answers {
-                responder.send(AppliedLogEntryResult {
-                    reply,
-                    impact,
-                    began,
-                });
+            for (responder, result) in answers {
+                responder.send(result);
             }
             // A quick batch completes without yielding, so yield here to keep a series of them from
             // delaying heartbeats.
@@ -143,7 +139,7 @@ impl DirectoryRaftStateMachine {
 }
 
 /// A client that waits for an entry, and the outcome of its command.
-type Answer = (ApplyResponder<TypeConfig>, Option<CommandReply>, Impact);
+type Answer = (ApplyResponder<TypeConfig>, AppliedLogEntryResult);
 
 /// The part of the state machine that waits for the disk.
 struct Applier {
@@ -157,6 +153,7 @@ impl Applier {
     fn apply_batch(
         &self,
         pending: &mut VecDeque<EntryResponder<TypeConfig>>,
+        began: Instant,
     ) -> Result<Vec<Answer>, Fault> {
         if pending
             .iter()
@@ -179,7 +176,7 @@ impl Applier {
                 last = entry.log_id.index;
                 let at = wire::log_pos(&entry.log_id);
                 let mut impact = Impact::Answer;
-                let outcome = match entry.payload {
+                let reply = match entry.payload {
                     EntryPayload::Blank => {
                         state.applied(at);
                         None
@@ -192,15 +189,15 @@ impl Applier {
                         None
                     }
                     EntryPayload::Normal(proposal) => {
-                        let outcome;
-                        (outcome, impact) = state.command_with_impact(at, &proposal.0)?;
+                        let reply;
+                        (reply, impact) = state.command_with_impact(at, &proposal.0)?;
                         if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
                             state.plant_outcome(&proposal.0)?;
                         }
                         if applies_twice {
                             state.command(at, &as_another_request(&proposal.0)?)?;
                         }
-                        Some(outcome)
+                        Some(reply)
                     }
                     EntryPayload::Membership(membership) => {
                         store_membership(state, entry.log_id, membership)?;
@@ -208,7 +205,12 @@ impl Applier {
                     }
                 };
                 self.leases.applied(at, impact, state.read_lease());
-                answers.extend(responder.map(|responder| (responder, outcome, impact)));
+                let result = AppliedLogEntryResult {
+                    reply,
+                    impact,
+                    began,
+                };
+                answers.extend(responder.map(|responder| (responder, result)));
             }
             Ok((level, self.check_level(state.level()?)?))
         })?;

@@ -81,11 +81,11 @@ impl RaftNode {
                 reader,
             ))
         };
-        let (about, current, reader) = self.parts().threads.run_in_pool(open).await??;
+        let (about, fingerprint, reader) = self.parts().threads.run_in_pool(open).await??;
         // The current secret is enough: the state has the earlier ones, encrypted with it.
-        let secret = match current {
-            Some(current) if with_secret => Some(
-                self.obtain_secret(current)
+        let secret = match fingerprint {
+            Some(fingerprint) if with_secret => Some(
+                self.obtain_secret(fingerprint)
                     .await?
                     .ok_or(BackupError::SecretMissing)?,
             ),

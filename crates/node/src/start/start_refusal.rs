@@ -270,12 +270,12 @@ impl StartRefusal {
                     .to_owned()
             }
             Self::LogGone { is_alone: true, .. } | Self::LogBehind { is_alone: true, .. } => {
-                damage_advice(true).to_owned()
+                damage_advice(/* is_alone */ true).to_owned()
             }
             Self::LogGone { name, .. } | Self::LogBehind { name, .. } => {
-                format!("{} {name}", damage_advice(false))
+                format!("{} {name}", damage_advice(/* is_alone */ false))
             }
-            Self::IdentityGone => damage_advice(false).to_owned(),
+            Self::IdentityGone => damage_advice(/* is_alone */ false).to_owned(),
             Self::ListsDiffer { .. } => {
                 "give all servers the same list, in the same order".to_owned()
             }

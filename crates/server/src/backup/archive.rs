@@ -133,7 +133,7 @@ impl Archive {
     /// Returns name and size of the files that may be backups.
     fn files(&self) -> io::Result<Vec<(String, u64)>> {
         match &self.0 {
-            Location::Directory(root) => list_files(root, "", 0),
+            Location::Directory(root) => list_files(root, "", /* depth */ 0),
             Location::Bucket(client, runtime) => runtime
                 .block_on(client.list(PREFIX, ""))
                 .map_err(io::Error::other),
@@ -145,7 +145,7 @@ impl Archive {
         let folder = format!("{LOG_FOLDER}/");
         match &self.0 {
             Location::Directory(root) if !root.join(LOG_FOLDER).try_exists()? => Ok(Vec::new()),
-            Location::Directory(root) => list_files(root, &folder, 1),
+            Location::Directory(root) => list_files(root, &folder, /* depth */ 1),
             Location::Bucket(client, runtime) => runtime
                 .block_on(client.list(&folder, ""))
                 .map_err(io::Error::other),

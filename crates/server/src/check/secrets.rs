@@ -29,7 +29,7 @@ pub(super) fn check(
              authenticator apps need".to_owned()
         }
         Err(error) if error.kind() == ErrorKind::InvalidData => error.to_string(),
-        Err(error) => return problem(error.to_string(), remedy(&error, false)),
+        Err(error) => return problem(error.to_string(), remedy(&error, /* is_alone */ false)),
     };
     match fingerprint {
         Some(fingerprint) if find(secret_candidates(path), fingerprint).is_some() => {

@@ -1,5 +1,5 @@
 //! Settings of a server before validation, from the command line, the environment or a file. Each
-//! setting may be missing. `Config` has the validated result.
+//! setting may be missing. `ValidatedServerConfig` has the validated result.
 
 use std::path::{Path, PathBuf};
 

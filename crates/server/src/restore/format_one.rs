@@ -167,7 +167,8 @@ fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
         match holders.entry(username.to_owned()) {
             Entry::Vacant(free) => drop(free.insert(object.id)),
             Entry::Occupied(taken) => {
-                let (one, other) = (taken.get(), object.id);
+                let one = taken.get();
+                let other = object.id;
                 let why = format!("{one} and {other} have the same username, `{username}`");
                 return Err(Fault::new("comparing login names", why));
             }

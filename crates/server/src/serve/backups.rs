@@ -1,5 +1,8 @@
 //! Scheduled backups: each server backs up to its directory, and the leader to the site's bucket.
 //! The log is archived beside them.
+//!
+//! The directory and the bucket are each called a *place*. Two tasks serve a place: one makes full
+//! backups, and the archiver copies the log.
 
 mod archiver;
 mod bucket;
@@ -75,6 +78,7 @@ pub(super) struct ScheduledBackups {
     running: JoinHandle<()>,
 }
 
+/// What the tasks of all places share.
 struct ScheduledBackupTask {
     node: RaftNode,
     frontend: Weak<Frontend>,
@@ -98,6 +102,7 @@ struct Link {
     made: AtomicU64,
     /// The lowest timeline still in use. Earlier ones are abandoned, even if it has no file yet.
     timeline: AtomicU32,
+    /// How far the place is known to hold this server's history.
     proven: Mutex<Proven>,
     /// Whether this process has been responsible for the place.
     was_used: AtomicBool,
@@ -227,6 +232,7 @@ impl ScheduledBackupTask {
         join_all(self.links.iter().map(serve)).await;
     }
 
+    /// Makes the full backups of one place when they are due, until the server stops.
     async fn follow(&self, link: &Link) {
         let kind = link.kind;
         let folder = self.folder(link);
@@ -260,6 +266,7 @@ impl ScheduledBackupTask {
             let is_check_due = progress
                 .next_check
                 .is_none_or(|next| next <= Instant::now());
+            // The result of the read barrier; `None` if no check is due.
             let mut barrier = None;
             if job.is_some() && (is_check_due || job != current) {
                 // A backup must be as recent as its date, and so must the keys that encrypt it.

@@ -93,7 +93,8 @@ impl PublicPortTask {
                 let key = keys.open(&certificate.key)?;
                 AcmeCertificate::parse(&certificate.host, &certificate.chain, &key).ok()
             });
-            if parsed.is_some() == wanted.is_some() {
+            // Install the parsed certificate, or remove the old one if the state has none.
+            if parsed.is_some() || wanted.is_none() {
                 self.replicated.set_acme(parsed);
                 installed.certificate = wanted.cloned();
             }
@@ -122,13 +123,14 @@ impl PublicPortTask {
         is_acme_enabled: bool,
         installed: &mut Installed,
     ) {
-        let issuer = is_acme_enabled.then(|| frontend.issuer());
-        let https_port = match issuer {
+        let mut https_port = None;
+        if is_acme_enabled {
             // The issuer is unavailable until its new keys arrive.
-            Some(None) => return,
-            Some(Some(sso)) => Some(sso.issuer.port()),
-            None => None,
-        };
+            let Some(current) = frontend.issuer() else {
+                return;
+            };
+            https_port = Some(current.issuer.port());
+        }
         let uses_client_port =
             self.settings.https_listen.is_none() && https_port == Some(self.client_port);
         let https_port = if uses_client_port { None } else { https_port };

@@ -67,6 +67,7 @@ async fn retire_renewals(frontend: &Frontend, stored: &Certificates, compared: &
             answered.push(member.id);
             let issued_at =
                 |der: &Vec<u8>| issued(&der.as_slice().into()).map(|issuance| issuance.at);
+            // A certificate that is newer than the renewals belongs to a replacement.
             if renewals.certificates.first().and_then(issued_at) < issued_at(&own.certificate) {
                 retired.push(renewals);
             }

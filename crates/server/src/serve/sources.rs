@@ -84,6 +84,7 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         })
     });
     let mut cluster = frontend.service.cluster().watch();
+    // An interruption without a result, and the loss of leadership, leave nothing to store.
     let run = tokio::select! {
         run = job => run.ok().flatten(),
         run = interruption(frontend, &settings) => match run {

@@ -58,6 +58,7 @@ pub(super) fn is_behind(reported: &ExpectedProgress, known: &ExpectedProgress) -
 /// Whether `reported` and `known` have different random marks for the same start number, which
 /// means that two processes ran from copies of one data directory.
 pub(super) fn has_other_start(reported: &ExpectedProgress, known: &ExpectedProgress) -> bool {
+    // Pairs the number of each start with its mark, the latest start first. 0 is an unknown mark.
     let mut marks = (0..=reported.starts)
         .rev()
         .zip([reported.mark].into_iter().chain(reported.earlier_marks));

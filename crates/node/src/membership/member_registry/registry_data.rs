@@ -79,6 +79,7 @@ pub(super) struct ClusterMemberRegistryData {
 }
 
 impl ClusterMemberRegistryData {
+    /// The later one of the two lists of members.
     pub(super) fn members(&self) -> &ClusterMemberList {
         if self.effective.index >= self.committed.index {
             &self.effective
@@ -112,7 +113,8 @@ impl ClusterMemberRegistryData {
             // directory must neither overwrite the progress that exposes the copy, nor raise the
             // recorded term.
             if reported.starts > known.starts {
-                (known.starts, known.mark) = (reported.starts, reported.mark);
+                known.starts = reported.starts;
+                known.mark = reported.mark;
                 known.earlier_marks = reported.earlier_marks;
             }
             known.term = known.term.max(reported.term);

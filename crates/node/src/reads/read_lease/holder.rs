@@ -18,6 +18,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(25);
 /// Time after the end of a lease in which a request that began with it may still run.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
+/// The lease that this server holds.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct OwnLease {
     /// Expiry by the monotonic and by the wall clock; the earlier one applies. The monotonic clock
@@ -122,7 +123,10 @@ impl RaftNode {
 
     async fn ask_for_lease(&self, state: &ObservedCluster) -> Option<Lease> {
         if state.leads() {
-            return self.grant_lease(None, None).await.ok();
+            return self
+                .grant_lease(/* renewal */ None, /* witness */ None)
+                .await
+                .ok();
         }
         let floor = self.parts().leases.own_lease.lock().floor;
         let deadline = Instant::now() + self.config().write_timeout;

@@ -16,6 +16,7 @@ use crate::ClusterMember;
 
 const LENGTH_MAX: Duration = Duration::from_millis(DirectorySetting::ReadLease.max_value());
 
+/// What this server knows about the leases that a change must wait for.
 pub(super) struct Ledger {
     length: Duration,
     term: u64,
@@ -33,6 +34,7 @@ pub(super) struct Ledger {
     holders: BTreeMap<u64, Holder>,
 }
 
+/// Another server that holds a lease.
 #[derive(Clone)]
 pub(super) struct Holder {
     pub(super) member: ClusterMember,

@@ -79,12 +79,14 @@ impl Dates {
         let is_late =
             |at: &Point| self.is_credible(at.time) && at.time > self.target.after(TOLERANCE_MS);
         let is_too_old = |at: &Point| at.time < *self.credible.start();
-        let too_old_from = before.iter().rposition(|at| !is_too_old(at));
-        let too_old_from = too_old_from
-            .map(|at| at + 1)
-            .filter(|at| *at < before.len());
+        // The doubt begins before the first date that is well after the target, or else where
+        // the dates start to be too old for this archive.
+        let last_not_too_old = before.iter().rposition(|at| !is_too_old(at));
+        let too_old_from = last_not_too_old
+            .map(|index| index + 1)
+            .filter(|index| *index < before.len());
         let first = match before.iter().position(is_late).or(too_old_from) {
-            Some(at) => before[at.saturating_sub(1)].revision + 1,
+            Some(index) => before[index.saturating_sub(1)].revision + 1,
             None => last.revision + 1,
         };
         let end = self
@@ -96,7 +98,8 @@ impl Dates {
     /// Returns the last revision before the clock was set back, if it was. The clock may have been
     /// ahead for a long time, so the first point in `rest` may really be older than the target.
     fn revision_before_clock_reset(&self, rest: &[Point]) -> Option<u64> {
-        let (next, read_until) = (*rest.first()?, rest.last()?.revision);
+        let next = *rest.first()?;
+        let read_until = rest.last()?.revision;
         let named = self
             .named_points
             .iter()
@@ -106,6 +109,7 @@ impl Dates {
         let mut pauses = Vec::new();
         let mut previous = next;
         for at in &later {
+            // A later revision with a date before that of `next` shows that the clock was set back.
             if at.time.after(TOLERANCE_MS) < next.time {
                 return Some(previous.revision);
             }
@@ -121,6 +125,7 @@ impl Dates {
             }
             previous = *at;
         }
+        // No step back was found, but a date in the future must still come from a wrong clock.
         (next.time > *self.credible.end()).then_some(previous.revision.max(next.revision))
     }
 }

@@ -28,6 +28,9 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for syncing a whole backup and reading it back.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
+/// Lets [`AtomicFileWriter::create`] replace an existing file.
+const REPLACE: bool = true;
+
 /// The file systems of network shares, by `statfs(2)`: NFS, SMB, CIFS, SMB2 and Ceph.
 const NETWORK_FILE_SYSTEMS: [u32; 5] = [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400];
 
@@ -139,7 +142,7 @@ impl Folder {
         for name in own.collect::<Vec<_>>() {
             // A writer fails if the partial file is locked, and otherwise removes it when dropped.
             let remove = move |path: &Path| {
-                drop(AtomicFileWriter::create(&path.join(name), true));
+                drop(AtomicFileWriter::create(&path.join(name), REPLACE));
                 Ok(())
             };
             let _ = self.step(remove).await;
@@ -152,7 +155,7 @@ impl Folder {
         self.step(move |path| {
             check_space(path, free_bytes_min)?;
             let mut file =
-                AtomicFileWriter::create(&path.join(name), true).map_err(io::Error::other)?;
+                AtomicFileWriter::create(&path.join(name), REPLACE).map_err(io::Error::other)?;
             file.write_all(&content)?;
             file.put_in_place()
         })
@@ -183,7 +186,7 @@ impl Folder {
             threads: Arc::clone(&self.threads),
         };
         let begin = move || {
-            let created = AtomicFileWriter::create(&path, true)?;
+            let created = AtomicFileWriter::create(&path, REPLACE)?;
             let (writer, keys) =
                 BackupWriter::with_history(created, &backup.recipients, backup.history)?;
             file.writer = Some(writer);
@@ -325,7 +328,7 @@ mod tests {
         for name in ["own-1", "own-1.partial", "other.partial"] {
             fs::write(place.path().join(name), "content").unwrap();
         }
-        let _writer = AtomicFileWriter::create(&place.path().join("own-2"), true).unwrap();
+        let _writer = AtomicFileWriter::create(&place.path().join("own-2"), REPLACE).unwrap();
         let names = folder.names().await.unwrap();
         let is_own = |name: &str| name.starts_with("own");
         folder.remove_unfinished(&names, is_own).await;
