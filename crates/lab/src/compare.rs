@@ -16,7 +16,7 @@ use std::{
 use quorid_api::{Client, Read};
 use tokio::{runtime::Handle, task::JoinSet};
 
-use self::{request::BenchmarkedRequest, test_data::ComparisonBenchmarkData};
+use self::{request::BenchmarkedRequest, test_data::TestData};
 use crate::{
     error::LabResult,
     load::{LoadTestConnections, LoadTestResult, micros},
@@ -158,7 +158,7 @@ pub async fn run(
 ) -> LabResult<ComparisonBenchmarkResult> {
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
-    let test_data = ComparisonBenchmarkData::make(options, &sessions, &progress).await?;
+    let test_data = TestData::make(options, &sessions, &progress).await?;
     let measured_sessions = if options.pair == ComparisonKind::Groups {
         sessions.get(..1).unwrap_or_default()
     } else {
@@ -173,9 +173,9 @@ pub async fn run(
         // Alternate in each round which of the two compared kinds of requests runs first.
         let first = round as usize % 2;
         for side in [first, 1 - first] {
-            let done = send_all(measured_sessions, test_data.requests(side, round)).await?;
-            durations[side] = done.elapsed;
-            sides[side].add(done)?;
+            let result = send_all(measured_sessions, test_data.requests(side, round)).await?;
+            durations[side] = result.elapsed;
+            sides[side].add(result)?;
         }
         ratios.push(durations[1].as_secs_f64() / durations[0].as_secs_f64().max(0.000_001));
     }
@@ -202,8 +202,8 @@ async fn send_all(
         tasks.spawn_on(work, thread);
     }
     let mut total = LoadTestResult::new()?;
-    while let Some(done) = tasks.join_next().await {
-        total.add(done??)?;
+    while let Some(result) = tasks.join_next().await {
+        total.add(result??)?;
     }
     total.elapsed = started.elapsed();
     Ok(total)

@@ -111,11 +111,11 @@ struct LoadTestPlan {
     /// Accounts that the load test creates.
     accounts: AccountSeries,
     /// Usernames of existing accounts, from which lookups choose.
-    known: Vec<String>,
+    usernames: Vec<String>,
     progress: LoadTestProgress,
     /// Measurements of all clients. A histogram for each would take gigabytes with thousands of
     /// clients.
-    measured: Mutex<LoadTestResult>,
+    result: Mutex<LoadTestResult>,
 }
 
 /// Progress of the load test, shared by all clients.
@@ -215,14 +215,14 @@ impl LoadTestResult {
 
 impl<S: LoadTestClient> PreparedLoadTest<S> {
     /// Prepares a load test with connected clients. Each client runs on the given thread. Lookups
-    /// choose from the usernames in `known`.
+    /// choose from `usernames`.
     pub fn new(
         mut options: LoadTestOptions,
         sessions: Vec<(S, Handle)>,
         threads: LoadTestThreads,
-        known: Vec<String>,
+        usernames: Vec<String>,
     ) -> LabResult<Self> {
-        if known.is_empty() && options.kind == LoadTestRequestKind::Lookup {
+        if usernames.is_empty() && options.kind == LoadTestRequestKind::Lookup {
             return Err(LabError::NoAccounts);
         }
         if options.count.is_none() {
@@ -232,10 +232,10 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
             sessions,
             plan: Arc::new(LoadTestPlan {
                 accounts: AccountSeries::new(&options.prefix),
-                known,
+                usernames,
                 options,
                 progress: LoadTestProgress::default(),
-                measured: Mutex::new(LoadTestResult::new()?),
+                result: Mutex::new(LoadTestResult::new()?),
             }),
             _threads: threads,
         })
@@ -263,7 +263,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
                 }
             }
         }
-        let mut result = std::mem::replace(&mut *self.plan.measured.lock(), LoadTestResult::new()?);
+        let mut result = std::mem::replace(&mut *self.plan.result.lock(), LoadTestResult::new()?);
         result.elapsed = began.elapsed();
         let gap_us = self.plan.progress.longest_gap_us.load(Ordering::Relaxed);
         result.longest_gap = Duration::from_micros(gap_us);
@@ -299,11 +299,11 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
         match result {
             Ok(()) => {
                 let latency_us = micros(start.elapsed());
-                plan.measured.lock().latency.saturating_record(latency_us);
+                plan.result.lock().latency.saturating_record(latency_us);
                 plan.progress.record_success(micros(began.elapsed()));
             }
             Err(failed) => {
-                plan.measured.lock().failed(failed);
+                plan.result.lock().failed(failed);
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
             }
         }
@@ -319,14 +319,14 @@ impl LoadTestPlan {
             LoadTestRequestKind::Lookup => true,
             LoadTestRequestKind::Mixed => random.random_range(0..100) < self.options.reads_percent,
         };
-        let choices = self.known.len() + created_names.len();
+        let choices = self.usernames.len() + created_names.len();
         if !is_lookup || choices == 0 {
             return None;
         }
         let choice = random.random_range(0..choices);
-        self.known
+        self.usernames
             .get(choice)
-            .or_else(|| created_names.get(choice - self.known.len()))
+            .or_else(|| created_names.get(choice - self.usernames.len()))
             .cloned()
     }
 }
@@ -366,12 +366,12 @@ mod tests {
     #[test]
     fn run_fails_only_if_nothing_succeeded() {
         let down = || {
-            let mut measured = LoadTestResult::new().expect("the bounds are valid");
-            measured.failed(FailedLoadTestRequest {
+            let mut result = LoadTestResult::new().expect("the bounds are valid");
+            result.failed(FailedLoadTestRequest {
                 name: "TLS".to_owned(),
                 error: Box::new(LabError::fault("no certificate")),
             });
-            measured
+            result
         };
         assert!(down().into_result().is_err());
         let mut some = down();
@@ -381,14 +381,14 @@ mod tests {
 
     #[test]
     fn json_has_rate_quantiles_gap_and_errors() {
-        let mut measured = LoadTestResult::new().expect("the bounds are valid");
+        let mut result = LoadTestResult::new().expect("the bounds are valid");
         for us in 1..=1_000 {
-            measured.latency.saturating_record(us * 10);
+            result.latency.saturating_record(us * 10);
         }
-        measured.elapsed = Duration::from_secs(2);
-        measured.longest_gap = Duration::from_millis(340);
-        measured.errors.insert("BUSY".to_owned(), 3);
-        let json = measured.to_json();
+        result.elapsed = Duration::from_secs(2);
+        result.longest_gap = Duration::from_millis(340);
+        result.errors.insert("BUSY".to_owned(), 3);
+        let json = result.to_json();
         assert_eq!(json["succeeded"], 1_000);
         assert_eq!(json["failed"], 3);
         assert_eq!(json["per_second"], 500.0);

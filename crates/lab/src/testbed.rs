@@ -62,8 +62,8 @@ pub use self::{
     stage::PartitionKind,
 };
 use self::{
-    error::IntoTestbedIoError, server::TestbedServerDescription, stage::RemoteTestbedServers,
-    this_machine::LocalTestbedServers, wait::ConditionWait,
+    error::IntoTestbedIoError, server::ServerInfo, stage::StageServers, this_machine::LocalServers,
+    wait::ConditionWait,
 };
 
 /// Time limit for a started cluster to become ready.
@@ -83,12 +83,12 @@ pub struct Testbed {
 /// Where the servers of a test cluster run: on the local machine, or on other hosts or in
 /// containers.
 enum Placement {
-    Local(LocalTestbedServers),
-    Stage(RemoteTestbedServers),
+    Local(LocalServers),
+    Stage(StageServers),
 }
 
 impl Placement {
-    fn nodes(&self) -> &[TestbedServerDescription] {
+    fn nodes(&self) -> &[ServerInfo] {
         match self {
             Self::Local(local) => &local.layout.nodes,
             Self::Stage(stage) => &stage.nodes,
@@ -120,7 +120,7 @@ impl Placement {
 /// Returns free ports of this machine, for servers that do not belong to a testbed. No testbed gets
 /// them until this process ends.
 pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
-    let mut ports = ports::ReservedLoopbackPorts::reserve(count)?;
+    let mut ports = ports::ReservedPorts::reserve(count)?;
     ports.release();
     ManuallyDrop::new(ports).numbers()
 }
@@ -134,7 +134,7 @@ impl Testbed {
     /// Creates a testbed from a stage file, which lists servers on other hosts or in containers.
     /// None of these servers may be running yet.
     pub fn on_stage(file: &Path) -> TestbedResult<Self> {
-        let stage = RemoteTestbedServers::open(file)?;
+        let stage = StageServers::open(file)?;
         Self::new(Placement::Stage(stage))
     }
 
@@ -439,18 +439,18 @@ impl Testbed {
         Ok(events)
     }
 
-    /// Waits until a server logs an event that satisfies `wanted`, and returns the first such event
-    /// since `since`.
+    /// Waits until a server logs an event that satisfies `is_match`, and returns the first such
+    /// event since `since`.
     pub async fn wait_event(
         &self,
         since: SystemTime,
         time_limit: Duration,
-        wanted: impl Fn(&ParsedServerLogLine) -> bool,
+        is_match: impl Fn(&ParsedServerLogLine) -> bool,
     ) -> TestbedResult<ParsedServerLogLine> {
         let wait = ConditionWait::begin("an event in the servers' logs", time_limit);
         loop {
             let events = self.events_since(since)?;
-            if let Some(event) = events.iter().find(|event| wanted(event)) {
+            if let Some(event) = events.iter().find(|event| is_match(event)) {
                 return Ok(event.clone());
             }
             let last = events.last().map_or("nothing", |event| &event.message);
@@ -496,14 +496,14 @@ impl Testbed {
         Err(TestbedError::NotRunning(self.name(server).to_owned()))
     }
 
-    fn stage(&mut self) -> TestbedResult<&mut RemoteTestbedServers> {
+    fn stage(&mut self) -> TestbedResult<&mut StageServers> {
         match &mut self.placement {
             Placement::Local(_) => Err(TestbedError::NoNetwork),
             Placement::Stage(stage) => Ok(stage),
         }
     }
 
-    fn node(&self, server: usize) -> &TestbedServerDescription {
+    fn node(&self, server: usize) -> &ServerInfo {
         &self.placement.nodes()[server]
     }
 }

@@ -101,10 +101,8 @@ pub use self::{
     unavailable::ServerUnavailable,
 };
 use self::{
-    election::compare_clocks::LatestClockSkewStatus,
-    forwarding::{
-        answer_followers::PasswordAttemptCallback, leader_channel::RequestToLeaderForwarder,
-    },
+    election::compare_clocks::ClockStatus,
+    forwarding::{answer_followers::PasswordAttemptCallback, leader_channel::LeaderChannel},
     metrics::{Pick as _, RoleWatch},
     peer::{
         dialer::PeerDialer, network::PeerClientFactory, peer_logins::LoginsCallback,
@@ -113,11 +111,11 @@ use self::{
     reads::{
         read_barrier::{ReadBarrier, Witness},
         read_lease::Leases,
-        revision_waiters::SharedRevisionWaiterQueue,
+        revision_waiters::RevisionWaiters,
     },
     replication::{checkpoints::CheckpointWriter, compare_sums::ChecksumStatus},
     secrets::secret_store::ClusterSecretStore,
-    types::{AppliedLogEntryResult, EncodedLogCommand, RaftEngine, TypeConfig},
+    types::{ApplyResult, EncodedLogCommand, RaftEngine, TypeConfig},
 };
 
 /// The compiled protobuf descriptors of messages between servers and of stored data.
@@ -215,7 +213,7 @@ pub struct ServerStatus {
 /// This server as a running member of the cluster. Clones share the same node.
 #[derive(Clone)]
 pub struct RaftNode {
-    inner: Arc<RunningRaftNodeInner>,
+    inner: Arc<NodeInner>,
 }
 
 /// The parts of a node that its requests and its background tasks share.
@@ -232,12 +230,12 @@ struct NodeParts {
     local: Arc<LocalState>,
     secrets: Arc<ClusterSecretStore>,
     leases: Arc<Leases>,
-    own_clock: LatestClockSkewStatus,
+    own_clock: ClockStatus,
     round_trips: RoundTrips,
     checksums: ChecksumStatus,
     damaged_log_files: AtomicU64,
     /// Locked while the cluster's membership is changed, so that only one change runs at a time.
-    changing: Arc<tokio::sync::Mutex<()>>,
+    membership_lock: Arc<tokio::sync::Mutex<()>>,
     /// The reason why the server cannot continue, once there is one.
     fault: watch::Sender<Option<Fault>>,
 }
@@ -250,7 +248,7 @@ impl NodeParts {
 }
 
 /// The state of a node's requests. Background tasks do not keep it alive.
-struct RunningRaftNodeInner {
+struct NodeInner {
     parts: Arc<NodeParts>,
     is_stalled: AtomicBool,
     shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
@@ -258,13 +256,13 @@ struct RunningRaftNodeInner {
     /// time out as well.
     write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
     barrier: ReadBarrier,
-    leader: RequestToLeaderForwarder,
+    leader: LeaderChannel,
     // The upper layers set these callbacks, which answer requests of other servers.
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
     logins: OnceLock<LoginsCallback>,
     /// The readers that wait for a revision.
-    waiting: Arc<SharedRevisionWaiterQueue>,
+    waiters: Arc<RevisionWaiters>,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     may_have_old_data: bool,
     /// The task that runs all other tasks of this node. They end when it is aborted.
@@ -284,7 +282,7 @@ impl RaftNode {
     }
 
     async fn propose_encoded(&self, command: Bytes) -> Result<CommandReply, ServerUnavailable> {
-        let stages = |applied: &Result<AppliedLogEntryResult, _>| {
+        let stages = |applied: &Result<ApplyResult, _>| {
             let applied = applied.as_ref().ok()?;
             Some(TwoStageTraceSpan {
                 first: "commit",
@@ -302,7 +300,7 @@ impl RaftNode {
         applied.reply.ok_or_else(no_outcome)
     }
 
-    async fn write(&self, command: Bytes) -> Result<AppliedLogEntryResult, ServerUnavailable> {
+    async fn write(&self, command: Bytes) -> Result<ApplyResult, ServerUnavailable> {
         self.check_leader()?;
         let write = self.raft().client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
@@ -341,8 +339,8 @@ impl RaftNode {
         })
     }
 
-    /// Runs an operation that needs a majority. Returns the error `no_leader` as soon as this server
-    /// knows no leader, so that the client can try another server.
+    /// Runs an operation that needs a majority. Returns the error `no_leader` as soon as this
+    /// server knows no leader, so that the client can try another server.
     async fn while_leader_known<T>(
         &self,
         work: impl Future<Output = T>,
@@ -405,12 +403,12 @@ impl RaftNode {
         if applied >= wanted {
             return Ok(());
         }
-        let joined = self.inner.waiting.join(wanted, applied);
+        let joined = self.inner.waiters.join(wanted, applied);
         let mut reader = joined.ok_or_else(|| behind(applied))?;
-        if self.inner.waiting.start_following() {
+        if self.inner.waiters.start_following() {
             tokio::spawn(wake_readers(
                 self.raft().metrics(),
-                Arc::clone(&self.inner.waiting),
+                Arc::clone(&self.inner.waiters),
             ));
         }
         // Checks again, because the awaited revision may have been applied just before this reader
@@ -547,7 +545,7 @@ impl RaftNode {
             level: view.level()?,
             supports: self.config().supports,
             level_hold: parts.local.level_hold.remaining(),
-            acknowledged: parts.local.roll.acknowledged(),
+            acknowledged: parts.local.registry.acknowledged(),
         })
     }
 
@@ -660,15 +658,15 @@ impl RaftNode {
 /// reader waits.
 async fn wake_readers(
     mut metrics: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
-    waiting: Arc<SharedRevisionWaiterQueue>,
+    waiters: Arc<RevisionWaiters>,
 ) {
     loop {
         let applied = metrics.pick(applied_in);
-        if !waiting.wake(applied) {
+        if !waiters.wake(applied) {
             return;
         }
         if metrics.changed().await.is_err() {
-            return waiting.end();
+            return waiters.end();
         }
     }
 }

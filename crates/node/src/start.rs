@@ -23,15 +23,15 @@ use quorid_storage::{
 use tokio::{sync::watch, task::JoinSet};
 use tracing::{info, warn};
 
-use self::{own_identity::OwnServerIdentityStore, start_refusal::StartRefusal};
+use self::{own_identity::IdentityStore, start_refusal::StartRefusal};
 use super::{
-    ClusterNodeConfig, NodeParts, ObservedCluster, RaftNode, RunningRaftNodeInner,
+    ClusterNodeConfig, NodeInner, NodeParts, ObservedCluster, RaftNode,
     cluster::watch_cluster,
     election::{compare_clocks, handover, leader_death, leader_silence, stall},
-    forwarding::{answer_followers::WeakRaftNodeHandle, leader_channel::RequestToLeaderForwarder},
+    forwarding::{answer_followers::WeakNode, leader_channel::LeaderChannel},
     membership::{
         joint_consensus,
-        member_registry::{DurableProgress, OwnClusterMemberIdentity},
+        member_registry::{DurableProgress, OwnIdentity},
     },
     metrics::{Pick as _, RoleWatch},
     peer::{
@@ -45,8 +45,7 @@ use super::{
         read_lease::{self, Leases},
     },
     replication::{
-        compare_sums, disk_space, log_scrub, log_store::RaftLogStore,
-        state_machine::DirectoryRaftStateMachine,
+        compare_sums, disk_space, log_scrub, log_store::RaftLogStore, state_machine::StateMachine,
     },
     secrets::{
         secret_store::{self, ClusterSecretStore},
@@ -232,18 +231,18 @@ impl StartingClusterNode {
         }
         StartRefusal::check_log(&identity, &state, &store.durable())?;
         warn_of_repeated_replay(&local.identity, &state, &store)?;
-        let roll = &local.roll;
-        roll.begin(OwnClusterMemberIdentity {
+        let registry = &local.registry;
+        registry.begin(OwnIdentity {
             cluster_id: identity.cluster_id.clone(),
             id: identity.server_id,
             server: config.own.clone(),
-            starts: local.identity.begin(roll.mark())?,
+            starts: local.identity.begin(registry.mark())?,
             durable: progress_reader(Arc::clone(&log), Arc::clone(&store), local),
         });
         let peers = PeerClientFactory::new(
             dialer,
             Arc::clone(&seams.threads),
-            Arc::clone(roll),
+            Arc::clone(registry),
             config.timing.lease(),
             Arc::clone(&local.succession),
         );
@@ -256,7 +255,7 @@ impl StartingClusterNode {
             completed = fetch_state::complete(&config, &identity, &state, &store, &peers) => completed?,
             // If this server was removed or has lost data, no member will send it a snapshot, so
             // the startup fails instead of waiting.
-            refused = roll.wait_membership_end() => return Err(refused.into()),
+            refused = registry.wait_membership_end() => return Err(refused.into()),
         }
         fetch_state::truncate_superseded(&*log, &store)
             .await
@@ -275,19 +274,19 @@ impl StartingClusterNode {
         let fault = watch::Sender::new(None);
         let log_store = RaftLogStore::new(
             Arc::clone(&log),
-            Arc::clone(&local.given),
+            Arc::clone(&local.last_vote),
             Arc::clone(local.contact.tracker()),
             Arc::clone(&seams.threads),
             fault.clone(),
         );
-        let flushed = log_store.flushed().clone();
+        let synced_index = log_store.synced_index().clone();
         let leases = Leases::new(Arc::clone(&seams.clock));
         leases.opened(&store)?;
-        let state_machine = DirectoryRaftStateMachine::new(
+        let state_machine = StateMachine::new(
             Some(log_store.clone()),
             Arc::clone(&store),
             Arc::clone(&seams.threads),
-            flushed,
+            synced_index,
             supports,
             Arc::clone(&leases),
         );
@@ -301,7 +300,7 @@ impl StartingClusterNode {
         )
         .await
         .or_fault("starting the engine")?;
-        roll.follow(raft.clone());
+        registry.follow(raft.clone());
         service.open(
             raft.clone(),
             Arc::clone(&log),
@@ -337,11 +336,11 @@ impl StartingClusterNode {
             round_trips: Default::default(),
             checksums: Default::default(),
             damaged_log_files: Default::default(),
-            changing: Default::default(),
+            membership_lock: Default::default(),
             fault,
         });
         let node = RaftNode::run(parts, role_filter, &identity.cluster_id, may_have_old_data);
-        service.lead(&node);
+        service.attach_node(&node);
         Ok(node)
     }
 }
@@ -349,7 +348,7 @@ impl StartingClusterNode {
 /// Warns if several starts in a row have ended before they applied the log beyond the same
 /// checkpoint. A process that is killed for lack of memory cannot say so itself.
 fn warn_of_repeated_replay(
-    identity: &OwnServerIdentityStore,
+    identity: &IdentityStore,
     log: &RaftLogSummary,
     store: &DirectoryStore,
 ) -> Result<(), Fault> {
@@ -378,7 +377,7 @@ fn progress_reader(
     store: Arc<DirectoryStore>,
     local: &LocalState,
 ) -> Box<dyn Fn() -> DurableProgress + Send + Sync> {
-    let given = Arc::clone(&local.given);
+    let last_vote = Arc::clone(&local.last_vote);
     // Term of the last Raft vote that the server gave before this start.
     let term = log.state().vote.map_or(0, |vote| vote.term);
     Box::new(move || {
@@ -386,7 +385,7 @@ fn progress_reader(
         let applied = store.durable().applied;
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
         let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
-        let term = given.persisted_term().max(term);
+        let term = last_vote.persisted_term().max(term);
         DurableProgress {
             term,
             last_index: index(log.last).max(index(applied)),
@@ -436,7 +435,7 @@ impl RaftNode {
         tasks.spawn(leader_death::watch_for_deaths(Arc::clone(&parts)));
         tasks.spawn(greetings::greet(Arc::clone(&parts)));
         tasks.spawn(tasks::note_members(Arc::clone(&parts)));
-        tasks.spawn(tasks::note_moves(Arc::clone(&parts)));
+        tasks.spawn(tasks::commit_moves(Arc::clone(&parts)));
         tasks.spawn(joint_consensus::complete_changes(Arc::clone(&parts)));
         tasks.spawn(tasks::watch_membership(Arc::clone(&parts)));
         tasks.spawn(tasks::watch_engine(Arc::clone(&parts), role_filter));
@@ -446,23 +445,22 @@ impl RaftNode {
         tasks.spawn(tasks::watch_data_directory(Arc::clone(&parts)));
         tasks.spawn(tasks::watch_state(Arc::clone(&parts)));
         tasks.spawn(compare_clocks::compare(Arc::clone(&parts)));
-        tasks.spawn(disk_space::watch_room(Arc::clone(&parts), shortage_sender));
+        tasks.spawn(disk_space::watch_disks(Arc::clone(&parts), shortage_sender));
         tasks.spawn(share_secrets::fetch_current(Arc::clone(&parts)));
         tasks.spawn(compare_sums::compare(Arc::clone(&parts)));
-        let leader =
-            RequestToLeaderForwarder::new(parts.peers.clone(), Arc::clone(&parts.local.given));
+        let leader = LeaderChannel::new(parts.peers.clone(), Arc::clone(&parts.local.last_vote));
         let (barrier, rounds) = ReadBarrier::new(&parts);
         // The task that asks voters runs on a thread for client connections, so that readers on
         // that thread need not wait for another thread.
         tasks.spawn_on(rounds, &parts.threads.connection_runtime());
         let inner = Arc::new_cyclic(|node| {
-            let weak = || WeakRaftNodeHandle(node.clone());
+            let weak = || WeakNode(node.clone());
             tasks.spawn(stall::watch(weak()));
             tasks.spawn(handover::yield_if_behind(weak(), cluster.clone()));
             let leases = Arc::clone(&parts.leases);
             tasks.spawn(read_lease::renew(weak(), leases, cluster.clone()));
             let supervisor = tokio::spawn(tasks::supervise(tasks, parts.fault.clone()));
-            RunningRaftNodeInner {
+            NodeInner {
                 parts,
                 is_stalled: Default::default(),
                 shortage,
@@ -472,7 +470,7 @@ impl RaftNode {
                 guesses: OnceLock::new(),
                 describe: OnceLock::new(),
                 logins: OnceLock::new(),
-                waiting: Arc::default(),
+                waiters: Arc::default(),
                 cluster,
                 may_have_old_data,
                 supervisor: supervisor.abort_handle(),

@@ -93,7 +93,7 @@ pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
 /// the server's identity file. Does so after each change or start of a member and at regular
 /// intervals, once the log has an entry.
 pub(super) async fn note_members(parts: Arc<NodeParts>) {
-    let roll = &parts.local.roll;
+    let registry = &parts.local.registry;
     let configured = &parts.config.own;
     let mut metrics = parts.role.clone();
     let mut progress = parts.raft.metrics();
@@ -108,8 +108,8 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
             let effective = Arc::clone(&now.membership_config);
             (effective, Arc::clone(&now.committed_membership_config))
         });
-        roll.note_members(&effective, &committed);
-        let (member_as_of, members) = roll.identity_members();
+        registry.note_members(&effective, &committed);
+        let (member_as_of, members) = registry.identity_members();
         let registered = members.iter().find(|member| member.name == configured.name);
         let registered = registered.map(NamedServer::from);
         if registered != known {
@@ -128,17 +128,17 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
             changed = timeout(every, metrics.changed()) => if let Ok(Err(_)) = changed {
                 return;
             },
-            () = roll.wait_new_start() => {}
+            () = registry.wait_new_start() => {}
         }
     }
 }
 
 /// Writes new addresses of members to the log once this server leads. An admin has set the
 /// addresses while all servers were stopped.
-pub(super) async fn note_moves(parts: Arc<NodeParts>) {
+pub(super) async fn commit_moves(parts: Arc<NodeParts>) {
     let mut metrics = parts.role.clone();
     loop {
-        let moved = parts.local.roll.moved();
+        let moved = parts.local.registry.moved();
         if moved.is_empty() {
             return;
         }
@@ -179,7 +179,7 @@ pub(super) async fn note_moves(parts: Arc<NodeParts>) {
 /// Stops this server when it must not be a member of the cluster any more: it was removed, has lost
 /// data that it acknowledged, or has changes that the cluster lacks.
 pub(super) async fn watch_membership(parts: Arc<NodeParts>) {
-    let why = parts.local.roll.wait_membership_end().await;
+    let why = parts.local.registry.wait_membership_end().await;
     let hint = why.hint().unwrap_or_default();
     error!(
         event = "refused",

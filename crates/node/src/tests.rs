@@ -43,32 +43,30 @@ use super::{
     RaftTimingPreset,
     peer::wire,
     replication::{
-        checkpoints::LastSyncedRaftLogIndex, lag::LagTracker, log_store::RaftLogStore,
-        state_machine::DirectoryRaftStateMachine,
+        checkpoints::SyncedIndex, lag::LagTracker, log_store::RaftLogStore,
+        state_machine::StateMachine,
     },
     types::{RaftVote, TypeConfig},
 };
 
 struct RaftStoreTestBuilder;
 
-impl StoreBuilder<TypeConfig, RaftLogStore, DirectoryRaftStateMachine, TempDir>
-    for RaftStoreTestBuilder
-{
+impl StoreBuilder<TypeConfig, RaftLogStore, StateMachine, TempDir> for RaftStoreTestBuilder {
     async fn build(
         &self,
-    ) -> Result<(TempDir, RaftLogStore, DirectoryRaftStateMachine), StorageError<TypeConfig>> {
+    ) -> Result<(TempDir, RaftLogStore, StateMachine), StorageError<TypeConfig>> {
         let folder = TempDir::new().expect("a temporary folder");
         let (log, state) = open(&folder);
         Ok((folder, log, state))
     }
 }
 
-fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
+fn open(folder: &TempDir) -> (RaftLogStore, StateMachine) {
     let disk: Arc<dyn Disk> =
         Arc::new(DataDirectory::open(&folder.path().join("data")).expect("a data directory"));
     let log = disk.open_log(&LogOptions::default()).expect("a log");
     let store = DirectoryStore::open(disk, StateStoreOptions::default()).expect("a state");
-    let flushed = LastSyncedRaftLogIndex::default();
+    let flushed = SyncedIndex::default();
     // The conformance suite applies entries that it never appended to the log, so the whole log
     // counts as synced.
     flushed.note(Some(u64::MAX));
@@ -81,7 +79,7 @@ fn open(folder: &TempDir) -> (RaftLogStore, DirectoryRaftStateMachine) {
     );
     (
         log.clone(),
-        DirectoryRaftStateMachine::new(
+        StateMachine::new(
             Some(log),
             Arc::new(store),
             Arc::new(CallerThreadExecutor),

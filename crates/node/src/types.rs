@@ -17,7 +17,7 @@ openraft::declare_raft_types!(
     /// tokio runtime.
     pub(crate) TypeConfig:
         D = EncodedLogCommand,
-        R = AppliedLogEntryResult,
+        R = ApplyResult,
         NodeId = u64,
         Node = RaftMember,
         LeaderId = openraft::impls::leader_id_std::LeaderId<u64, u64>,
@@ -25,7 +25,7 @@ openraft::declare_raft_types!(
 );
 
 pub(crate) type RaftEngine =
-    openraft::Raft<TypeConfig, super::replication::state_machine::DirectoryRaftStateMachine>;
+    openraft::Raft<TypeConfig, super::replication::state_machine::StateMachine>;
 pub(crate) type RaftLogId = LogIdOf<TypeConfig>;
 pub(crate) type RaftVote = VoteOf<TypeConfig>;
 pub(crate) type RaftEntry = openraft::type_config::alias::EntryOf<TypeConfig>;
@@ -88,7 +88,7 @@ impl fmt::Display for EncodedLogCommand {
 
 /// Result of applying a Raft log entry.
 #[derive(Debug, Clone)]
-pub(crate) struct AppliedLogEntryResult {
+pub(crate) struct ApplyResult {
     /// Reply to the command in the log entry; `None` if the entry has no command.
     pub(crate) reply: Option<CommandReply>,
     pub(crate) impact: Impact,

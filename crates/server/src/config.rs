@@ -268,7 +268,7 @@ impl ValidatedServerConfig {
         if fallback.defaults != Some(false)
             && let Some(data_dir) = &settings.data_dir
         {
-            fallback = fallback.or_in(data_dir);
+            fallback = fallback.with_defaults_in(data_dir);
         }
         let fallback_url = fallback.url.as_deref().map(OidcIssuerUrl::normalize);
         let fallback_url = fallback_url

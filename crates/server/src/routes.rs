@@ -72,13 +72,13 @@ async fn challenge_or_redirect(State(frontend): State<Arc<Frontend>>, uri: Uri) 
         let answer = answer.filter(|answer| answer.split('.').next() == Some(token));
         return answer.ok_or(StatusCode::NOT_FOUND).into_response();
     }
-    let Some(sso) = frontend.issuer() else {
+    let Some(current) = frontend.issuer() else {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();
     };
     // The target's host never comes from the request.
     let path = uri.path_and_query().map(|path| path.as_str());
     let path = path.filter(|path| path.starts_with('/')).unwrap_or("/");
-    let location = [(header::LOCATION, sso.issuer.url(path).into_bytes())];
+    let location = [(header::LOCATION, current.issuer.url(path).into_bytes())];
     (StatusCode::PERMANENT_REDIRECT, location).into_response()
 }
 
@@ -112,16 +112,16 @@ impl LateRouter {
     /// Returns an HTTP router that answers "starting" until `open` was called. `is_empty` says
     /// whether the server started without data.
     pub fn router(&self, is_empty: bool) -> Router {
-        let late = Arc::clone(&self.0);
+        let router_cell = Arc::clone(&self.0);
         let waiting = Arc::new(Semaphore::new(WAITING_MAX));
         Router::new().fallback(async move |request: Request| {
-            if !late.initialized()
+            if !router_cell.initialized()
                 && quorid_web::is_sso_path(request.uri().path())
                 && let Ok(_permit) = waiting.try_acquire()
             {
-                let _ = timeout(START_WAIT, late.wait()).await;
+                let _ = timeout(START_WAIT, router_cell.wait()).await;
             }
-            match late.get() {
+            match router_cell.get() {
                 Some(router) => {
                     let Ok(response) = router.clone().oneshot(request).await;
                     response

@@ -25,7 +25,7 @@ const MEMBERS_PER_REQUEST: usize = 500;
 
 /// Test data for a benchmark that compares two kinds of requests. It is created before the
 /// measurement.
-pub(super) struct ComparisonBenchmarkData {
+pub(super) struct TestData {
     pair: ComparisonKind,
     read: Read,
     requests: usize,
@@ -45,7 +45,7 @@ enum MemberChange {
     Remove,
 }
 
-impl ComparisonBenchmarkData {
+impl TestData {
     pub(super) async fn make(
         options: &ComparisonBenchmarkOptions,
         sessions: &[(Client, Handle)],

@@ -34,7 +34,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const COOKIE: &str = "demo-app";
 
 /// A running web application that uses single sign-on.
-pub(super) struct DemoSsoWebApp {
+pub(super) struct DemoApp {
     issuer: String,
     address: String,
     secret: String,
@@ -51,7 +51,7 @@ pub(super) struct DemoAddresses {
     pub(super) app: String,
 }
 
-impl DemoSsoWebApp {
+impl DemoApp {
     /// Starts the application, and sets up single sign-on if the cluster does not have it yet.
     pub(super) async fn start(cluster: &Testbed) -> LabResult<DemoAddresses> {
         let admin = cluster.admin()?;

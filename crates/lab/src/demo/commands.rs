@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Runs `quorid` client commands against the cluster of the demonstration.
-pub(super) struct DemoCliRunner {
+pub(super) struct CliRunner {
     /// Program and first arguments of every command: this program, or a command that runs `quorid`
     /// on another host or in a container.
     command: Vec<OsString>,
@@ -38,7 +38,7 @@ pub(super) struct CommandOutput {
     pub(super) exit: Option<i32>,
 }
 
-impl DemoCliRunner {
+impl CliRunner {
     pub(super) fn new(program: &Path, cluster: &Testbed) -> Self {
         let (command, variables) = match cluster.command() {
             Some(words) => (words.iter().map(OsString::from).collect(), Vec::new()),

@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::{
-    app::DemoSsoWebApp,
+    app::DemoApp,
     commands::{quoted, variables},
     sample,
 };
@@ -74,7 +74,7 @@ pub(super) async fn run(
     };
     print_usage(&cluster, leader, program, out)?;
     if !out.json {
-        let addresses = DemoSsoWebApp::start(&cluster).await?;
+        let addresses = DemoApp::start(&cluster).await?;
         // An admin link names one server, but passkeys work only at the host name of the issuer.
         let (text, path) = match link.as_ref().and_then(|link| link.split_once("/console")) {
             Some((_, path)) => (

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{EVENT_TIMEOUT, commands::DemoCliRunner};
+use super::{EVENT_TIMEOUT, commands::CliRunner};
 use crate::{
     error::{LabError, LabResult},
     table::{TextColumn, TextTable, bytes},
@@ -37,14 +37,14 @@ const STALE_LOOKUPS: DemoLoad = ("lookups, stale, any server", "lookup --consist
 const MIXED: DemoLoad = ("95 lookups to 5 creates", "mixed --reads 95");
 
 /// A load, its number of clients, and the number of connections that they share.
-type DemoBenchmarkParameters = (DemoLoad, u32, u32);
+type LoadRow = (DemoLoad, u32, u32);
 
 /// Benchmark that fills the directory, and that runs while the leader is killed.
-const DEFAULT_CREATES: DemoBenchmarkParameters = (CREATES, 64, 4);
+const DEFAULT_CREATES: LoadRow = (CREATES, 64, 4);
 /// Benchmarks to run. A single client shows the latency of a request, many clients show the
 /// throughput. The clients share a few connections, like the threads of one program, or have one
 /// each.
-const ROWS: [DemoBenchmarkParameters; 11] = [
+const ROWS: [LoadRow; 11] = [
     (CREATES, 1, 1),
     (CREATES, 64, 1),
     (CREATES, 64, 4),
@@ -60,12 +60,12 @@ const ROWS: [DemoBenchmarkParameters; 11] = [
 
 /// Result of one run of `quorid bench`.
 #[derive(Serialize)]
-struct DemoBenchmarkResult {
+struct BenchResult {
     what: &'static str,
     found: Value,
 }
 
-impl DemoBenchmarkResult {
+impl BenchResult {
     fn figure(&self, pointer: &str) -> f64 {
         let figure = self.found.pointer(pointer).and_then(Value::as_f64);
         figure.unwrap_or(f64::NAN)
@@ -93,8 +93,8 @@ pub(super) async fn run(
     out: Printer,
 ) -> LabResult {
     let mut cluster = builder.start().await?;
-    let commands = DemoCliRunner::new(program, &cluster);
-    let bench = DemoBenchmarkRunner { commands, out };
+    let commands = CliRunner::new(program, &cluster);
+    let bench = BenchRunner { commands, out };
     out.note(&format!("creating {accounts} accounts"));
     let count = format!("--count {accounts}");
     let mut runs = vec![bench.load(DEFAULT_CREATES, &count).await?];
@@ -114,8 +114,12 @@ pub(super) async fn run(
     cluster.kill9_all().await?;
     let after_kill = restart(&mut cluster).await?;
     let kills = [
-        bench.failovers(&mut cluster, Victim::CaughtUp).await?,
-        bench.failovers(&mut cluster, Victim::Behind).await?,
+        bench
+            .failovers(&mut cluster, PreviousVictim::CaughtUp)
+            .await?,
+        bench
+            .failovers(&mut cluster, PreviousVictim::Behind)
+            .await?,
     ];
     cluster.wait_ready(EVENT_TIMEOUT).await?;
     let mut comparisons = Vec::new();
@@ -130,7 +134,7 @@ pub(super) async fn run(
 
 /// Whether the previously killed server has caught up when the next round of load starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Victim {
+enum PreviousVictim {
     CaughtUp,
     Behind,
 }
@@ -156,41 +160,37 @@ impl std::fmt::Display for Kills {
     }
 }
 
-struct DemoBenchmarkRunner {
-    commands: DemoCliRunner,
+struct BenchRunner {
+    commands: CliRunner,
     out: Printer,
 }
 
-impl DemoBenchmarkRunner {
-    async fn load(
-        &self,
-        row: DemoBenchmarkParameters,
-        extra_args: &str,
-    ) -> LabResult<DemoBenchmarkResult> {
+impl BenchRunner {
+    async fn load(&self, row: LoadRow, extra_args: &str) -> LabResult<BenchResult> {
         let ((what, load), clients, connections) = row;
         let args = format!("{load} {extra_args} --clients {clients} --connections {connections}");
         self.run(what, &args).await
     }
 
-    async fn run(&self, what: &'static str, args: &str) -> LabResult<DemoBenchmarkResult> {
+    async fn run(&self, what: &'static str, args: &str) -> LabResult<BenchResult> {
         let line = format!("bench {args} --output json");
         let output = self
             .commands
             .run(&line.split(' ').collect::<Vec<_>>())
             .await?;
         match serde_json::from_str(&output.text) {
-            Ok(found) if output.exit == Some(0) => Ok(DemoBenchmarkResult { what, found }),
+            Ok(found) if output.exit == Some(0) => Ok(BenchResult { what, found }),
             Ok(_) | Err(_) => Err(LabError::fault(format!("{}: {}", output.line, output.text))),
         }
     }
 
     /// Kills the leader several times while clients create accounts.
-    async fn failovers(&self, cluster: &mut Testbed, victim: Victim) -> LabResult<Kills> {
+    async fn failovers(&self, cluster: &mut Testbed, victim: PreviousVictim) -> LabResult<Kills> {
         let mut kills = Vec::new();
         for kill in 1..=KILLS {
             let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
             let before = cluster.status(leader).await?;
-            if victim == Victim::CaughtUp {
+            if victim == PreviousVictim::CaughtUp {
                 for server in 0..cluster.len() {
                     cluster
                         .wait_applied(server, before.applied_index, EVENT_TIMEOUT)
@@ -280,11 +280,11 @@ fn resident_bytes(process: u32) -> Option<u64> {
 
 /// Prints all results. `comparisons` are the benchmarks that compare two kinds of requests.
 fn report(
-    runs: &[DemoBenchmarkResult],
+    runs: &[BenchResult],
     servers: &[Footprint],
     [after_stop, after_kill]: [Duration; 2],
     [kills, kills_behind]: &[Kills; 2],
-    comparisons: &[DemoBenchmarkResult],
+    comparisons: &[BenchResult],
     out: Printer,
 ) -> LabResult {
     if out.json {
@@ -317,7 +317,7 @@ fn report(
     out.line(TextTable::from_items(comparisons, COMPARISON_COLUMNS).to_string())
 }
 
-const LOAD_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
+const LOAD_COLUMNS: &[TextColumn<BenchResult>] = &[
     ("load", |run| run.what.to_owned()),
     ("clients", |run| run.whole_number("/clients")),
     ("connections", |run| run.whole_number("/connections")),
@@ -342,7 +342,7 @@ const SERVER_COLUMNS: &[TextColumn<Footprint>] = &[
     ("accounts", |server| server.accounts.to_string()),
 ];
 
-const COMPARISON_COLUMNS: &[TextColumn<DemoBenchmarkResult>] = &[
+const COMPARISON_COLUMNS: &[TextColumn<BenchResult>] = &[
     ("compared", |run| run.text("/sides/1/what")),
     ("with", |run| run.text("/sides/0/what")),
     ("ratio", |run| format!("{:.2}", run.figure("/ratio"))),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::record::{DemoChapterResults, DemoCheckResult};
+use super::record::{ChapterResults, CheckResult};
 use crate::{
     error::{LabError, LabResult},
     terminal::{BAD, GOOD, Printer, STRONG, escape},
@@ -21,7 +21,7 @@ const HANGING: &str = "     ";
 
 /// An event on a time line in the tour of `quorid demo`.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-pub(super) struct DemoTimelineEvent {
+pub(super) struct TimelineEvent {
     /// Time of the event, in ms since the beginning of the time line.
     pub(super) ms: i64,
     /// Source of the event: the name of a server, `client` or `tour`.
@@ -38,14 +38,14 @@ pub(super) struct DemoTimelineEvent {
 
 /// Prints the tour of `quorid demo` and collects its results. With JSON output, it prints only the
 /// summary.
-pub(super) struct DemoTourPrinter {
+pub(super) struct Narrator {
     out: Printer,
-    chapters: Vec<DemoChapterResults>,
+    chapters: Vec<ChapterResults>,
     /// Whether the last printed line was empty. Two empty lines in a row are not printed.
     last_line_was_empty: bool,
 }
 
-impl DemoTourPrinter {
+impl Narrator {
     pub(super) fn new(out: Printer) -> Self {
         Self {
             out,
@@ -61,7 +61,7 @@ impl DemoTourPrinter {
     /// Begins a chapter in the tour of `quorid demo`. `name` identifies the chapter in the JSON
     /// results, even if the title changes.
     pub(super) fn chapter(&mut self, name: &'static str, title: &str) -> LabResult {
-        self.chapters.push(DemoChapterResults::new(name, title));
+        self.chapters.push(ChapterResults::new(name, title));
         let number = self.chapters.len();
         self.line("")?;
         self.line(&format!("{STRONG}{number}  {title}{STRONG:#}"))?;
@@ -88,12 +88,12 @@ impl DemoTourPrinter {
     }
 
     /// Prints the events of a time line, sorted by time.
-    pub(super) fn timeline(&mut self, mut events: Vec<DemoTimelineEvent>) -> LabResult {
+    pub(super) fn timeline(&mut self, mut events: Vec<TimelineEvent>) -> LabResult {
         events.sort_by_key(|event| event.ms);
         let width = events.iter().map(|event| event.who.len()).max();
         let width = width.unwrap_or(0);
         self.line("")?;
-        for DemoTimelineEvent { ms, who, what, .. } in &events {
+        for TimelineEvent { ms, who, what, .. } in &events {
             let prefix = format!("{INDENT}{:>8}  {who:<width$}  ", format!("{ms:+} ms"));
             self.lines(&hanging_indent(&prefix, what))?;
         }
@@ -121,7 +121,7 @@ impl DemoTourPrinter {
         claim: impl Into<String>,
         figure: impl Into<String>,
     ) -> LabResult {
-        let check = DemoCheckResult {
+        let check = CheckResult {
             claim: claim.into(),
             held,
             figure: figure.into(),
@@ -145,7 +145,7 @@ impl DemoTourPrinter {
     }
 
     /// Removes and returns the results that the demo tour's chapters have recorded so far.
-    pub(super) fn take_chapters(&mut self) -> Vec<DemoChapterResults> {
+    pub(super) fn take_chapters(&mut self) -> Vec<ChapterResults> {
         std::mem::take(&mut self.chapters)
     }
 
@@ -178,7 +178,7 @@ impl DemoTourPrinter {
     }
 
     /// The current chapter of the tour, to which results are added.
-    fn current_chapter(&mut self) -> &mut DemoChapterResults {
+    fn current_chapter(&mut self) -> &mut ChapterResults {
         let chapter = self.chapters.last_mut();
         chapter.expect("a tour begins a chapter before it tells anything in it")
     }
@@ -194,7 +194,7 @@ impl DemoTourPrinter {
 
 /// Lines of the tour's summary: the title and the checks of each chapter. The figures of all checks
 /// are in one column.
-fn summary(chapters: &[DemoChapterResults]) -> Vec<String> {
+fn summary(chapters: &[ChapterResults]) -> Vec<String> {
     let checks = || chapters.iter().flat_map(|chapter| &chapter.checks);
     let width = checks().map(|check| check.claim.chars().count()).max();
     let width = width.unwrap_or(0) + 2;
@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn a_tour_succeeds_only_if_every_check_held() {
         let narrator = || {
-            let mut narrator = DemoTourPrinter::new(Printer { json: true });
+            let mut narrator = Narrator::new(Printer { json: true });
             narrator.chapter("one", "One").expect("written");
             narrator
         };

@@ -11,12 +11,12 @@ use std::{
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use super::narrator::DemoTimelineEvent;
+use super::narrator::TimelineEvent;
 use crate::error::{IoErrorContextExt as _, LabError, LabResult};
 
 /// Results of the tour of `quorid demo`, which may be incomplete after an error.
 #[derive(Debug, Serialize)]
-pub(super) struct DemoTourResults {
+pub(super) struct TourResults {
     version: &'static str,
     /// Build profile of the program: `dev` or `release`.
     build: &'static str,
@@ -32,37 +32,37 @@ pub(super) struct DemoTourResults {
     /// Whether the tour of `quorid demo` was complete and all its checks held. False if there were
     /// no checks.
     held: bool,
-    chapters: Vec<DemoChapterResults>,
+    chapters: Vec<ChapterResults>,
 }
 
 /// Results of one chapter in the tour of `quorid demo`.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct DemoChapterResults {
+pub(super) struct ChapterResults {
     /// Identifier of the chapter in the tour of `quorid demo`, such as `leader_killed`. It stays
     /// the same if the title changes.
     pub(super) name: &'static str,
     pub(super) title: String,
     /// Time lines of events that the chapter of the tour shows. Each is in the order of time and
     /// has its own beginning.
-    pub(super) timelines: Vec<Vec<DemoTimelineEvent>>,
+    pub(super) timelines: Vec<Vec<TimelineEvent>>,
     /// Times at which clients received the acknowledgements of their account creations, in ms since
     /// the beginning of the chapter's first time line, in order.
     pub(super) acknowledged_ms: Vec<f64>,
     /// Figures that the chapter of the tour shows, by name. A name ends with the unit.
     figures: Map<String, Value>,
-    pub(super) checks: Vec<DemoCheckResult>,
+    pub(super) checks: Vec<CheckResult>,
 }
 
 /// Result of a check in the tour of `quorid demo`: the claim, whether it held, and a figure as
 /// evidence.
 #[derive(Debug, Serialize)]
-pub(super) struct DemoCheckResult {
+pub(super) struct CheckResult {
     pub(super) claim: String,
     pub(super) held: bool,
     pub(super) figure: String,
 }
 
-impl DemoChapterResults {
+impl ChapterResults {
     pub(super) fn new(name: &'static str, title: &str) -> Self {
         Self {
             name,
@@ -78,11 +78,11 @@ impl DemoChapterResults {
     }
 }
 
-impl DemoTourResults {
+impl TourResults {
     pub(super) fn new(
         what: &str,
         servers: Vec<String>,
-        chapters: Vec<DemoChapterResults>,
+        chapters: Vec<ChapterResults>,
         took: Duration,
         complete: bool,
     ) -> Self {
@@ -154,18 +154,18 @@ mod tests {
             (true, false, false),
         ];
         for (held, complete, expected) in cases {
-            let mut chapter = DemoChapterResults::new("one", "One");
+            let mut chapter = ChapterResults::new("one", "One");
             chapter.figures(json!({"pause_ms": 7}));
             chapter.figures(json!({"term": 2}));
             for held in [true, held] {
-                chapter.checks.push(DemoCheckResult {
+                chapter.checks.push(CheckResult {
                     claim: "a".to_owned(),
                     held,
                     figure: "1".to_owned(),
                 });
             }
             let record =
-                DemoTourResults::new("host", Vec::new(), vec![chapter], Duration::ZERO, complete);
+                TourResults::new("host", Vec::new(), vec![chapter], Duration::ZERO, complete);
             let record = serde_json::to_value(&record).expect("written");
             assert_eq!(record["held"], expected);
             let figures = &record["chapters"][0]["figures"];
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_tour_without_checks_does_not_hold() {
-        let record = DemoTourResults::new("host", Vec::new(), Vec::new(), Duration::ZERO, true);
+        let record = TourResults::new("host", Vec::new(), Vec::new(), Duration::ZERO, true);
         assert!(!record.held);
     }
 }

@@ -9,7 +9,7 @@ use quorid_api::{
     UpdateAccount,
 };
 
-use super::commands::DemoCliRunner;
+use super::commands::CliRunner;
 use crate::{
     error::{IoErrorContextExt as _, LabError, LabResult},
     testbed::Testbed,
@@ -33,7 +33,7 @@ const LEAVER: &str = "victor.novak";
 
 /// Adds users, groups, apps, an access request and an offboarding. Single sign-on must be set up.
 pub(super) async fn load(cluster: &Testbed, program: &Path) -> LabResult {
-    let cli = DemoCliRunner::new(program, cluster);
+    let cli = CliRunner::new(program, cluster);
     for (command, name, content) in FILES {
         let file = cluster.directory().join(name);
         fs::write(&file, content).or_fail(format_args!("cannot write {}", file.display()))?;

@@ -22,15 +22,15 @@ use quorid_api::ServerStatus;
 use serde_json::json;
 use tokio::time::Instant;
 
-use self::{ledger::DemoAcknowledgedAccounts, timeline::DemoTimeline};
+use self::{ledger::Ledger, timeline::Timeline};
 use super::{
     EVENT_TIMEOUT,
-    commands::{CommandOutput, DemoCliRunner},
-    narrator::{DemoTourPrinter, ms},
-    record::DemoTourResults,
+    commands::{CliRunner, CommandOutput},
+    narrator::{Narrator, ms},
+    record::TourResults,
     start_time::ClockReading,
-    watcher::DemoLeaderChangeRecorder,
-    writers::{DemoAccountCreationTasks, WriteResults},
+    watcher::LeaderWatcher,
+    writers::{WriteResults, Writers},
 };
 use crate::{
     error::{LabError, LabResult},
@@ -69,12 +69,12 @@ const NETWORK_EVENTS: [&str; 8] = [
 ];
 
 /// State that all chapters in the tour of `quorid demo` share.
-struct DemoTourState<'a> {
+struct TourState<'a> {
     cluster: &'a mut Testbed,
-    narrator: &'a mut DemoTourPrinter,
-    commands: DemoCliRunner,
-    watcher: DemoLeaderChangeRecorder,
-    ledger: DemoAcknowledgedAccounts,
+    narrator: &'a mut Narrator,
+    commands: CliRunner,
+    watcher: LeaderWatcher,
+    ledger: Ledger,
 }
 
 /// Runs the tour of `quorid demo`. After an error, the servers' directory is kept, and the results
@@ -87,7 +87,7 @@ pub(super) async fn run(
     out: Printer,
 ) -> LabResult {
     let began = Instant::now();
-    let mut narrator = DemoTourPrinter::new(out);
+    let mut narrator = Narrator::new(out);
     if cluster.existed() {
         return Err(LabError::DirectoryInUse(cluster.directory().to_owned()));
     }
@@ -101,7 +101,7 @@ pub(super) async fn run(
         let chapters = narrator.take_chapters();
         let took = began.elapsed();
         let what = cluster.what();
-        DemoTourResults::new(what, servers.collect(), chapters, took, result.is_ok()).save(&file)
+        TourResults::new(what, servers.collect(), chapters, took, result.is_ok()).save(&file)
     });
     result.and(saved).map_err(|error| {
         if error.is_closed_pipe() {
@@ -117,16 +117,16 @@ pub(super) async fn run(
 
 async fn run_chapters(
     cluster: &mut Testbed,
-    narrator: &mut DemoTourPrinter,
+    narrator: &mut Narrator,
     program: &Path,
     samples: Option<PathBuf>,
 ) -> LabResult {
     narrator.title("Quorid: one user directory, replicated across three servers")?;
     let began = election::start(cluster, narrator).await?;
-    let mut tour = DemoTourState {
-        commands: DemoCliRunner::new(program, cluster),
-        watcher: DemoLeaderChangeRecorder::start(cluster.client()?),
-        ledger: DemoAcknowledgedAccounts::default(),
+    let mut tour = TourState {
+        commands: CliRunner::new(program, cluster),
+        watcher: LeaderWatcher::start(cluster.client()?),
+        ledger: Ledger::default(),
         cluster,
         narrator,
     };
@@ -144,7 +144,7 @@ async fn run_chapters(
     all_killed::run(&mut tour).await
 }
 
-impl DemoTourState<'_> {
+impl TourState<'_> {
     /// Runs a `quorid` command and prints it with its output.
     async fn show(&mut self, arguments: &[&str]) -> LabResult<CommandOutput> {
         let output = self.commands.run(arguments).await?;
@@ -159,36 +159,32 @@ impl DemoTourState<'_> {
         prefix: &str,
         pace: Duration,
         creates: usize,
-    ) -> LabResult<DemoAccountCreationTasks> {
+    ) -> LabResult<Writers> {
         let clients: Result<_, _> = (0..WRITERS).map(|_| self.cluster.admin()).collect();
-        let writers = DemoAccountCreationTasks::start(clients?, prefix, pace);
-        writers.more(creates).await?;
+        let writers = Writers::start(clients?, prefix, pace);
+        writers.await_creates(creates).await?;
         Ok(writers)
     }
 
     /// Stops the test clients after `creates` more accounts, and remembers the acknowledged ones.
-    async fn stop_writers(
-        &mut self,
-        writers: DemoAccountCreationTasks,
-        creates: usize,
-    ) -> LabResult<WriteResults> {
-        writers.more(creates).await?;
-        let written = writers.finish().await?;
-        self.ledger.add(&written);
-        Ok(written)
+    async fn stop_writers(&mut self, writers: Writers, creates: usize) -> LabResult<WriteResults> {
+        writers.await_creates(creates).await?;
+        let writes = writers.finish().await?;
+        self.ledger.add(&writes);
+        Ok(writes)
     }
 
-    /// Waits until a server has logged an event of this type since `since`.
+    /// Waits until a server has logged an event of this type since `start`.
     async fn wait_event(
         &self,
         server: usize,
         kind: &str,
-        since: ClockReading,
+        start: ClockReading,
     ) -> LabResult<ParsedServerLogLine> {
         let is_match = |event: &ParsedServerLogLine| event.server == server && event.is(kind);
         Ok(self
             .cluster
-            .wait_event(since.wall, EVENT_TIMEOUT, is_match)
+            .wait_event(start.wall, EVENT_TIMEOUT, is_match)
             .await?)
     }
 
@@ -206,32 +202,32 @@ impl DemoTourState<'_> {
     }
 
     /// Checks that writes continued without a follower and that no client got an error.
-    fn check_writes_continued(&mut self, written: &WriteResults, since: Instant) -> LabResult {
-        let pause = written.longest_pause(since);
+    fn check_writes_continued(&mut self, writes: &WriteResults, start: Instant) -> LabResult {
+        let pause = writes.longest_pause(start);
         self.narrator.figures(json!({
             "pause_ms": pause.map(whole_ms),
-            "creates": written.acknowledged.len(),
-            "errors": written.failed.len(),
+            "creates": writes.acknowledged.len(),
+            "errors": writes.failed.len(),
         }));
         self.narrator.check(
-            written.failed.is_empty() && pause.is_some_and(|pause| pause < FOLLOWER_PAUSE_MAX),
+            writes.failed.is_empty() && pause.is_some_and(|pause| pause < FOLLOWER_PAUSE_MAX),
             "writes continued throughout",
             format!(
                 "{} creates, longest pause {}, {}",
-                written.acknowledged.len(),
+                writes.acknowledged.len(),
                 pause.map_or_else(|| "endless".to_owned(), ms),
-                written.errors()
+                writes.errors()
             ),
         )
     }
 
-    /// Events of the given types that the servers have logged since `since`.
+    /// Events of the given types that the servers have logged since `start`.
     fn logged_events(
         &self,
-        since: ClockReading,
+        start: ClockReading,
         kinds: &[&str],
     ) -> LabResult<Vec<ParsedServerLogLine>> {
-        let mut events = self.cluster.events_since(since.wall)?;
+        let mut events = self.cluster.events_since(start.wall)?;
         events.retain(|event| kinds.contains(&event.event.as_str()));
         Ok(events)
     }

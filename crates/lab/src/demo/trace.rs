@@ -16,8 +16,8 @@ use super::{
     EVENT_TIMEOUT, record,
     start_time::ClockReading,
     tour::FAILOVER_EVENTS,
-    watcher::DemoLeaderChangeRecorder,
-    writers::{AcknowledgedWrite, DemoAccountCreationTasks, WriteResults},
+    watcher::LeaderWatcher,
+    writers::{AcknowledgedWrite, WriteResults, Writers},
 };
 use crate::{
     error::{LabError, LabResult},
@@ -39,13 +39,13 @@ const CREATES_PER_PHASE: usize = 1500;
 const LOG_FILTER: &str = "warn,quorid=info,quorid::entries=trace";
 
 /// Times of one account creation, as measured by its client.
-struct DemoAccountCreationTimes {
+struct CreateTimes {
     sent: SystemTime,
     acknowledged: SystemTime,
     revision: u64,
 }
 
-impl DemoAccountCreationTimes {
+impl CreateTimes {
     fn took(&self) -> Duration {
         let took = self.acknowledged.duration_since(self.sent);
         took.unwrap_or_default()
@@ -92,7 +92,7 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
     }
     let events = cluster.events_since(began)?;
     let lag = follower_lag(leader, &creates, &events);
-    creates.sort_by_key(DemoAccountCreationTimes::took);
+    creates.sort_by_key(CreateTimes::took);
     let median = &creates[CREATES / 2];
     let mut steps = vec![
         step(0.0, "client", "sent"),
@@ -142,7 +142,7 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
 /// account for this time. 0 if the follower was faster.
 fn follower_lag(
     leader: usize,
-    creates: &[DemoAccountCreationTimes],
+    creates: &[CreateTimes],
     events: &[ParsedServerLogLine],
 ) -> Vec<f64> {
     let applied = |event: &&ParsedServerLogLine| event.server != leader && event.is("applied");
@@ -183,7 +183,7 @@ fn micros(duration: Duration) -> f64 {
     duration.as_nanos() as f64 / 1e3
 }
 
-async fn create(client: &Client, username: &str) -> LabResult<DemoAccountCreationTimes> {
+async fn create(client: &Client, username: &str) -> LabResult<CreateTimes> {
     let new = NewAccount {
         login_name: username.to_owned(),
         real_name: "A Trace".to_owned(),
@@ -191,7 +191,7 @@ async fn create(client: &Client, username: &str) -> LabResult<DemoAccountCreatio
     };
     let sent = SystemTime::now();
     client.create_account(new).await?;
-    Ok(DemoAccountCreationTimes {
+    Ok(CreateTimes {
         sent,
         acknowledged: SystemTime::now(),
         // No other client writes, so the highest revision that this client has seen is that of the
@@ -203,20 +203,20 @@ async fn create(client: &Client, username: &str) -> LabResult<DemoAccountCreatio
 async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let old = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let began = Instant::now();
-    let mut watcher = DemoLeaderChangeRecorder::start(cluster.client()?);
+    let mut watcher = LeaderWatcher::start(cluster.client()?);
     watcher.leader_since(began, None).await?;
     let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.admin()).collect();
-    let writers = DemoAccountCreationTasks::start(clients?, "failover", WRITE_INTERVAL);
-    writers.more(CREATES_PER_PHASE).await?;
+    let writers = Writers::start(clients?, "failover", WRITE_INTERVAL);
+    writers.await_creates(CREATES_PER_PHASE).await?;
     let killed = ClockReading::now();
     cluster.kill9(old).await?;
     let old_name = cluster.name(old).to_owned();
-    let heard = watcher.leader_since(killed.process, Some(&old_name));
-    let heard = heard.await?;
+    let report = watcher.leader_since(killed.process, Some(&old_name));
+    let report = report.await?;
     let new = cluster.leader(EVENT_TIMEOUT).await?;
-    writers.more(CREATES_PER_PHASE).await?;
-    let written = writers.finish().await?;
-    if let Some((name, error)) = written.failed.first() {
+    writers.await_creates(CREATES_PER_PHASE).await?;
+    let writes = writers.finish().await?;
+    if let Some((name, error)) = writes.failed.first() {
         return Err(LabError::fault(format!("creating {name} failed: {error}")));
     }
 
@@ -231,16 +231,16 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
         let who = cluster.name(event.server);
         timeline.push(moment(ms, who, &event.event, &event.message));
     }
-    let heard_ms = killed.millis_until(heard.at);
-    timeline.push(moment(heard_ms, "client", "heard", &heard.sentence()));
-    let acknowledged: Vec<f64> = written
+    let heard_ms = killed.millis_until(report.at);
+    timeline.push(moment(heard_ms, "client", "heard", &report.sentence()));
+    let acknowledged: Vec<f64> = writes
         .acknowledged
         .iter()
         .map(|write| killed.millis_until(write.at))
         .collect();
-    let lost = lost(cluster, &written).await?;
+    let lost = lost(cluster, &writes).await?;
     let timing = RaftTimingPreset::Lan.timing();
-    let gap = written.longest_pause(killed.process).unwrap_or_default();
+    let gap = writes.longest_pause(killed.process).unwrap_or_default();
     Ok(json!({
         "killed": cluster.name(old),
         "elected": cluster.name(new),
@@ -256,7 +256,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
 }
 
 /// Largest number of acknowledged accounts that are missing on any one server.
-async fn lost(cluster: &mut Testbed, written: &WriteResults) -> LabResult<usize> {
+async fn lost(cluster: &mut Testbed, writes: &WriteResults) -> LabResult<usize> {
     let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let revision = cluster.status(leader).await?.applied_index;
     let mut worst = 0;
@@ -264,7 +264,7 @@ async fn lost(cluster: &mut Testbed, written: &WriteResults) -> LabResult<usize>
         let stored = cluster.accounts_of(server, revision).await?;
         let stored: HashSet<_> = stored.iter().map(|account| account.id.as_str()).collect();
         let is_missing = |write: &&AcknowledgedWrite| !stored.contains(write.id.as_str());
-        worst = worst.max(written.acknowledged.iter().filter(is_missing).count());
+        worst = worst.max(writes.acknowledged.iter().filter(is_missing).count());
     }
     Ok(worst)
 }

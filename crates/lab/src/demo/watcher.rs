@@ -15,12 +15,12 @@ use crate::error::{LabError, LabResult};
 
 /// A server's view of the cluster that the client received, with the time of receipt.
 #[derive(Debug, Clone)]
-pub(super) struct TimestampedClusterView {
+pub(super) struct LeaderReport {
     pub(super) at: Instant,
     view: ClusterView,
 }
 
-impl TimestampedClusterView {
+impl LeaderReport {
     /// Describes the received view of the cluster: which server named which leader, in which term.
     pub(super) fn sentence(&self) -> String {
         let sender = self.sender();
@@ -44,12 +44,12 @@ fn name(view: &ClusterView, id: u64) -> String {
 }
 
 /// Records every change of leader that servers report, until this value is dropped.
-pub(super) struct DemoLeaderChangeRecorder {
-    reports: watch::Receiver<Vec<TimestampedClusterView>>,
+pub(super) struct LeaderWatcher {
+    reports: watch::Receiver<Vec<LeaderReport>>,
     _task: JoinSet<()>,
 }
 
-impl DemoLeaderChangeRecorder {
+impl LeaderWatcher {
     pub(super) fn start(client: Client) -> Self {
         let (sender, reports) = watch::channel(Vec::new());
         let mut task = JoinSet::new();
@@ -57,7 +57,7 @@ impl DemoLeaderChangeRecorder {
             let mut views = pin!(client.leader_changes());
             while let Some(view) = views.next().await {
                 let at = Instant::now();
-                sender.send_modify(|reports| reports.push(TimestampedClusterView { at, view }));
+                sender.send_modify(|reports| reports.push(LeaderReport { at, view }));
             }
         });
         Self {
@@ -71,8 +71,8 @@ impl DemoLeaderChangeRecorder {
         &mut self,
         since: Instant,
         except: Option<&str>,
-    ) -> LabResult<TimestampedClusterView> {
-        let is_match = |observed: &TimestampedClusterView| {
+    ) -> LabResult<LeaderReport> {
+        let is_match = |observed: &LeaderReport| {
             observed.at >= since
                 && observed.view.leader_id != 0
                 && except != Some(&observed.leader())

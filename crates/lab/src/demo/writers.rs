@@ -61,44 +61,44 @@ impl WriteResults {
 }
 
 /// Running test clients that create accounts. They stop when this value is dropped.
-pub(super) struct DemoAccountCreationTasks {
+pub(super) struct Writers {
     tasks: JoinSet<()>,
-    written: watch::Sender<WriteResults>,
+    writes: watch::Sender<WriteResults>,
     stop: watch::Sender<bool>,
 }
 
-impl DemoAccountCreationTasks {
+impl Writers {
     /// Starts one task for each client. It creates one account after the other, with at least
     /// `pace` between two.
     pub(super) fn start(clients: Vec<Client>, prefix: &str, pace: Duration) -> Self {
-        let written = watch::Sender::default();
+        let writes = watch::Sender::default();
         let stop = watch::Sender::new(false);
         let mut tasks = JoinSet::new();
         for (client, number) in clients.into_iter().zip(1..) {
             let prefix = format!("{prefix}-{number}");
             let stopped = stop.subscribe();
-            tasks.spawn(write(client, prefix, pace, written.clone(), stopped));
+            tasks.spawn(write(client, prefix, pace, writes.clone(), stopped));
         }
         Self {
             tasks,
-            written,
+            writes,
             stop,
         }
     }
 
     /// Waits until the creation of `count` more accounts is acknowledged.
-    pub(super) async fn more(&self, count: usize) -> LabResult {
-        let mut results = self.written.subscribe();
+    pub(super) async fn await_creates(&self, count: usize) -> LabResult {
+        let mut results = self.writes.subscribe();
         let target = results.borrow().acknowledged.len() + count;
         let reached = results.wait_for(|results| results.acknowledged.len() >= target);
         if timeout(EVENT_TIMEOUT, reached).await.is_ok() {
             return Ok(());
         }
-        let written = self.written.borrow();
+        let writes = self.writes.borrow();
         Err(LabError::WritesStandStill(format!(
             "of {count} creates, {} were acknowledged within {EVENT_TIMEOUT:?}; {}",
-            (written.acknowledged.len() + count).saturating_sub(target),
-            written.errors()
+            (writes.acknowledged.len() + count).saturating_sub(target),
+            writes.errors()
         )))
     }
 
@@ -112,7 +112,7 @@ impl DemoAccountCreationTasks {
                 "some creates got no answer within {EVENT_TIMEOUT:?}"
             )));
         }
-        Ok(self.written.send_replace(Default::default()))
+        Ok(self.writes.send_replace(Default::default()))
     }
 }
 
@@ -120,7 +120,7 @@ async fn write(
     client: Client,
     prefix: String,
     pace: Duration,
-    written: watch::Sender<WriteResults>,
+    writes: watch::Sender<WriteResults>,
     stopped: watch::Receiver<bool>,
 ) {
     let mut ticker = interval(pace);
@@ -137,17 +137,17 @@ async fn write(
             ..NewAccount::default()
         };
         match client.create_account(new).await {
-            Ok(Account { id, .. }) => written.send_modify(|written| {
+            Ok(Account { id, .. }) => writes.send_modify(|writes| {
                 let at = Instant::now();
                 let created = AcknowledgedWrite {
                     at,
                     id,
                     login_name: username,
                 };
-                written.acknowledged.push(created);
+                writes.acknowledged.push(created);
             }),
             Err(error) => {
-                written.send_modify(|results| results.failed.push((username, error.to_string())));
+                writes.send_modify(|results| results.failed.push((username, error.to_string())));
                 if !matches!(error, Error::Unavailable(_)) {
                     return;
                 }
@@ -160,7 +160,7 @@ async fn write(
 mod tests {
     use super::*;
 
-    fn written(begin: Instant, at_ms: &[u64]) -> WriteResults {
+    fn writes(begin: Instant, at_ms: &[u64]) -> WriteResults {
         let acknowledged = at_ms.iter().map(|ms| AcknowledgedWrite {
             at: begin + Duration::from_millis(*ms),
             id: String::new(),
@@ -186,7 +186,7 @@ mod tests {
         ];
         for (times, after, expected) in table {
             let after = begin + Duration::from_millis(after);
-            let pause = written(begin, times).longest_pause(after);
+            let pause = writes(begin, times).longest_pause(after);
             assert_eq!(pause, expected.map(Duration::from_millis), "{times:?}");
         }
     }
@@ -197,8 +197,8 @@ mod tests {
         let at = |ms| begin + Duration::from_millis(ms);
         // Writes resume at 420 ms: the acknowledgement at 21 ms belongs to a request that was sent
         // before the failure at 20 ms.
-        let written = written(begin, &[0, 10, 21, 420, 425]);
-        assert_eq!(written.resumed(at(20)), Some(at(420)));
-        assert_eq!(written.resumed(at(500)), None);
+        let writes = writes(begin, &[0, 10, 21, 420, 425]);
+        assert_eq!(writes.resumed(at(20)), Some(at(420)));
+        assert_eq!(writes.resumed(at(500)), None);
     }
 }

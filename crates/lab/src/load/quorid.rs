@@ -112,14 +112,14 @@ impl PreparedLoadTest<QuoridLoadTestClient> {
             };
             (session, thread)
         });
-        let known = match options.kind {
+        let usernames = match options.kind {
             LoadTestRequestKind::Create => Vec::new(),
             LoadTestRequestKind::Lookup | LoadTestRequestKind::Mixed => {
                 known_names(lister, lookups.names_max).await?
             }
         };
         let threads = connections.threads.clone();
-        Self::new(options, sessions.collect(), threads, known)
+        Self::new(options, sessions.collect(), threads, usernames)
     }
 }
 

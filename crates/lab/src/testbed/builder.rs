@@ -7,8 +7,8 @@ use quorid_node::RaftTimingPreset;
 
 use super::{
     Placement, Testbed, TestbedResult,
-    layout::{TestbedFolderLayout, merge},
-    this_machine::LocalTestbedServers,
+    layout::{Layout, merge},
+    this_machine::LocalServers,
 };
 
 /// Configuration of a test cluster on this machine.
@@ -88,9 +88,8 @@ impl TestbedBuilder {
     /// Creates the cluster's certificates and directories without starting the servers.
     pub fn create(self) -> TestbedResult<Testbed> {
         assert!(self.servers > 0, "a cluster has at least one server");
-        let layout =
-            TestbedFolderLayout::open(self.directory, self.servers, self.defaults, self.settings)?;
-        let local = LocalTestbedServers::new(self.program, layout, self.log_filter)?;
+        let layout = Layout::open(self.directory, self.servers, self.defaults, self.settings)?;
+        let local = LocalServers::new(self.program, layout, self.log_filter)?;
         Testbed::new(Placement::Local(local))
     }
 

@@ -13,10 +13,7 @@ use quorid_api::{
 };
 use quorid_net::certs::CertPaths;
 
-use super::{
-    ConditionWait, Placement, Testbed, TestbedError, TestbedResult,
-    server::TestbedServerDescription,
-};
+use super::{ConditionWait, Placement, Testbed, TestbedError, TestbedResult, server::ServerInfo};
 
 /// Time limit for one request to one server, after which the testbed may repeat the request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,8 +46,8 @@ struct TestbedClientConnector {
 }
 
 impl TestbedClientConnector {
-    fn new<'a>(nodes: impl Iterator<Item = &'a TestbedServerDescription>) -> TestbedResult<Self> {
-        let pair = |node: &TestbedServerDescription| {
+    fn new<'a>(nodes: impl Iterator<Item = &'a ServerInfo>) -> TestbedResult<Self> {
+        let pair = |node: &ServerInfo| {
             let reach = node.reach.as_ref().unwrap_or(&node.server.client_address);
             Ok::<_, TestbedError>((
                 node.server.client_address.clone(),

@@ -4,7 +4,7 @@ use std::{io, path::PathBuf, process::ExitStatus, time::Duration};
 
 use quorid_net::certs::CertError;
 
-use super::{log_events, server::TestbedServerDescription};
+use super::{log_events, server::ServerInfo};
 
 /// Result of an operation of a testbed.
 pub type TestbedResult<T = ()> = Result<T, TestbedError>;
@@ -97,7 +97,7 @@ pub enum TestbedError {
 
 impl TestbedError {
     /// Creates the error for a server process that ended by itself or with a failure.
-    pub(super) fn ended(node: &TestbedServerDescription, status: ExitStatus) -> Self {
+    pub(super) fn ended(node: &ServerInfo, status: ExitStatus) -> Self {
         Self::Ended {
             server: node.server.name.clone(),
             status: status.to_string(),

@@ -19,8 +19,8 @@ use quorid_net::{
 use tempfile::TempDir;
 
 use super::{
-    IntoTestbedIoError as _, TestbedError, TestbedResult, free_ports, ports::ReservedLoopbackPorts,
-    server::TestbedServerDescription,
+    IntoTestbedIoError as _, TestbedError, TestbedResult, free_ports, ports::ReservedPorts,
+    server::ServerInfo,
 };
 
 const ADMIN_NAME: &str = "operator";
@@ -29,12 +29,12 @@ const HOST: &str = "127.0.0.1";
 const PORTS: usize = 3;
 
 /// The directory of a test cluster on this machine, with its servers and settings.
-pub(super) struct TestbedFolderLayout {
+pub(super) struct Layout {
     /// Temporary directory, which is removed when this value is dropped. `None` if the user has
     /// chosen the directory.
     temporary: Option<TempDir>,
     path: PathBuf,
-    pub(super) nodes: Vec<TestbedServerDescription>,
+    pub(super) nodes: Vec<ServerInfo>,
     /// Whether the directory already contained a cluster, with the servers' addresses and data.
     pub(super) existed: bool,
     /// Settings of all servers, unless their files have other values.
@@ -43,7 +43,7 @@ pub(super) struct TestbedFolderLayout {
     settings: toml::Table,
 }
 
-impl TestbedFolderLayout {
+impl Layout {
     /// Creates the cluster's certificates and directories, or opens the directory of an earlier
     /// run.
     pub(super) fn open(
@@ -102,8 +102,8 @@ impl TestbedFolderLayout {
 
     /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved
     /// ports.
-    pub(super) fn assign_addresses(&mut self) -> TestbedResult<ReservedLoopbackPorts> {
-        let ports = ReservedLoopbackPorts::reserve(PORTS * self.nodes.len())
+    pub(super) fn assign_addresses(&mut self) -> TestbedResult<ReservedPorts> {
+        let ports = ReservedPorts::reserve(PORTS * self.nodes.len())
             .or_cannot("find free ports for", &self.path)?;
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
         let has_ldap = self.chooses_ldap_ports();
@@ -232,7 +232,7 @@ impl TestbedFolderLayout {
         })
     }
 
-    fn settings_of(&self, node: &TestbedServerDescription, in_file: toml::Table) -> toml::Table {
+    fn settings_of(&self, node: &ServerInfo, in_file: toml::Table) -> toml::Table {
         let initial_servers: Vec<String> = self
             .nodes
             .iter()
@@ -320,9 +320,9 @@ pub(super) fn temporary_directory() -> TestbedResult<TempDir> {
     created.or_cannot("make a directory in", std::env::temp_dir())
 }
 
-fn node(directory: &Path, number: usize) -> TestbedServerDescription {
+fn node(directory: &Path, number: usize) -> ServerInfo {
     let name = format!("s{number}");
-    TestbedServerDescription {
+    ServerInfo {
         reach: None,
         ldap: None,
         data_dir: Some(directory.join(&name)),
@@ -353,14 +353,14 @@ mod tests {
     use super::*;
     use quorid_server::config::{ServeArgs, ValidatedServerConfig};
 
-    fn open(directory: &Path, servers: usize) -> TestbedResult<TestbedFolderLayout> {
+    fn open(directory: &Path, servers: usize) -> TestbedResult<Layout> {
         let ldap = toml::Table::from_iter([("base".to_owned(), "dc=example,dc=org".into())]);
         let settings = [
             ("access".to_owned(), "open".into()),
             ("ldap".to_owned(), ldap.into()),
         ];
         let settings = toml::Table::from_iter(settings);
-        TestbedFolderLayout::open(
+        Layout::open(
             Some(directory.to_owned()),
             servers,
             toml::Table::new(),
@@ -432,7 +432,7 @@ mod tests {
 
         let table = |text: &str| toml::from_str(text).expect("TOML");
         let (defaults, settings) = (table("self_rename = false"), table("access = 'closed'"));
-        let layout = TestbedFolderLayout::open(Some(dir.path().to_owned()), 1, defaults, settings);
+        let layout = Layout::open(Some(dir.path().to_owned()), 1, defaults, settings);
         let config = layout.expect("found").read_config("s1").expect("read");
         assert_eq!(config["self_rename"].as_bool(), Some(true));
         assert_eq!(config["access"].as_str(), Some("closed"));

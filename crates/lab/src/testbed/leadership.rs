@@ -8,10 +8,10 @@ use super::{ConditionWait, Testbed, TestbedResult};
 
 /// Too few servers follow one leader.
 #[derive(Debug, thiserror::Error)]
-#[error("{} answered: {}", .seen.len(), .seen.join(", "))]
+#[error("{} answered: {}", .responses.len(), .responses.join(", "))]
 struct NoLeader {
     /// Name, role and term of each server that responded.
-    seen: Vec<String>,
+    responses: Vec<String>,
 }
 
 impl Testbed {
@@ -31,14 +31,16 @@ impl Testbed {
 
     async fn wait_for_leader(
         &mut self,
-        needed: usize,
+        followers_min: usize,
         time_limit: Duration,
     ) -> TestbedResult<usize> {
-        let wait =
-            ConditionWait::begin(format!("a leader that {needed} servers follow"), time_limit);
+        let wait = ConditionWait::begin(
+            format!("a leader that {followers_min} servers follow"),
+            time_limit,
+        );
         loop {
             self.check_none_exited()?;
-            let last = match self.agreed_leader(needed).await {
+            let last = match self.agreed_leader(followers_min).await {
                 Ok(leader) => {
                     let client = self.admin.with_deadline(wait.time_left());
                     match client.list_accounts(1, "", Read::Linearizable).await {
@@ -52,8 +54,8 @@ impl Testbed {
         }
     }
 
-    /// Returns the index of the leader that at least `needed` servers follow now.
-    async fn agreed_leader(&self, needed: usize) -> Result<usize, NoLeader> {
+    /// Returns the index of the leader that at least `followers_min` servers follow now.
+    async fn agreed_leader(&self, followers_min: usize) -> Result<usize, NoLeader> {
         let statuses = self.statuses().await;
         let leader = statuses
             .iter()
@@ -64,11 +66,11 @@ impl Testbed {
             let agreed = statuses.iter().filter(|(_, status)| {
                 (status.term, status.leader_id) == (leader_status.term, leader_status.leader_id)
             });
-            if agreed.count() >= needed {
+            if agreed.count() >= followers_min {
                 return Ok(*leader);
             }
         }
-        let seen: Vec<_> = statuses
+        let responses: Vec<_> = statuses
             .iter()
             .map(|(server, status)| {
                 let role = status
@@ -78,6 +80,6 @@ impl Testbed {
                 format!("{} {role} term {}", self.name(*server), status.term)
             })
             .collect();
-        Err(NoLeader { seen })
+        Err(NoLeader { responses })
     }
 }

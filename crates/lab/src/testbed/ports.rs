@@ -20,14 +20,14 @@ const ATTEMPTS_MAX: usize = 1_000;
 
 /// Distinct TCP ports on the loopback address, which no other testbed gets until this value is
 /// dropped.
-pub(super) struct ReservedLoopbackPorts {
+pub(super) struct ReservedPorts {
     claims: Vec<UdpSocket>,
     /// Listeners that block the ports for all other processes too, until
     /// [`release`](Self::release).
     listeners: Vec<TcpListener>,
 }
 
-impl ReservedLoopbackPorts {
+impl ReservedPorts {
     pub(super) fn reserve(count: usize) -> io::Result<Self> {
         let range = range(fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok());
         Self::reserve_in(range, count)
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn reserved_ports_are_distinct_and_in_use() {
-        let ports = ReservedLoopbackPorts::reserve(6).expect("free ports");
+        let ports = ReservedPorts::reserve(6).expect("free ports");
         let mut numbers = ports.numbers().expect("bound");
         for number in &numbers {
             assert!(TcpListener::bind((Ipv4Addr::LOCALHOST, *number)).is_err());
@@ -100,10 +100,10 @@ mod tests {
 
     #[test]
     fn a_released_port_is_free_for_its_server_but_not_for_another_testbed() {
-        let mut ports = ReservedLoopbackPorts::reserve(1).expect("a free port");
+        let mut ports = ReservedPorts::reserve(1).expect("a free port");
         let port = ports.numbers().expect("bound")[0];
         ports.release();
-        assert!(ReservedLoopbackPorts::reserve_in(port..port + 1, 1).is_err());
+        assert!(ReservedPorts::reserve_in(port..port + 1, 1).is_err());
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).expect("free for the server");
     }
 

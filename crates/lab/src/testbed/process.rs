@@ -19,11 +19,11 @@ const POLL: Duration = Duration::from_millis(2);
 /// The server's standard input is a pipe to which nothing is written. If the process of the testbed
 /// is killed, the pipe is closed and the server ends.
 #[derive(Debug)]
-pub(super) struct TestbedServerProcess {
+pub(super) struct ServerProcess {
     pub(super) child: Child,
 }
 
-impl TestbedServerProcess {
+impl ServerProcess {
     /// Starts `quorid serve` with a configuration file. The output of the server is appended to
     /// `log`.
     pub(super) fn start(
@@ -76,7 +76,7 @@ impl TestbedServerProcess {
     }
 }
 
-impl Drop for TestbedServerProcess {
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         // Killing the server and waiting for it fail only if its process has already ended.
         let _ = self.child.kill();

@@ -6,7 +6,7 @@ use quorid_net::named_server::NamedServer;
 
 /// Name, addresses and log file of a server in a testbed.
 #[derive(Debug, Clone)]
-pub(super) struct TestbedServerDescription {
+pub(super) struct ServerInfo {
     /// Name and addresses of the server, as in the configuration of all servers.
     pub(super) server: NamedServer,
     /// Address that clients in this process must use instead of the server's configured address for

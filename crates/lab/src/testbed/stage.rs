@@ -22,7 +22,7 @@ use tokio::{
 
 use super::{
     IntoTestbedIoError as _, TestbedError, TestbedResult, layout::temporary_directory,
-    server::TestbedServerDescription,
+    server::ServerInfo,
 };
 
 /// Time limit for a command of the driver program, which controls the hosts or containers of the
@@ -32,19 +32,19 @@ const DRIVER_TIMEOUT: Duration = Duration::from_secs(90);
 /// Content of a stage file, which describes servers on hosts or in containers.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct RemoteTestbedConfig {
+struct StageFile {
     driver: Vec<String>,
     what: String,
     ca: PathBuf,
     cert: PathBuf,
     key: PathBuf,
     command: Option<Vec<String>>,
-    servers: Vec<RemoteTestbedServerConfig>,
+    servers: Vec<StageServer>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct RemoteTestbedServerConfig {
+struct StageServer {
     name: String,
     client_address: String,
     peer_address: String,
@@ -76,11 +76,11 @@ impl PartitionKind {
 }
 
 /// Servers on hosts or in containers, and the driver program that controls them.
-pub(super) struct RemoteTestbedServers {
+pub(super) struct StageServers {
     driver: Vec<String>,
     /// Platform of the servers, such as `host` or `container`, for the texts of the tour.
     pub(super) what: String,
-    pub(super) nodes: Vec<TestbedServerDescription>,
+    pub(super) nodes: Vec<ServerInfo>,
     pub(super) running: Vec<bool>,
     /// Whether each server is cut off from all other servers and from the clients in this process.
     unreachable: Vec<bool>,
@@ -92,7 +92,7 @@ pub(super) struct RemoteTestbedServers {
     pub(super) directory: TempDir,
 }
 
-impl RemoteTestbedServers {
+impl StageServers {
     /// Reads a stage file, which describes servers on hosts or in containers. No server on the
     /// stage may run yet.
     pub(super) fn open(file: &Path) -> TestbedResult<Self> {
@@ -101,13 +101,13 @@ impl RemoteTestbedServers {
             reason,
         };
         let text = fs::read_to_string(file).or_cannot("read", file)?;
-        let stage: RemoteTestbedConfig =
+        let stage: StageFile =
             toml::from_str(&text).map_err(|error| unusable(error.to_string()))?;
         if stage.driver.is_empty() || stage.servers.is_empty() {
             return Err(unusable("it has no driver, or no servers".to_owned()));
         }
         let directory = temporary_directory()?;
-        let node = |server: RemoteTestbedServerConfig| TestbedServerDescription {
+        let node = |server: StageServer| ServerInfo {
             ldap: None,
             log: directory.path().join(format!("{}.log", server.name)),
             server: NamedServer {

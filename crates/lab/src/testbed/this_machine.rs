@@ -6,30 +6,30 @@ use rustix::process::Signal;
 
 use super::{
     IntoTestbedIoError as _, TestbedError, TestbedResult,
-    layout::{self, TestbedFolderLayout},
+    layout::{self, Layout},
     log_events,
-    ports::ReservedLoopbackPorts,
-    process::TestbedServerProcess,
-    server::TestbedServerDescription,
+    ports::ReservedPorts,
+    process::ServerProcess,
+    server::ServerInfo,
 };
 
 /// The server processes of a test cluster, and the cluster's directory.
-pub(super) struct LocalTestbedServers {
+pub(super) struct LocalServers {
     /// Path of the `quorid` program that each server runs.
     pub(super) programs: Vec<PathBuf>,
     // The field `processes` is before `layout`, so that the servers end before their files are
     // removed.
-    processes: Vec<Option<TestbedServerProcess>>,
+    processes: Vec<Option<ServerProcess>>,
     /// Ports of the servers. `None` if an earlier run has chosen them.
-    ports: Option<ReservedLoopbackPorts>,
+    ports: Option<ReservedPorts>,
     log_filter: Option<String>,
-    pub(super) layout: TestbedFolderLayout,
+    pub(super) layout: Layout,
 }
 
-impl LocalTestbedServers {
+impl LocalServers {
     pub(super) fn new(
         program: PathBuf,
-        mut layout: TestbedFolderLayout,
+        mut layout: Layout,
         log_filter: Option<String>,
     ) -> TestbedResult<Self> {
         Ok(Self {
@@ -71,7 +71,7 @@ impl LocalTestbedServers {
         let config = self.layout.config(&node.server.name);
         let filter = self.log_filter.as_deref();
         let program = &self.programs[server];
-        let process = TestbedServerProcess::start(program, &config, &node.log, filter)
+        let process = ServerProcess::start(program, &config, &node.log, filter)
             .or_cannot("start", program)?;
         self.processes[server] = Some(process);
         Ok(())
@@ -139,14 +139,14 @@ impl LocalTestbedServers {
         Ok(all)
     }
 
-    fn process(&mut self, server: usize) -> TestbedResult<&mut TestbedServerProcess> {
+    fn process(&mut self, server: usize) -> TestbedResult<&mut ServerProcess> {
         let name = &self.layout.nodes[server].server.name;
         self.processes[server]
             .as_mut()
             .ok_or_else(|| TestbedError::NotRunning(name.clone()))
     }
 
-    fn node(&self, server: usize) -> &TestbedServerDescription {
+    fn node(&self, server: usize) -> &ServerInfo {
         &self.layout.nodes[server]
     }
 }

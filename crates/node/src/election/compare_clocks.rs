@@ -31,7 +31,7 @@ const HANDOVER_RETRY: Duration = Duration::from_secs(1);
 
 /// Result of the last comparison of this server's clock with the clocks of the other servers.
 #[derive(Debug, Default)]
-pub(crate) struct LatestClockSkewStatus {
+pub(crate) struct ClockStatus {
     /// True if the clocks of a majority contradict this server's clock.
     is_wrong: AtomicBool,
     /// Median difference between this server's clock and the clocks of the other voters that
@@ -39,7 +39,7 @@ pub(crate) struct LatestClockSkewStatus {
     ahead_ms: Mutex<Option<i64>>,
 }
 
-impl LatestClockSkewStatus {
+impl ClockStatus {
     /// Returns true if the clocks of a majority of the voters agree with each other and contradict
     /// this server's clock.
     pub(crate) fn is_wrong(&self) -> bool {
@@ -52,7 +52,7 @@ impl LatestClockSkewStatus {
         *self.ahead_ms.lock()
     }
 
-    fn note(&self, skew: &ClockSkewMeasurement) {
+    fn note(&self, skew: &ClockSkew) {
         let mut ahead_ms = self.ahead_ms.lock();
         *ahead_ms = skew.ahead_ms;
         self.is_wrong
@@ -134,7 +134,7 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
 
 /// Result of a comparison of the servers' clocks.
 #[derive(Debug, PartialEq, Eq)]
-struct ClockSkewMeasurement {
+struct ClockSkew {
     /// Median difference between this server's clock and the clocks of the other voters, in ms;
     /// positive if this server's clock is ahead. `None` if no voter answered.
     ahead_ms: Option<i64>,
@@ -145,7 +145,7 @@ struct ClockSkewMeasurement {
 
 /// Decides whether this server's clock is wrong. `others` has the server id of each voter that
 /// answered, and by how many ms this server's clock is ahead of the voter's.
-fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
+fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkew {
     let mut others = others.to_vec();
     others.sort_unstable_by_key(|(_, ahead)| *ahead);
     let majority = voters / 2 + 1;
@@ -157,7 +157,7 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
         last.saturating_sub(first) <= DIFFERENCE_MAX_MS
             && window.iter().all(|(_, ahead)| contradicts(*ahead))
     };
-    ClockSkewMeasurement {
+    ClockSkew {
         ahead_ms: others.get(others.len() / 2).map(|(_, ahead)| *ahead),
         contradicting_voters: others
             .windows(majority)
@@ -169,14 +169,14 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
 
 /// Asks the other voters for the time of their clocks, until a majority contradicts this server's
 /// clock or the time-out is over.
-async fn ask_others(parts: &NodeParts, members: &RaftMembership) -> ClockSkewMeasurement {
+async fn ask_others(parts: &NodeParts, members: &RaftMembership) -> ClockSkew {
     let peers = &parts.peers;
     let clock = &*parts.local.clock;
     let others = members.voter_ids().filter(|id| *id != peers.this());
     let requests = others.filter_map(|id| {
         let server = &members.get_node(&id)?.server;
         Some(async move {
-            let mut client = peers.vote_connection_client(id, server);
+            let mut client = peers.vote_client(id, server);
             let began = Instant::now();
             let before = clock.now().0;
             let answer = timeout(ANSWER_TIMEOUT, client.clock(proto::ClockRequest {})).await;

@@ -9,7 +9,7 @@ use tokio::{
 use tracing::info;
 
 use crate::{
-    ClusterMember, ObservedCluster, RaftNode, forwarding::answer_followers::WeakRaftNodeHandle,
+    ClusterMember, ObservedCluster, RaftNode, forwarding::answer_followers::WeakNode,
     metrics::Pick as _, replication::lag::Lag,
 };
 
@@ -21,7 +21,7 @@ const COMPARE_INTERVAL: Duration = Duration::from_millis(10);
 /// Hands over leadership whenever this server is elected with an apply backlog that another voter
 /// does not have. Raft elects the longest log, regardless of how much of it is applied.
 pub(crate) async fn yield_if_behind(
-    node: WeakRaftNodeHandle,
+    node: WeakNode,
     mut cluster: watch::Receiver<Arc<ObservedCluster>>,
 ) {
     while cluster.changed().await.is_ok() {
@@ -68,7 +68,7 @@ impl RaftNode {
             "handing leadership to {}",
             target.server.name
         );
-        let _paused = ElectionPause::begin(self);
+        let _pause = ElectionPause::begin(self);
         let mut cluster = self.cluster();
         let this = self.state().this;
         let new_leader =

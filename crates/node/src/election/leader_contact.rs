@@ -20,7 +20,7 @@ use crate::{
 
 /// Contact of this server with leaders: the time of the last message, and whether a leader is
 /// handing over leadership.
-pub(crate) struct LastLeaderContact {
+pub(crate) struct LeaderContact {
     /// Time of the last message from a Raft leader, or of this server's start.
     last_message: Mutex<Instant>,
     /// True if the leader has announced that it hands over leadership.
@@ -32,7 +32,7 @@ pub(crate) struct LastLeaderContact {
     lag: Arc<LagTracker>,
 }
 
-impl LastLeaderContact {
+impl LeaderContact {
     pub(crate) fn new(lag: Arc<LagTracker>) -> Self {
         Self {
             last_message: Mutex::new(Instant::now()),

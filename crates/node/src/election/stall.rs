@@ -6,12 +6,12 @@ use std::{sync::atomic::Ordering, time::Duration};
 use tokio::{task::JoinHandle, time::sleep};
 use tracing::error;
 
-use crate::{RaftNode, forwarding::answer_followers::WeakRaftNodeHandle, metrics::Pick as _};
+use crate::{RaftNode, forwarding::answer_followers::WeakNode, metrics::Pick as _};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Watches whether committed entries get applied and requests get read, until the node stops.
-pub(crate) async fn watch(node: WeakRaftNodeHandle) {
+pub(crate) async fn watch(node: WeakNode) {
     let mut progress = 0;
     let mut rows_read = 0;
     // An empty task that probes the client connection threads. If those are blocked on the disk,
@@ -19,7 +19,7 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
     let mut probe = None::<JoinHandle<()>>;
     // Sum of check intervals rather than elapsed time, so that a suspension of the whole process
     // does not count.
-    let mut waited = Duration::ZERO;
+    let mut stalled_for = Duration::ZERO;
     loop {
         sleep(CHECK_INTERVAL).await;
         let Some(node) = node.upgrade() else {
@@ -33,20 +33,21 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
         }
         let is_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
         if has_progressed || !is_waiting {
-            waited = Duration::ZERO;
+            stalled_for = Duration::ZERO;
             node.inner.is_stalled.store(false, Ordering::Relaxed);
             continue;
         }
-        waited += CHECK_INTERVAL;
+        stalled_for += CHECK_INTERVAL;
         let config = node.config();
-        if waited < config.write_timeout + Duration::from_millis(2 * config.timing.election_max_ms)
+        if stalled_for
+            < config.write_timeout + Duration::from_millis(2 * config.timing.election_max_ms)
         {
             continue;
         }
         if !node.inner.is_stalled.swap(true, Ordering::Relaxed) {
             error!(
                 event = "state_stalled",
-                "this server has made no progress for {waited:?}; its disk may be unresponsive"
+                "this server has made no progress for {stalled_for:?}; its disk may be unresponsive"
             );
         }
         if node.state().leads()
@@ -54,7 +55,7 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
         {
             node.hand_over(&successor).await;
             // Restart the wait, so that leadership does not rotate at full speed if all disks hang.
-            waited = Duration::ZERO;
+            stalled_for = Duration::ZERO;
         }
     }
 }

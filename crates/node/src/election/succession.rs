@@ -33,7 +33,7 @@ use crate::{
     NodeParts, Timing,
     metrics::Pick as _,
     peer::round_trips::RoundTrips,
-    reads::last_vote::LastRaftVoteToPersist,
+    reads::last_vote::LastVote,
     types::{RaftLogId, RaftVote, TypeConfig},
 };
 
@@ -91,7 +91,7 @@ impl FollowedLeader {
 /// This server's part in the elections after a lost leader.
 pub(crate) struct Succession {
     timing: Timing,
-    given: Arc<LastRaftVoteToPersist>,
+    last_vote: Arc<LastVote>,
     turns: Mutex<Turns>,
     /// Signal that a voter with a weaker claim has lost the leader too, so that this one need not
     /// wait for its turn.
@@ -144,10 +144,10 @@ impl NodeParts {
 }
 
 impl Succession {
-    pub(crate) fn new(timing: Timing, given: Arc<LastRaftVoteToPersist>) -> Self {
+    pub(crate) fn new(timing: Timing, last_vote: Arc<LastVote>) -> Self {
         Self {
             timing,
-            given,
+            last_vote,
             turns: Mutex::default(),
             outranked: Notify::new(),
         }
@@ -197,7 +197,7 @@ impl Succession {
     /// has synced its own vote, two more fsyncs are needed: a voter's vote, and the result.
     pub(crate) fn awaits_result(&self) -> bool {
         let fsync_max = self.timing.lease();
-        self.given
+        self.last_vote
             .undecided()
             .is_some_and(|(age, fsync)| age < self.election_time() + 2 * fsync.min(fsync_max))
     }

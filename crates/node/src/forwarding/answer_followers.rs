@@ -21,7 +21,7 @@ use super::leader_channel::{
     AttemptOutcome, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
 };
 use crate::{
-    RaftNode, RunningRaftNodeInner, ServerUnavailable,
+    NodeInner, RaftNode, ServerUnavailable,
     metrics::Pick as _,
     peer::{
         peer_service::IntoGrpcStatus as _,
@@ -36,9 +36,9 @@ pub(crate) type PasswordAttemptCallback =
     Box<dyn Fn(PasswordAttemptAtFollower) -> Option<ThrottleDecision> + Send + Sync>;
 
 /// A weak reference to a node of the cluster, which does not keep the node alive.
-pub(crate) struct WeakRaftNodeHandle(pub(crate) Weak<RunningRaftNodeInner>);
+pub(crate) struct WeakNode(pub(crate) Weak<NodeInner>);
 
-impl WeakRaftNodeHandle {
+impl WeakNode {
     pub(crate) fn upgrade(&self) -> Option<RaftNode> {
         let inner = self.0.upgrade()?;
         Some(RaftNode { inner })
@@ -46,8 +46,8 @@ impl WeakRaftNodeHandle {
 }
 
 impl RaftNode {
-    pub(crate) fn downgrade(&self) -> WeakRaftNodeHandle {
-        WeakRaftNodeHandle(Arc::downgrade(&self.inner))
+    pub(crate) fn downgrade(&self) -> WeakNode {
+        WeakNode(Arc::downgrade(&self.inner))
     }
 
     /// Sets the function that counts wrong passwords for all servers while this server leads. Call

@@ -24,7 +24,7 @@ use crate::{
         network::{PeerClientFactory, PeerGrpcClient},
         wire::{self, proto},
     },
-    reads::{last_vote::LastRaftVoteToPersist, read_lease::Lease},
+    reads::{last_vote::LastVote, read_lease::Lease},
     start::bootstrap::status_text,
 };
 
@@ -110,9 +110,9 @@ impl From<ServerUnavailable> for ForwardedRequestError {
 }
 
 /// Sends requests of a follower's clients to the current leader.
-pub(crate) struct RequestToLeaderForwarder {
+pub(crate) struct LeaderChannel {
     peers: PeerClientFactory,
-    given: Arc<LastRaftVoteToPersist>,
+    last_vote: Arc<LastVote>,
     /// Server id of the last leader that got a request, and the gRPC client for that leader.
     connection: Mutex<Option<(u64, PeerGrpcClient)>>,
     plain_reads: ReadIndexQueue,
@@ -133,11 +133,11 @@ struct ReadIndexQueue {
     last: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
 }
 
-impl RequestToLeaderForwarder {
-    pub(crate) fn new(peers: PeerClientFactory, given: Arc<LastRaftVoteToPersist>) -> Self {
+impl LeaderChannel {
+    pub(crate) fn new(peers: PeerClientFactory, last_vote: Arc<LastVote>) -> Self {
         Self {
             peers,
-            given,
+            last_vote,
             connection: Mutex::default(),
             plain_reads: ReadIndexQueue::default(),
             settled_reads: ReadIndexQueue::default(),
@@ -197,7 +197,7 @@ impl RequestToLeaderForwarder {
         let number = queue.requests.fetch_add(1, Ordering::SeqCst) + 1;
         let mut client = self.client(leader);
         let answer = client.read_index(proto::ReadIndexRequest {
-            vote: self.given.get().as_ref().map(wire::vote_message),
+            vote: self.last_vote.get().as_ref().map(wire::vote_message),
             awaits_holders,
         });
         let no_answer = || node.not_leader(Some(leader.id));
@@ -220,7 +220,7 @@ impl RequestToLeaderForwarder {
     ) -> Option<Lease> {
         let mut client = self.client(leader);
         let answer = client.read_lease(proto::ReadLeaseRequest {
-            vote: self.given.get().as_ref().map(wire::vote_message),
+            vote: self.last_vote.get().as_ref().map(wire::vote_message),
             floor: floor.0,
         });
         let answer = self.answer(node, leader, deadline, answer).await.ok()?;

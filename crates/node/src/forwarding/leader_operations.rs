@@ -74,7 +74,7 @@ impl RaftNode {
     pub async fn wait_for_leader(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.check_leader() {
             Err(_) if policy == IfNotLeader::Forward => {
-                let mut search = LeaderDiscoveryRetryLoop::new(self);
+                let mut search = LeaderSearch::new(self);
                 let found = search.next().boxed().await;
                 found.map(drop)
             }
@@ -90,7 +90,7 @@ impl RaftNode {
     ) -> BoxFuture<'_, Result<CommandReply, ServerUnavailable>> {
         Box::pin(async move {
             let command = self.encode(&command);
-            let mut search = LeaderDiscoveryRetryLoop::new(self);
+            let mut search = LeaderSearch::new(self);
             loop {
                 let result = match search.next().await? {
                     None => {
@@ -172,7 +172,8 @@ impl RaftNode {
     }
 
     /// Gets the read index from the leader, and waits until this server has applied the revision
-    /// that `select_revision` selects from it. `why` is the error of the attempt to serve the read locally.
+    /// that `select_revision` takes from it. `why` is the error of the attempt to serve the read
+    /// locally.
     fn catch_up(
         &self,
         why: ServerUnavailable,
@@ -183,7 +184,7 @@ impl RaftNode {
             if is_planted(PlantedBug::LeaderNotAsked) {
                 return Ok(());
             }
-            let mut search = LeaderDiscoveryRetryLoop::new(self);
+            let mut search = LeaderSearch::new(self);
             if !matches!(why, ServerUnavailable::NotLeader { .. }) {
                 search.record_failure(why.into())?;
             }
@@ -211,7 +212,7 @@ impl RaftNode {
 
 /// Finds the leader for a client's request, and the next leader after a failure, until the time for
 /// the request is over.
-struct LeaderDiscoveryRetryLoop<'n> {
+struct LeaderSearch<'n> {
     node: &'n RaftNode,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     deadline: Instant,
@@ -219,7 +220,7 @@ struct LeaderDiscoveryRetryLoop<'n> {
     pause: Duration,
 }
 
-impl<'n> LeaderDiscoveryRetryLoop<'n> {
+impl<'n> LeaderSearch<'n> {
     fn new(node: &'n RaftNode) -> Self {
         let time_limit = node.config().write_timeout + node.parts().leases.failover_wait();
         Self {

@@ -29,7 +29,7 @@ use crate::{
         self,
         proto::{SnapshotPart, SnapshotTail, snapshot_part::Part},
     },
-    replication::{checkpoints::LastSyncedRaftLogIndex, state_machine::DirectoryRaftStateMachine},
+    replication::{checkpoints::SyncedIndex, state_machine::StateMachine},
     snapshot::SnapshotReceiver,
     types::{RaftSnapshot, StoredMembership},
 };
@@ -153,10 +153,10 @@ fn mend(parts: &mut [Part]) {
 /// Installs a snapshot as the Raft engine does, and checks that the new state can be read, changed
 /// and sent.
 fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
-    let flushed = LastSyncedRaftLogIndex::default();
+    let flushed = SyncedIndex::default();
     flushed.note(Some(u64::MAX));
     let threads = Arc::new(CallerThreadExecutor);
-    let mut state = DirectoryRaftStateMachine::new(
+    let mut state = StateMachine::new(
         None,
         Arc::clone(store),
         threads,

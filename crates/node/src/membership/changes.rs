@@ -509,7 +509,7 @@ impl RaftNode {
     /// Confirms that this server leads and that no other change of members is incomplete. No other
     /// change begins until the returned guard is dropped.
     pub(super) async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
-        let guard = self.parts().changing.try_lock();
+        let guard = self.parts().membership_lock.try_lock();
         let guard = guard.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;
         if is_joint(self.raft()) {

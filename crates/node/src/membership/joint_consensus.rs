@@ -27,7 +27,7 @@ pub(crate) fn is_joint(raft: &RaftEngine) -> bool {
 }
 
 /// Ends joint consensus whenever this server leads and no request is about to end it. A request
-/// that changes the members holds the lock `changing`.
+/// that changes the members holds `membership_lock`.
 pub(crate) async fn complete_changes(parts: Arc<NodeParts>) {
     let raft = &parts.raft;
     let mut metrics = parts.role.clone();
@@ -39,7 +39,7 @@ pub(crate) async fn complete_changes(parts: Arc<NodeParts>) {
                 Err(_) => return,
             }
         }
-        if let Ok(_guard) = parts.changing.try_lock() {
+        if let Ok(_guard) = parts.membership_lock.try_lock() {
             // This entry also removes the outgoing voters, because no command demotes a voter to a
             // permanent learner.
             let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());

@@ -24,10 +24,10 @@ use quorid_storage::{ExpectedProgress, IdentityFileClusterMember, ServerIdentity
 use tokio::sync::{Notify, watch};
 use tracing::{error, warn};
 
-pub(crate) use self::peer_refusal::PeerMessageRefusalReason;
+pub(crate) use self::peer_refusal::PeerRefusal;
 use self::{
     acknowledged::{acknowledged_from, acknowledged_message, is_behind, missing_data},
-    registry_data::{AddressChange, ClusterMemberList, ClusterMemberRegistryData},
+    registry_data::{AddressChange, ClusterMemberList, RegistryData},
 };
 use crate::{
     metrics::Pick as _,
@@ -37,7 +37,7 @@ use crate::{
 };
 
 /// Identity of this server as a member of the cluster.
-pub(crate) struct OwnClusterMemberIdentity {
+pub(crate) struct OwnIdentity {
     pub(crate) cluster_id: String,
     pub(crate) id: u64,
     /// Name and addresses of this server, as in its configuration.
@@ -63,14 +63,14 @@ pub(crate) struct DurableProgress {
 
 /// List of the cluster's members, with the log entries and votes that each is known to have
 /// acknowledged.
-pub(crate) struct ClusterMemberRegistry {
+pub(crate) struct MemberRegistry {
     /// Random number that identifies this run of the server. It is drawn at each start.
     mark: u64,
     /// Random numbers of the earlier runs.
     earlier_marks: StartMarks,
-    own: OnceLock<OwnClusterMemberIdentity>,
+    own: OnceLock<OwnIdentity>,
     engine: OnceLock<RaftEngine>,
-    data: Mutex<ClusterMemberRegistryData>,
+    data: Mutex<RegistryData>,
     /// Reason why this server must stop being a member of the cluster; `None` while it may
     /// continue.
     stop_reason: watch::Sender<Option<StartRefusal>>,
@@ -80,11 +80,11 @@ pub(crate) struct ClusterMemberRegistry {
     new_start: Notify,
 }
 
-impl ClusterMemberRegistry {
+impl MemberRegistry {
     /// Creates the registry from the members that are stored in this server's identity file. `mark`
     /// is the random number that identifies this run of the server.
     pub(crate) fn new(mark: u64, identity: Option<&ServerIdentity>) -> Self {
-        let mut data = ClusterMemberRegistryData::default();
+        let mut data = RegistryData::default();
         if let Some(identity) = identity {
             data.member_as_of = identity.member_as_of;
             for member in &identity.members {
@@ -121,7 +121,7 @@ impl ClusterMemberRegistry {
     }
 
     /// Sets the identity of this server, which other members check in each message. Call it once.
-    pub(crate) fn begin(&self, own: OwnClusterMemberIdentity) {
+    pub(crate) fn begin(&self, own: OwnIdentity) {
         assert!(self.own.set(own).is_ok(), "a node is started once");
     }
 
@@ -159,12 +159,7 @@ impl ClusterMemberRegistry {
         self.new_start.notified().await;
     }
 
-    fn note_acknowledged(
-        &self,
-        data: &mut ClusterMemberRegistryData,
-        id: u64,
-        reported: ExpectedProgress,
-    ) {
+    fn note_acknowledged(&self, data: &mut RegistryData, id: u64, reported: ExpectedProgress) {
         if data.merge_acknowledged(id, reported) {
             self.new_start.notify_one();
         }
@@ -331,7 +326,7 @@ impl ClusterMemberRegistry {
         &self,
         caller: &proto::Introduction,
         name: &str,
-    ) -> Result<(), PeerMessageRefusalReason> {
+    ) -> Result<(), PeerRefusal> {
         let result = self.check_caller(caller, name);
         let mut data = self.data.lock();
         match &result {
@@ -352,12 +347,8 @@ impl ClusterMemberRegistry {
         result
     }
 
-    fn check_caller(
-        &self,
-        caller: &proto::Introduction,
-        name: &str,
-    ) -> Result<(), PeerMessageRefusalReason> {
-        use PeerMessageRefusalReason::Misdirected;
+    fn check_caller(&self, caller: &proto::Introduction, name: &str) -> Result<(), PeerRefusal> {
+        use PeerRefusal::Misdirected;
         let Some(own) = self.own.get() else {
             return Err(Misdirected("this server is still starting".to_owned()));
         };
@@ -386,7 +377,7 @@ impl ClusterMemberRegistry {
             return Err(Misdirected(format!("this is {name} itself")));
         }
         if !self.check_own_progress(&acknowledged_from(caller.known.as_ref())) {
-            return Err(PeerMessageRefusalReason::OwnDataLost);
+            return Err(PeerRefusal::OwnDataLost);
         }
         let mut data = self.data.lock();
         let members = data.members();
@@ -400,14 +391,12 @@ impl ClusterMemberRegistry {
                 Err(refusal)
             };
             match members.servers.get(&caller.from) {
-                None => return unknown(PeerMessageRefusalReason::NoMember),
+                None => return unknown(PeerRefusal::NoMember),
                 Some(member) if member.name != name => {
-                    return Err(PeerMessageRefusalReason::OtherName(member.name.clone()));
+                    return Err(PeerRefusal::OtherName(member.name.clone()));
                 }
                 Some(member) if member.peer_address != caller.peer_address => {
-                    return unknown(PeerMessageRefusalReason::Elsewhere(
-                        member.peer_address.clone(),
-                    ));
+                    return unknown(PeerRefusal::Elsewhere(member.peer_address.clone()));
                 }
                 Some(_) => {}
             }
@@ -417,7 +406,7 @@ impl ClusterMemberRegistry {
         // show lost data. A server can only lose data between two runs.
         let is_same_run = reported.starts == known.starts && reported.mark == known.mark;
         if !is_same_run && let Some(what) = missing_data(&known, &reported, caller.last_index) {
-            return Err(PeerMessageRefusalReason::PeerLostData(what));
+            return Err(PeerRefusal::PeerLostData(what));
         }
         self.note_acknowledged(&mut data, caller.from, reported);
         Ok(())
@@ -445,7 +434,7 @@ impl ClusterMemberRegistry {
 
     /// Checks whether this server is still a member of the cluster. Does nothing before it was
     /// first a member.
-    fn check_own_membership(&self, data: &mut ClusterMemberRegistryData) {
+    fn check_own_membership(&self, data: &mut RegistryData) {
         let Some(own) = self.own.get() else {
             return;
         };
@@ -477,7 +466,7 @@ impl ClusterMemberRegistry {
     ///
     /// Only the server `id` itself may compare the result with its disk. A comparison elsewhere
     /// would use delayed messages, and could wrongly report lost data.
-    fn known_progress(&self, data: &ClusterMemberRegistryData, id: u64) -> ExpectedProgress {
+    fn known_progress(&self, data: &RegistryData, id: u64) -> ExpectedProgress {
         let mut known = data.reported_progress(id);
         known.term = known.term.max(data.votes.get(&id).copied().unwrap_or(0));
         if let Some((term, index)) = self.replicated(id) {
@@ -504,11 +493,7 @@ impl ClusterMemberRegistry {
         ))
     }
 
-    fn own_progress(
-        &self,
-        own: &OwnClusterMemberIdentity,
-        durable: DurableProgress,
-    ) -> ExpectedProgress {
+    fn own_progress(&self, own: &OwnIdentity, durable: DurableProgress) -> ExpectedProgress {
         ExpectedProgress {
             starts: own.starts,
             mark: self.mark,

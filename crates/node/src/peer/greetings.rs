@@ -24,13 +24,13 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// calls, greets them at once, because they may know that server.
 pub(crate) async fn greet(parts: Arc<NodeParts>) {
     let mut timer = ticker(ROUND);
-    let roll = &parts.local.roll;
+    let registry = &parts.local.registry;
     loop {
         tokio::select! {
             _ = timer.tick() => {}
-            () = roll.wait_unknown_caller() => {}
+            () = registry.wait_unknown_caller() => {}
         }
-        let others = roll.members_to_greet();
+        let others = registry.members_to_greet();
         parts.peers.standing().retain(&others);
         let is_greeted = |server: u64| others.iter().any(|(id, _)| *id == server);
         parts.round_trips.retain(is_greeted);
@@ -43,7 +43,7 @@ pub(crate) async fn greet(parts: Arc<NodeParts>) {
 /// leader needs.
 async fn greet_one(parts: &NodeParts, (id, server): &(u64, NamedServer)) {
     let peers = &parts.peers;
-    let mut client = peers.vote_connection_client(*id, server);
+    let mut client = peers.vote_client(*id, server);
     let hello = client.hello(bootstrap::hello_request(&parts.config, server));
     let began = Instant::now();
     match timeout(ROUND, hello).await {
@@ -54,7 +54,7 @@ async fn greet_one(parts: &NodeParts, (id, server): &(u64, NamedServer)) {
             if answer.server_id == *id
                 && let Some(members) = answer.roll
             {
-                parts.local.roll.update_from_peer(members);
+                parts.local.registry.update_from_peer(members);
             }
             let open = |lane| async move {
                 let mut client = peers.standing_client(lane, *id, server);

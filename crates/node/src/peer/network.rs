@@ -41,7 +41,7 @@ use tonic::{
     transport::Channel,
 };
 
-use self::answers::{AppendResponses, SentAppendRequestCount};
+use self::answers::{AppendResponses, RequestCount};
 use super::{
     dialer::{KEEP_ALIVE, PeerDialer},
     standing_channels::{Lane, StandingChannels},
@@ -52,7 +52,7 @@ use super::{
 };
 use crate::{
     election::succession::Succession,
-    membership::member_registry::ClusterMemberRegistry,
+    membership::member_registry::MemberRegistry,
     replication::{lag::followers::FollowerLags, send_heartbeats::HeartbeatSender},
     snapshot::{
         RaftSnapshotData,
@@ -83,13 +83,13 @@ pub(crate) const INTRODUCTION_HEADER: &str = "quorid-introduction-bin";
 /// Adds the header that introduces this server to each gRPC call to another member.
 #[derive(Clone)]
 pub(crate) struct IdentityInterceptor {
-    roll: Arc<ClusterMemberRegistry>,
+    registry: Arc<MemberRegistry>,
     to: u64,
 }
 
 impl Interceptor for IdentityInterceptor {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        let introduction = self.roll.introduction(self.to).encode_to_vec();
+        let introduction = self.registry.introduction(self.to).encode_to_vec();
         let value = MetadataValue::from_bytes(&introduction);
         request
             .metadata_mut()
@@ -103,8 +103,8 @@ impl Interceptor for IdentityInterceptor {
 pub(crate) struct PeerClientFactory {
     standing: StandingChannels,
     threads: Arc<dyn Executor>,
-    roll: Arc<ClusterMemberRegistry>,
-    patience: Duration,
+    registry: Arc<MemberRegistry>,
+    time_limit: Duration,
     announced_commit: AnnouncedCommit,
     followers: Arc<FollowerLags>,
     succession: Arc<Succession>,
@@ -130,31 +130,31 @@ impl AnnouncedCommit {
 }
 
 impl PeerClientFactory {
-    /// `patience` is the time after which a follower with an unanswered request counts as
+    /// `time_limit` is the time after which a follower with an unanswered request counts as
     /// unreachable. It is longer than the Raft engine's time-out for heartbeats, because the
     /// follower's disk may be slow.
     pub(crate) fn new(
         dialer: PeerDialer,
         threads: Arc<dyn Executor>,
-        roll: Arc<ClusterMemberRegistry>,
-        patience: Duration,
+        registry: Arc<MemberRegistry>,
+        time_limit: Duration,
         succession: Arc<Succession>,
     ) -> Self {
         Self {
-            standing: StandingChannels::new(dialer, Arc::clone(&roll)),
+            standing: StandingChannels::new(dialer, Arc::clone(&registry)),
             threads,
-            roll,
-            patience,
+            registry,
+            time_limit,
             announced_commit: AnnouncedCommit::default(),
-            followers: Arc::new(FollowerLags::new(patience)),
+            followers: Arc::new(FollowerLags::new(time_limit)),
             succession,
         }
     }
 
     /// The members of the cluster, and the log entries and votes that each one is known to have
     /// acknowledged.
-    pub(crate) fn roll(&self) -> &Arc<ClusterMemberRegistry> {
-        &self.roll
+    pub(crate) fn registry(&self) -> &Arc<MemberRegistry> {
+        &self.registry
     }
 
     /// The highest commit index that this server has sent to any follower.
@@ -179,7 +179,7 @@ impl PeerClientFactory {
     /// `server` with the peer address at which the member is now, which differs if it has moved.
     fn locate(&self, target: u64, server: &NamedServer) -> NamedServer {
         NamedServer {
-            peer_address: self.roll.address_of(target, server),
+            peer_address: self.registry.address_of(target, server),
             ..server.clone()
         }
     }
@@ -210,12 +210,12 @@ impl PeerClientFactory {
         server: &NamedServer,
     ) -> PeerGrpcClient {
         let server = self.locate(target, server);
-        self.client_over(self.standing.to(lane, target, &server), target)
+        self.client_over(self.standing.channel(lane, target, &server), target)
     }
 
     fn introduced_client(&self, channel: Channel, to: u64) -> PeerGrpcClient {
-        let roll = Arc::clone(&self.roll);
-        PeerClient::with_interceptor(channel, IdentityInterceptor { roll, to })
+        let registry = Arc::clone(&self.registry);
+        PeerClient::with_interceptor(channel, IdentityInterceptor { registry, to })
     }
 
     /// Creates a client for messages of up to [`MESSAGE_BYTES_MAX`].
@@ -227,17 +227,13 @@ impl PeerClientFactory {
 
     /// Creates a client for calls to another server that uses the connection which is kept open for
     /// votes.
-    pub(crate) fn vote_connection_client(
-        &self,
-        target: u64,
-        server: &NamedServer,
-    ) -> PeerGrpcClient {
-        self.introduced_client(self.standing.to(Lane::Votes, target, server), target)
+    pub(crate) fn vote_client(&self, target: u64, server: &NamedServer) -> PeerGrpcClient {
+        self.introduced_client(self.standing.channel(Lane::Votes, target, server), target)
     }
 
     /// Server id of this server.
     pub(crate) fn this(&self) -> u64 {
-        self.roll.id()
+        self.registry.id()
     }
 
     fn connection(&self, lane: Lane, target: u64, server: &NamedServer) -> RaftPeerClient {
@@ -261,7 +257,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerClientFactory {
 
     async fn new_heartbeat_client(&mut self, target: u64, member: &RaftMember) -> RaftPeerClient {
         let mut connection = self.connection(Lane::Heartbeats, target, &member.server);
-        connection.heartbeats = Some(HeartbeatSender::over(connection.client.clone()));
+        connection.heartbeats = Some(HeartbeatSender::new(connection.client.clone()));
         connection
     }
 }
@@ -288,13 +284,13 @@ impl RaftPeerClient {
     async fn call<T>(
         &self,
         action: RPCTypes,
-        patience: Duration,
+        time_limit: Duration,
         call: impl Future<Output = Result<tonic::Response<T>, Status>>,
     ) -> Result<T, RaftRpcError> {
-        match timeout(patience, call).await {
+        match timeout(time_limit, call).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => Err(rpc_error(&status)),
-            Err(_) => Err(RPCError::Timeout(self.timed_out(action, patience))),
+            Err(_) => Err(RPCError::Timeout(self.timed_out(action, time_limit))),
         }
     }
 
@@ -304,8 +300,7 @@ impl RaftPeerClient {
     }
 
     fn vote_client(&self) -> PeerGrpcClient {
-        self.peers
-            .vote_connection_client(self.target, &self.server())
+        self.peers.vote_client(self.target, &self.server())
     }
 
     fn timed_out(&self, action: RPCTypes, after: Duration) -> RpcTimeout<TypeConfig> {
@@ -333,15 +328,15 @@ impl RaftPeerClient {
             leadership_transfer: request.leadership_transfer_from.is_some(),
         };
         let mut client = self.vote_client();
-        let patience = option.soft_ttl();
+        let time_limit = option.soft_ttl();
         let answer = if is_pre_vote {
-            self.call(RPCTypes::Vote, patience, client.pre_vote(message))
+            self.call(RPCTypes::Vote, time_limit, client.pre_vote(message))
                 .await
         } else {
             // Wait longer than for a pre-vote: the voter must sync its vote first, and a late vote
             // still counts until the next election begins.
-            let patience = patience + 4 * self.peers.patience;
-            self.call(RPCTypes::Vote, patience, client.vote(message))
+            let time_limit = time_limit + 4 * self.peers.time_limit;
+            self.call(RPCTypes::Vote, time_limit, client.vote(message))
                 .await
         };
         match &answer {
@@ -353,7 +348,7 @@ impl RaftPeerClient {
         let vote = wire::vote_from(response.vote)?;
         if !is_pre_vote && response.vote_granted {
             self.peers
-                .roll
+                .registry
                 .note_vote(self.target, request.vote.leader_id.term);
         }
         let last = response.last_log_id.map(wire::log_id_from);
@@ -423,7 +418,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            let sent = Arc::new(SentAppendRequestCount::default());
+            let sent = Arc::new(RequestCount::default());
             let counter = Arc::clone(&sent);
             let end = Arc::clone(&sent);
             let announced_commit = self.peers.announced_commit.clone();
@@ -444,11 +439,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 }
                 None => self.client.clone(),
             };
-            let patience = self
+            let time_limit = self
                 .peers
-                .patience
+                .time_limit
                 .max(self.retry_timeout.unwrap_or_default());
-            let opens_within = patience + self.peers.standing.dialer().connects_within();
+            let opens_within = time_limit + self.peers.standing.dialer().connects_within();
             let open = client.append_stream(requests);
             let responses = self
                 .call(RPCTypes::AppendEntries, opens_within, open)
@@ -457,20 +452,20 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 responses,
                 sent,
                 received: 0,
-                patience,
+                time_limit,
             };
             let opened = Instant::now();
             let answers = stream::unfold(Some((self, reader)), move |state| async move {
                 let (this, mut reader) = state?;
                 let began = Instant::now();
                 let answer = reader.next(this).await?;
-                if opened.elapsed() >= RESET_TIMEOUT_AFTER * patience {
+                if opened.elapsed() >= RESET_TIMEOUT_AFTER * time_limit {
                     this.retry_timeout = None;
-                    reader.patience = this.peers.patience;
+                    reader.time_limit = this.peers.time_limit;
                 } else if answer.is_err() {
                     // A new stream that timed out may just be slow, so retry with a longer timeout.
-                    let was_silent = began.elapsed() >= patience.min(KEEP_ALIVE);
-                    this.retry_timeout = was_silent.then(|| lengthen(patience));
+                    let was_silent = began.elapsed() >= time_limit.min(KEEP_ALIVE);
+                    this.retry_timeout = was_silent.then(|| lengthen(time_limit));
                 }
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.

@@ -30,7 +30,7 @@ impl RaftNode {
         let state = self.state();
         let requests = state.others().map(|other| async {
             let peers = &self.parts().peers;
-            let mut client = peers.vote_connection_client(other.id, &other.server);
+            let mut client = peers.vote_client(other.id, &other.server);
             let answer = timeout(ANSWER_TIMEOUT, client.recent_logins(request.clone())).await;
             let logins = answer.ok().and_then(Result::ok).map(Response::into_inner);
             (other.server.name.clone(), logins)

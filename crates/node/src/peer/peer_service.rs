@@ -28,16 +28,13 @@ use super::{
 use crate::{
     ClusterNodeConfig, RaftNode,
     election::{
-        leader_contact::LastLeaderContact, leader_death::LeaderDeathDetector,
-        succession::Succession,
+        leader_contact::LeaderContact, leader_death::LeaderDeathDetector, succession::Succession,
     },
-    forwarding::answer_followers::WeakRaftNodeHandle,
-    membership::{levels::LevelHold, member_registry::ClusterMemberRegistry},
-    reads::last_vote::LastRaftVoteToPersist,
-    replication::{
-        disk_space::FreeDiskSpaceMonitor, divergence::DivergenceDetector, lag::LagTracker,
-    },
-    start::own_identity::{FormedCluster, OwnServerIdentityStore},
+    forwarding::answer_followers::WeakNode,
+    membership::{levels::LevelHold, member_registry::MemberRegistry},
+    reads::last_vote::LastVote,
+    replication::{disk_space::DiskMonitor, divergence::DivergenceDetector, lag::LagTracker},
+    start::own_identity::{FormedCluster, IdentityStore},
     types::{RaftEngine, current_members},
 };
 
@@ -60,18 +57,18 @@ pub(crate) struct LocalState {
     initial_servers: Vec<proto::InitialServer>,
     supports: FeatureLevel,
     pub(crate) level_hold: LevelHold,
-    pub(crate) identity: Arc<OwnServerIdentityStore>,
-    pub(crate) given: Arc<LastRaftVoteToPersist>,
+    pub(crate) identity: Arc<IdentityStore>,
+    pub(crate) last_vote: Arc<LastVote>,
     pub(crate) succession: Arc<Succession>,
-    pub(crate) contact: Arc<LastLeaderContact>,
+    pub(crate) contact: Arc<LeaderContact>,
     pub(crate) deaths: LeaderDeathDetector,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) roll: Arc<ClusterMemberRegistry>,
-    pub(crate) disk_space: Arc<FreeDiskSpaceMonitor>,
+    pub(crate) registry: Arc<MemberRegistry>,
+    pub(crate) disk_space: Arc<DiskMonitor>,
     running: OnceLock<RunningRaftEngine>,
     /// The running node, which executes requests that followers forward for their own clients. Set
     /// once the node is complete.
-    node: OnceLock<WeakRaftNodeHandle>,
+    node: OnceLock<WeakNode>,
 }
 
 /// The parts that messages of other Raft engines need.
@@ -81,7 +78,7 @@ pub(crate) struct RunningRaftEngine {
     pub(crate) threads: Arc<dyn Executor>,
     divergence: DivergenceDetector,
     /// Locked while a snapshot is received and installed, so that only one is received at a time.
-    pub(crate) receiving: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) snapshot_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl PeerService {
@@ -93,24 +90,24 @@ impl PeerService {
         let disk = Arc::clone(&seams.disk);
         let mut mark = [0; 8];
         seams.entropy.fill(&mut mark);
-        let given = Arc::default();
-        let roll = ClusterMemberRegistry::new(u64::from_ne_bytes(mark), identity.as_ref());
-        let identity = OwnServerIdentityStore::new(config.own.name.clone(), disk, identity);
+        let last_vote = Arc::default();
+        let registry = MemberRegistry::new(u64::from_ne_bytes(mark), identity.as_ref());
+        let identity = IdentityStore::new(config.own.name.clone(), disk, identity);
         let lag = Arc::new(LagTracker::new(config.timing));
         let local = Arc::new(LocalState {
-            roll: Arc::new(roll),
+            registry: Arc::new(registry),
             name: config.own.name.clone(),
             own: wire::initial_server_message(&config.own),
             initial_servers: config.initial_messages(),
             supports: config.supports,
             level_hold: LevelHold::begin(config.raise_level_after),
             identity: Arc::new(identity),
-            succession: Arc::new(Succession::new(config.timing, Arc::clone(&given))),
-            given,
-            contact: Arc::new(LastLeaderContact::new(lag)),
+            succession: Arc::new(Succession::new(config.timing, Arc::clone(&last_vote))),
+            last_vote,
+            contact: Arc::new(LeaderContact::new(lag)),
             deaths: LeaderDeathDetector::default(),
             clock: Arc::clone(&seams.clock),
-            disk_space: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&seams.disk), config)),
+            disk_space: Arc::new(DiskMonitor::new(Arc::clone(&seams.disk), config)),
             running: OnceLock::new(),
             node: OnceLock::new(),
         });
@@ -142,21 +139,21 @@ impl PeerService {
         let divergence = DivergenceDetector {
             log,
             store: Arc::clone(&store),
-            registry: Arc::clone(&self.local.roll),
+            registry: Arc::clone(&self.local.registry),
         };
         let running = RunningRaftEngine {
             divergence,
             raft,
             store,
             threads,
-            receiving: Arc::default(),
+            snapshot_lock: Arc::default(),
         };
         let set = self.local.running.set(running);
         assert!(set.is_ok(), "a node is started once");
     }
 
     /// Starts answering requests that followers forward for their own clients. Call it once.
-    pub(crate) fn lead(&self, node: &RaftNode) {
+    pub(crate) fn attach_node(&self, node: &RaftNode) {
         let set = self.local.node.set(node.downgrade());
         assert!(set.is_ok(), "a node is started once");
     }
@@ -165,7 +162,7 @@ impl PeerService {
     /// executes it.
     fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         self.engine(request)?;
-        let node = self.local.node.get().and_then(WeakRaftNodeHandle::upgrade);
+        let node = self.local.node.get().and_then(WeakNode::upgrade);
         node.ok_or_else(|| Status::failed_precondition("this server is not the leader"))
     }
 
@@ -226,7 +223,7 @@ impl PeerService {
         let caller = introduction(request.metadata())?;
         let name = caller_name(request)
             .ok_or_else(|| Status::permission_denied("a server certificate is required"))?;
-        let admitted = self.local.roll.admit(&caller, name);
+        let admitted = self.local.registry.admit(&caller, name);
         admitted.map_err(|why| Status::failed_precondition(why.to_string()))?;
         Ok((running, caller.from))
     }

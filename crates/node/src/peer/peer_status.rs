@@ -41,7 +41,7 @@ impl RaftNode {
         let state = self.state();
         let peers = &self.parts().peers;
         let requests = state.others().map(|other| async {
-            let mut client = peers.vote_connection_client(other.id, &other.server);
+            let mut client = peers.vote_client(other.id, &other.server);
             let answer = timeout(ANSWER_TIMEOUT, client.describe(proto::DescribeRequest {}));
             let result = match answer.await {
                 Ok(Ok(answer)) => {

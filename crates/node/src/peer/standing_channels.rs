@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 
 use super::dialer::{KEEP_ALIVE, PeerDialer};
-use crate::membership::member_registry::ClusterMemberRegistry;
+use crate::membership::member_registry::MemberRegistry;
 
 /// The kind of messages that a connection carries.
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +27,7 @@ pub(crate) enum Lane {
 #[derive(Clone)]
 pub(crate) struct StandingChannels {
     dialer: PeerDialer,
-    registry: Arc<ClusterMemberRegistry>,
+    registry: Arc<MemberRegistry>,
     /// By name and peer address of the other server.
     open: Arc<Mutex<BTreeMap<(String, String), Channels>>>,
 }
@@ -42,7 +42,7 @@ struct Channels {
 }
 
 impl StandingChannels {
-    pub(crate) fn new(dialer: PeerDialer, registry: Arc<ClusterMemberRegistry>) -> Self {
+    pub(crate) fn new(dialer: PeerDialer, registry: Arc<MemberRegistry>) -> Self {
         Self {
             dialer,
             registry,
@@ -71,7 +71,7 @@ impl StandingChannels {
     }
 
     /// Returns a channel to a member. It connects at its first use.
-    pub(crate) fn to(&self, lane: Lane, id: u64, server: &NamedServer) -> Channel {
+    pub(crate) fn channel(&self, lane: Lane, id: u64, server: &NamedServer) -> Channel {
         let create = || Channels {
             id,
             votes: self.dialer.channel(server),
@@ -104,10 +104,10 @@ impl StandingChannels {
     /// dropped if it was silent for longer than opening a new one takes; the next use opens a new
     /// one. With a shorter limit, a connection to a busy server would never be completed.
     pub(crate) fn record_time_out(&self, server: &NamedServer) {
-        let patience = self.dialer.connects_within();
+        let time_limit = self.dialer.connects_within();
         let mut open = self.open.lock();
         if let Entry::Occupied(channels) = open.entry(key(server))
-            && channels.get().last_answer.elapsed() > patience
+            && channels.get().last_answer.elapsed() > time_limit
         {
             channels.remove();
         }

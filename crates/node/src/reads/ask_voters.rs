@@ -48,12 +48,12 @@ pub(crate) struct LeadershipCheckStreams {
     peers: PeerClientFactory,
     /// Time to wait for a voter's answer before its stream is replaced by one over a new
     /// connection. Detection may take twice as long.
-    patience: Duration,
+    time_limit: Duration,
     /// Delay before the next leadership check is sent to a voter that could not be reached.
     pause: Duration,
     /// The voters other than this server, in the order in which they are asked to confirm its
     /// leadership.
-    voters: Vec<LeadershipCheckTaskHandle>,
+    voters: Vec<VoterHandle>,
     /// The cluster membership from which the list of voters was made.
     members: Option<Arc<StoredMembership>>,
     tasks: JoinSet<()>,
@@ -63,7 +63,7 @@ pub(crate) struct LeadershipCheckStreams {
     last_question: u64,
 }
 
-struct LeadershipCheckTaskHandle {
+struct VoterHandle {
     id: u64,
     server: NamedServer,
     /// Passes leadership checks to the task that sends them to this voter. The task ends when this
@@ -72,13 +72,13 @@ struct LeadershipCheckTaskHandle {
 }
 
 impl LeadershipCheckStreams {
-    /// Creates the streams for leadership checks, without any voters yet. `patience` is the
+    /// Creates the streams for leadership checks, without any voters yet. `time_limit` is the
     /// time-out for an answer, and `pause` the delay before an unreachable voter is asked again.
-    pub(crate) fn new(peers: PeerClientFactory, patience: Duration, pause: Duration) -> Self {
+    pub(crate) fn new(peers: PeerClientFactory, time_limit: Duration, pause: Duration) -> Self {
         let (answer_sender, answers) = mpsc::channel(ANSWERS_MAX);
         Self {
             peers,
-            patience,
+            time_limit,
             pause,
             voters: Vec::new(),
             members: None,
@@ -126,11 +126,11 @@ impl LeadershipCheckStreams {
                 name: server.name.clone(),
                 questions,
                 answer_sender: self.answer_sender.clone(),
-                patience: self.patience,
+                time_limit: self.time_limit,
                 pause: self.pause,
             };
             self.tasks.spawn(task.run(client));
-            self.voters.push(LeadershipCheckTaskHandle {
+            self.voters.push(VoterHandle {
                 id,
                 server: server.clone(),
                 question,
@@ -176,7 +176,7 @@ struct LeadershipCheckTask {
     name: String,
     questions: watch::Receiver<proto::BarrierRequest>,
     answer_sender: mpsc::Sender<LeadershipCheckResponse>,
-    patience: Duration,
+    time_limit: Duration,
     pause: Duration,
 }
 
@@ -211,12 +211,12 @@ impl LeadershipCheckTask {
     }
 
     async fn run_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
-        let opened = client.barriers(newest(self.questions.clone())).await;
-        let mut answers = opened.map_err(StreamError::Broken)?.into_inner();
+        let response = client.barriers(newest(self.questions.clone())).await;
+        let mut answers = response.map_err(StreamError::Broken)?.into_inner();
         let mut last_answered = 0;
         let mut is_overdue = false;
         loop {
-            let answer = match timeout(self.patience, answers.next()).await {
+            let answer = match timeout(self.time_limit, answers.next()).await {
                 Ok(Some(answer)) => answer.map_err(StreamError::Broken)?,
                 Ok(None) => return Ok(()),
                 // A leadership check may have been sent just before this time-out, so the task

@@ -14,10 +14,10 @@ use crate::types::RaftVote;
 /// to save.
 ///
 /// The engine gives a vote, or follows a leader, only after the log has saved the vote.
-/// `LastRaftVoteToPersist` records it before it is saved. So when this server confirms a vote to a
+/// `LastVote` records it before it is saved. So when this server confirms a vote to a
 /// leader, no newer vote of this server can have counted yet.
 #[derive(Debug, Default)]
-pub(crate) struct LastRaftVoteToPersist {
+pub(crate) struct LastVote {
     last: Mutex<Option<RaftVote>>,
     /// Raft term of the last vote that is on disk.
     persisted_term: AtomicU64,
@@ -25,7 +25,7 @@ pub(crate) struct LastRaftVoteToPersist {
     last_save: Mutex<Option<(Instant, Duration)>>,
 }
 
-impl LastRaftVoteToPersist {
+impl LastVote {
     /// Records a Raft vote that is about to be written to disk.
     pub(crate) fn note(&self, vote: RaftVote) {
         *self.last.lock() = Some(vote);
@@ -81,7 +81,7 @@ mod tests {
 
     #[test]
     fn a_vote_is_held_until_a_vote_for_another_leader_or_term() {
-        let last = LastRaftVoteToPersist::default();
+        let last = LastVote::default();
         assert!(!last.is_for(&vote(1, 1, true)));
         last.note(vote(1, 1, false));
         assert!(last.is_for(&vote(1, 1, true)));

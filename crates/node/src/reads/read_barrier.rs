@@ -24,7 +24,7 @@ use tokio::{
 
 use super::{
     ask_voters::{LeadershipCheckResponse, LeadershipCheckStreams},
-    last_vote::LastRaftVoteToPersist,
+    last_vote::LastVote,
 };
 use crate::{
     NodeParts,
@@ -44,7 +44,7 @@ const WAITING_MAX: usize = 16_384;
 /// as a majority needs. The time is several times the usual response time within a data center.
 const ASK_OTHERS_AFTER: Duration = Duration::from_millis(5);
 
-type ReadBarrierResultSender = oneshot::Sender<Result<(), ReadBarrierError>>;
+type ResultSender = oneshot::Sender<Result<(), ReadBarrierError>>;
 
 /// Reason why a leader could not confirm its leadership for a read barrier. All readers that waited
 /// for the barrier get this error.
@@ -67,10 +67,10 @@ pub(crate) struct Witness {
 /// once for many readers.
 #[derive(Clone)]
 pub(crate) struct ReadBarrier {
-    readers: mpsc::Sender<ReadBarrierResultSender>,
+    readers: mpsc::Sender<ResultSender>,
     own: OwnState,
     /// Time-out of a round.
-    patience: Duration,
+    time_limit: Duration,
 }
 
 impl ReadBarrier {
@@ -80,10 +80,10 @@ impl ReadBarrier {
         let (readers, queue) = mpsc::channel(WAITING_MAX);
         let lease = parts.config.timing.lease();
         let ask_again = parts.config.timing.heartbeat();
-        let patience = 2 * lease;
+        let time_limit = 2 * lease;
         let own = OwnState {
             raft: parts.raft.clone(),
-            given: Arc::clone(&parts.local.given),
+            last_vote: Arc::clone(&parts.local.last_vote),
             announced_commit: parts.peers.sent_commit_index().clone(),
         };
         let rounds = ReadBarrierTask {
@@ -95,9 +95,9 @@ impl ReadBarrier {
         let barrier = Self {
             readers,
             own,
-            patience,
+            time_limit,
         };
-        (barrier, rounds.run(queue, patience))
+        (barrier, rounds.run(queue, time_limit))
     }
 
     /// Like [`pass`](Self::pass), but skips asking the voters if this server and the witness are a
@@ -114,7 +114,7 @@ impl ReadBarrier {
                 let applied = self.own.applied(|last| {
                     last.leader_id.term >= vote.leader_id.term && last.index >= announced_index
                 });
-                return timeout(self.patience, applied)
+                return timeout(self.time_limit, applied)
                     .await
                     .unwrap_or(Err(ReadBarrierError::NoQuorum));
             }
@@ -145,13 +145,13 @@ struct ReadBarrierTask {
 
 impl ReadBarrierTask {
     /// Asks the voters once for all readers in the queue, and repeats this for the readers that
-    /// arrive meanwhile. `patience` is the time-out of a round.
-    async fn run(mut self, mut queue: mpsc::Receiver<ReadBarrierResultSender>, patience: Duration) {
+    /// arrive meanwhile. `time_limit` is the time-out of a round.
+    async fn run(mut self, mut queue: mpsc::Receiver<ResultSender>, time_limit: Duration) {
         let mut readers = Vec::new();
         while queue.recv_many(&mut readers, WAITING_MAX).await > 0 {
             // A reader that arrives while voters are being asked waits for the next round, because
             // the voters may have answered before the read began.
-            let result = timeout(patience, self.round())
+            let result = timeout(time_limit, self.round())
                 .await
                 .unwrap_or(Err(ReadBarrierError::NoQuorum));
             for reader in readers.drain(..) {
@@ -221,7 +221,7 @@ impl ReadBarrierTask {
 #[derive(Clone)]
 struct OwnState {
     raft: RaftEngine,
-    given: Arc<LastRaftVoteToPersist>,
+    last_vote: Arc<LastVote>,
     announced_commit: AnnouncedCommit,
 }
 
@@ -230,7 +230,7 @@ impl OwnState {
     /// server does not lead, or has given another vote since.
     fn leadership(&self) -> Result<Leadership, ReadBarrierError> {
         let leadership = self.raft.server_metrics().pick(Leadership::from_metrics)?;
-        if self.given.is_for(&leadership.vote) {
+        if self.last_vote.is_for(&leadership.vote) {
             Ok(leadership)
         } else {
             Err(ReadBarrierError::NotLeader)

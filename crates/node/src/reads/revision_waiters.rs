@@ -18,7 +18,7 @@ const AHEAD_MAX: u64 = 1_000_000_000;
 
 /// Queue of the readers that wait for a revision on this server.
 #[derive(Default)]
-pub(crate) struct SharedRevisionWaiterQueue(Mutex<RevisionWaiterQueue>);
+pub(crate) struct RevisionWaiters(Mutex<RevisionWaiterQueue>);
 
 #[derive(Default)]
 struct RevisionWaiterQueue {
@@ -31,12 +31,12 @@ struct RevisionWaiterQueue {
 
 /// A reader that waits for a revision. Dropping this value removes the reader from the queue.
 pub(crate) struct RevisionWaiter<'w> {
-    queue: &'w SharedRevisionWaiterQueue,
+    queue: &'w RevisionWaiters,
     key: (Revision, u64),
     woken: oneshot::Receiver<()>,
 }
 
-impl SharedRevisionWaiterQueue {
+impl RevisionWaiters {
     /// Adds a reader to the queue for a revision. Returns `None` if too many readers wait, or if
     /// the revision is too far ahead to exist.
     pub(crate) fn join(&self, revision: Revision, applied: Revision) -> Option<RevisionWaiter<'_>> {
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn each_reader_is_woken_by_its_revision() {
-        let queue = SharedRevisionWaiterQueue::default();
+        let queue = RevisionWaiters::default();
         let mut readers: Vec<_> = [9, 8, 9]
             .map(|revision| queue.join(Revision(revision), NOW).expect("a place"))
             .into();
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn impossible_revisions_and_too_many_readers_are_refused() {
-        let queue = SharedRevisionWaiterQueue::default();
+        let queue = RevisionWaiters::default();
         assert!(queue.join(Revision(1 << 63), NOW).is_none());
         let next = || queue.join(Revision(8), NOW);
         let crowd: Vec<_> = std::iter::repeat_with(next)

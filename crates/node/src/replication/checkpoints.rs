@@ -11,17 +11,17 @@ use tokio::sync::watch;
 /// Index of the last Raft log entry that is synced to this server's disk. Clones share the same
 /// value.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct LastSyncedRaftLogIndex(watch::Sender<RaftLogSyncProgress>);
+pub(crate) struct SyncedIndex(watch::Sender<SyncProgress>);
 
 #[derive(Debug, Clone, Copy, Default)]
-struct RaftLogSyncProgress {
+struct SyncProgress {
     /// Index of the last Raft log entry that is synced to disk.
     index: Option<u64>,
     /// True if a write to the Raft log failed. No further entry will be synced then.
     failed: bool,
 }
 
-impl LastSyncedRaftLogIndex {
+impl SyncedIndex {
     /// Records that the Raft log is synced to disk up to this index.
     pub(crate) fn note(&self, index: Option<u64>) {
         self.0.send_if_modified(|progress| {
@@ -65,19 +65,19 @@ impl LastSyncedRaftLogIndex {
 pub(crate) struct CheckpointWriter {
     store: Arc<DirectoryStore>,
     threads: Arc<dyn Executor>,
-    flushed: LastSyncedRaftLogIndex,
+    synced_index: SyncedIndex,
 }
 
 impl CheckpointWriter {
     pub(crate) fn new(
         store: Arc<DirectoryStore>,
         threads: Arc<dyn Executor>,
-        flushed: LastSyncedRaftLogIndex,
+        synced_index: SyncedIndex,
     ) -> Self {
         Self {
             store,
             threads,
-            flushed,
+            synced_index,
         }
     }
 
@@ -86,7 +86,7 @@ impl CheckpointWriter {
         let received = self.store.durable().received.map(|at| at.index);
         match self.store.last_sum() {
             Some((applied, _)) if Some(applied) > received => {
-                self.flushed.wait_synced(applied).await
+                self.synced_index.wait_synced(applied).await
             }
             Some(_) | None => Ok(()),
         }

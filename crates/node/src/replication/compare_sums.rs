@@ -130,7 +130,7 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
                              mismatch"
                         );
                         error!(event = "state_differs", revision = index, "{what}");
-                        parts.local.roll.end(StartRefusal::Diverged { what });
+                        parts.local.registry.end(StartRefusal::Diverged { what });
                     }
                     Err(fault) => parts.fail(fault),
                 }
@@ -203,7 +203,7 @@ async fn ask(
     server: &NamedServer,
     index: u64,
 ) -> Option<(String, StateRowHashSum)> {
-    let mut client = peers.vote_connection_client(id, server);
+    let mut client = peers.vote_client(id, server);
     let request = proto::RowSumRequest { index };
     let answer = timeout(ANSWER_TIMEOUT, client.row_sum(request)).await;
     let sum = answer.ok()?.ok()?.into_inner().sum;

@@ -97,12 +97,12 @@ impl fmt::Display for VotersShortOfDiskSpace {
 }
 
 /// Checks this server's free disk space, and keeps the result of the last check.
-pub(crate) struct FreeDiskSpaceMonitor {
+pub(crate) struct DiskMonitor {
     disk: Arc<dyn Disk>,
     status: Mutex<FreeDiskSpaceStatus>,
 }
 
-impl FreeDiskSpaceMonitor {
+impl DiskMonitor {
     pub(crate) fn new(disk: Arc<dyn Disk>, config: &ClusterNodeConfig) -> Self {
         let own = Self {
             disk,
@@ -171,7 +171,7 @@ fn required_bytes(was_low: bool, reserve_bytes: u64) -> u64 {
 
 /// Free disk space of a voter, as far as this server knows it.
 #[derive(Debug, Clone)]
-enum VoterDiskSpaceStatus {
+enum VoterDisk {
     Room,
     Low(FreeDiskSpaceStatus),
     Silent,
@@ -179,19 +179,19 @@ enum VoterDiskSpaceStatus {
 
 /// Returns the reason to refuse commands that make the directory larger, if there is one. Full
 /// disks of a minority are no reason, because the other servers can commit without them.
-fn judge(voters: Vec<(String, VoterDiskSpaceStatus)>) -> Option<VotersShortOfDiskSpace> {
+fn judge(voters: Vec<(String, VoterDisk)>) -> Option<VotersShortOfDiskSpace> {
     let majority = voters.len() / 2 + 1;
     let with_room = voters
         .iter()
-        .filter(|(_, space)| matches!(space, VoterDiskSpaceStatus::Room))
+        .filter(|(_, space)| matches!(space, VoterDisk::Room))
         .count();
     let mut low = Vec::new();
     let mut silent = Vec::new();
     for (name, space) in voters {
         match space {
-            VoterDiskSpaceStatus::Room => {}
-            VoterDiskSpaceStatus::Low(room) => low.push((name, room)),
-            VoterDiskSpaceStatus::Silent => silent.push(name),
+            VoterDisk::Room => {}
+            VoterDisk::Low(room) => low.push((name, room)),
+            VoterDisk::Silent => silent.push(name),
         }
     }
     (with_room < majority && !low.is_empty()).then_some(VotersShortOfDiskSpace { low, silent })
@@ -199,7 +199,7 @@ fn judge(voters: Vec<(String, VoterDiskSpaceStatus)>) -> Option<VotersShortOfDis
 
 /// Checks this server's free disk space and asks the other voters for theirs, at regular intervals.
 /// Every server does this, so that each can report a shortage and a new leader knows of it at once.
-pub(crate) async fn watch_room(
+pub(crate) async fn watch_disks(
     parts: Arc<NodeParts>,
     shortage: watch::Sender<Option<Arc<VotersShortOfDiskSpace>>>,
 ) {
@@ -207,7 +207,7 @@ pub(crate) async fn watch_room(
     let mut timer = ticker(CHECK_INTERVAL);
     // For each other voter by server id, the time and the result of its last answer about free disk
     // space.
-    let mut last_answers: BTreeMap<u64, (Instant, VoterDiskSpaceStatus)> = BTreeMap::new();
+    let mut last_answers: BTreeMap<u64, (Instant, VoterDisk)> = BTreeMap::new();
     loop {
         timer.tick().await;
         let monitor = Arc::clone(&parts.local.disk_space);
@@ -225,7 +225,7 @@ pub(crate) async fn watch_room(
         for (id, answer) in answers {
             // A voter that never answered counts as having free disk space until it was silent for
             // too long.
-            let first = (now, VoterDiskSpaceStatus::Room);
+            let first = (now, VoterDisk::Room);
             let last = last_answers.entry(id).or_insert(first);
             if let Some(space) = answer {
                 *last = (now, space);
@@ -233,7 +233,7 @@ pub(crate) async fn watch_room(
         }
         let statuses = voters.iter().map(|(id, server)| {
             let space = match last_answers.get(id) {
-                Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDiskSpaceStatus::Silent,
+                Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDisk::Silent,
                 Some((_, space)) => space.clone(),
                 None => classify(parts.local.disk_space.status()),
             };
@@ -257,21 +257,17 @@ pub(crate) async fn watch_room(
     }
 }
 
-fn classify(room: FreeDiskSpaceStatus) -> VoterDiskSpaceStatus {
+fn classify(room: FreeDiskSpaceStatus) -> VoterDisk {
     if room.is_low {
-        VoterDiskSpaceStatus::Low(room)
+        VoterDisk::Low(room)
     } else {
-        VoterDiskSpaceStatus::Room
+        VoterDisk::Room
     }
 }
 
 /// Asks another voter for its free disk space. Returns `None` if the voter does not answer.
-async fn ask(
-    peers: &PeerClientFactory,
-    id: u64,
-    server: &NamedServer,
-) -> Option<VoterDiskSpaceStatus> {
-    let mut client = peers.vote_connection_client(id, server);
+async fn ask(peers: &PeerClientFactory, id: u64, server: &NamedServer) -> Option<VoterDisk> {
+    let mut client = peers.vote_client(id, server);
     let answer = timeout(ANSWER_TIMEOUT, client.room(proto::RoomRequest {})).await;
     let answer = answer.ok()?.ok()?.into_inner();
     Some(classify(FreeDiskSpaceStatus {
@@ -288,8 +284,8 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    fn low(free_bytes: u64) -> VoterDiskSpaceStatus {
-        VoterDiskSpaceStatus::Low(FreeDiskSpaceStatus {
+    fn low(free_bytes: u64) -> VoterDisk {
+        VoterDisk::Low(FreeDiskSpaceStatus {
             data_dir: "/data".to_owned(),
             free_bytes,
             reserve_bytes: 256 * MIB,
@@ -299,7 +295,7 @@ mod tests {
 
     #[test]
     fn creates_are_refused_only_if_no_majority_has_room_and_some_disk_is_low() {
-        use VoterDiskSpaceStatus::{Room, Silent};
+        use VoterDisk::{Room, Silent};
         let cases = [
             (vec![Room], false),
             (vec![low(0)], true),
@@ -349,8 +345,8 @@ mod tests {
     fn admins_read_which_server_directory_and_figures() {
         let voters = [
             ("n1", low(12 * MIB)),
-            ("n2", VoterDiskSpaceStatus::Silent),
-            ("n3", VoterDiskSpaceStatus::Room),
+            ("n2", VoterDisk::Silent),
+            ("n3", VoterDisk::Room),
         ];
         let voters = voters.map(|(name, space)| (name.to_owned(), space));
         let shortage = judge(voters.into()).expect("no majority has room");

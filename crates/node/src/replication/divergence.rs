@@ -17,7 +17,7 @@ use quorid_storage::{DurableRaftLog, RaftLogPosition, StoredRaftVote};
 use tonic::Status;
 
 use crate::{
-    membership::member_registry::ClusterMemberRegistry,
+    membership::member_registry::MemberRegistry,
     peer::{peer_service::IntoGrpcStatus as _, wire},
     snapshot::RaftSnapshotData,
     start::start_refusal::StartRefusal,
@@ -29,7 +29,7 @@ use crate::{
 pub(crate) struct DivergenceDetector {
     pub(crate) log: Arc<dyn DurableRaftLog>,
     pub(crate) store: Arc<DirectoryStore>,
-    pub(crate) registry: Arc<ClusterMemberRegistry>,
+    pub(crate) registry: Arc<MemberRegistry>,
 }
 
 impl DivergenceDetector {

@@ -130,10 +130,10 @@ impl LagTracker {
     pub(crate) fn record_applied(&self, applied: u64) {
         let mut state = self.state.lock();
         state.applied = applied;
-        let done = state
+        let applied_count = state
             .pending
             .partition_point(|(index, _)| *index <= applied);
-        state.pending.drain(..done);
+        state.pending.drain(..applied_count);
         state.evaluate();
     }
 }

@@ -61,12 +61,16 @@ pub(crate) async fn run(parts: Arc<NodeParts>) {
 }
 
 /// Asks the engine to purge the log up to this index, or as far as it is applied.
-async fn purge(raft: &RaftEngine, index: u64, patience: Duration) -> Result<(), Fatal<TypeConfig>> {
+async fn purge(
+    raft: &RaftEngine,
+    index: u64,
+    time_limit: Duration,
+) -> Result<(), Fatal<TypeConfig>> {
     raft.trigger().snapshot().await?;
     // The engine purges only what its last snapshot, a checkpoint, has. After a time-out, the next
     // round does the rest.
     let _ = raft
-        .wait(Some(patience))
+        .wait(Some(time_limit))
         .metrics(
             |metrics| metrics.snapshot.is_some_and(|at| at.index >= index),
             "a checkpoint",

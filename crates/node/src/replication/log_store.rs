@@ -24,10 +24,10 @@ use tokio::{
     time::Instant,
 };
 
-use super::{checkpoints::LastSyncedRaftLogIndex, lag::LagTracker};
+use super::{checkpoints::SyncedIndex, lag::LagTracker};
 use crate::{
     peer::wire,
-    reads::last_vote::LastRaftVoteToPersist,
+    reads::last_vote::LastVote,
     types::{RaftEntry, RaftLogId, RaftVote, TypeConfig},
 };
 
@@ -46,9 +46,9 @@ const UNLOADED_BYTES_MIN: usize = 4 << 10;
 #[derive(Clone)]
 pub(crate) struct RaftLogStore {
     log: Arc<dyn DurableRaftLog>,
-    given: Arc<LastRaftVoteToPersist>,
+    last_vote: Arc<LastVote>,
     lag: Arc<LagTracker>,
-    flushed: LastSyncedRaftLogIndex,
+    synced_index: SyncedIndex,
     /// One permit for each byte of entries that may wait for the disk.
     unsynced_bytes: Arc<Semaphore>,
     threads: Arc<dyn Executor>,
@@ -57,26 +57,26 @@ pub(crate) struct RaftLogStore {
 }
 
 impl RaftLogStore {
-    /// Creates the Raft log storage. `given` tracks this server's latest vote: first the one on
+    /// Creates the Raft log storage. `last_vote` tracks this server's latest vote: first the one on
     /// disk, then each new vote before it is saved.
     pub(crate) fn new(
         log: Arc<dyn DurableRaftLog>,
-        given: Arc<LastRaftVoteToPersist>,
+        last_vote: Arc<LastVote>,
         lag: Arc<LagTracker>,
         threads: Arc<dyn Executor>,
         fault: watch::Sender<Option<Fault>>,
     ) -> Self {
         if let Some(vote) = log.state().vote {
-            given.note(wire::vote(vote));
+            last_vote.note(wire::vote(vote));
         }
-        let flushed = LastSyncedRaftLogIndex::default();
+        let synced_index = SyncedIndex::default();
         // Log entries that exist when the server starts count as synced to disk.
-        flushed.note(log.state().last.map(|last| last.index));
+        synced_index.note(log.state().last.map(|last| last.index));
         Self {
             log,
-            given,
+            last_vote,
             lag,
-            flushed,
+            synced_index,
             unsynced_bytes: Arc::new(Semaphore::new(UNSYNCED_BYTES_MAX)),
             threads,
             fault,
@@ -84,8 +84,8 @@ impl RaftLogStore {
     }
 
     /// The index up to which the Raft log is synced to disk.
-    pub(crate) fn flushed(&self) -> &LastSyncedRaftLogIndex {
-        &self.flushed
+    pub(crate) fn synced_index(&self) -> &SyncedIndex {
+        &self.synced_index
     }
 
     /// Records that the state has all entries up to this one.
@@ -225,16 +225,16 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     }
 
     async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
-        self.given.note(*vote);
+        self.last_vote.note(*vote);
         let stored = wire::log_vote(vote);
         let began = Instant::now();
         write_durably(|done| self.log.save_vote(stored, done)).await?;
-        self.given.record_persisted(vote, began.elapsed());
+        self.last_vote.record_persisted(vote, began.elapsed());
         Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), io::Error> {
-        if let Some(leader) = self.given.get() {
+        if let Some(leader) = self.last_vote.get() {
             self.lag.record_commit(&leader, committed);
         }
         match committed {
@@ -266,15 +266,15 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
             .await
             .map_err(io::Error::other)?;
         trace_entries("appended", first, last);
-        let flushed = self.flushed.clone();
+        let synced_index = self.synced_index.clone();
         self.log.append(
             entries,
             Box::new(move |result| {
                 drop(permits);
                 trace_entries("synced", first, last);
                 match &result {
-                    Ok(()) => flushed.note(Some(last)),
-                    Err(_) => flushed.fail(),
+                    Ok(()) => synced_index.note(Some(last)),
+                    Err(_) => synced_index.fail(),
                 }
                 callback.io_completed(result);
             }),
@@ -284,7 +284,7 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     async fn truncate_after(&mut self, last_log_id: Option<RaftLogId>) -> Result<(), io::Error> {
         let index = last_log_id.map_or(0, |last| last.index + 1);
         write_durably(|done| self.log.truncate(index, done)).await?;
-        self.flushed.note_truncation(index.checked_sub(1));
+        self.synced_index.note_truncation(index.checked_sub(1));
         Ok(())
     }
 

@@ -38,7 +38,7 @@ struct HeartbeatStream {
 
 impl HeartbeatSender {
     /// `client` needs its own connection, because large messages would delay heartbeats.
-    pub(crate) fn over(client: PeerGrpcClient) -> Self {
+    pub(crate) fn new(client: PeerGrpcClient) -> Self {
         Self {
             client,
             last_id: 0,

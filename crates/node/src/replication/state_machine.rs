@@ -23,7 +23,7 @@ use tokio::{task::yield_now, time::Instant};
 use tracing::info;
 
 use super::{
-    checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex},
+    checkpoints::{CheckpointWriter, SyncedIndex},
     log_store::{RaftLogStore, trace_entries},
 };
 use crate::{
@@ -31,8 +31,8 @@ use crate::{
     reads::read_lease::Leases,
     snapshot::RaftSnapshotData,
     types::{
-        AppliedLogEntryResult, RaftEntry, RaftLogId, RaftMembership, RaftSnapshot,
-        RaftSnapshotMetadata, StoredMembership, TypeConfig,
+        ApplyResult, RaftEntry, RaftLogId, RaftMembership, RaftSnapshot, RaftSnapshotMetadata,
+        StoredMembership, TypeConfig,
     },
 };
 
@@ -48,7 +48,7 @@ const BATCH_ROWS: usize = 2_500;
 const LARGE_COMMAND_BYTES: usize = 4 << 10;
 
 /// Applies committed log entries to the directory's state, in batches.
-pub(crate) struct DirectoryRaftStateMachine {
+pub(crate) struct StateMachine {
     /// `None` if the caller passes whole entries, and no engine runs.
     log: Option<RaftLogStore>,
     store: Arc<DirectoryStore>,
@@ -59,18 +59,19 @@ pub(crate) struct DirectoryRaftStateMachine {
     leases: Arc<Leases>,
 }
 
-impl DirectoryRaftStateMachine {
-    /// `flushed` is the index up to which the log is synced to disk. Checkpoints do not go beyond
-    /// it.
+impl StateMachine {
+    /// `synced_index` is the index up to which the log is synced to disk. Checkpoints do not go
+    /// beyond it.
     pub(crate) fn new(
         log: Option<RaftLogStore>,
         store: Arc<DirectoryStore>,
         threads: Arc<dyn Executor>,
-        flushed: LastSyncedRaftLogIndex,
+        synced_index: SyncedIndex,
         supports: FeatureLevel,
         leases: Arc<Leases>,
     ) -> Self {
-        let checkpoints = CheckpointWriter::new(Arc::clone(&store), Arc::clone(&threads), flushed);
+        let checkpoints =
+            CheckpointWriter::new(Arc::clone(&store), Arc::clone(&threads), synced_index);
         Self {
             log,
             store,
@@ -139,7 +140,7 @@ impl DirectoryRaftStateMachine {
 }
 
 /// A client that waits for an entry, and the outcome of its command.
-type Answer = (ApplyResponder<TypeConfig>, AppliedLogEntryResult);
+type Answer = (ApplyResponder<TypeConfig>, ApplyResult);
 
 /// The part of the state machine that waits for the disk.
 struct Applier {
@@ -205,7 +206,7 @@ impl Applier {
                     }
                 };
                 self.leases.applied(at, impact, state.read_lease());
-                let result = AppliedLogEntryResult {
+                let result = ApplyResult {
                     reply,
                     impact,
                     began,
@@ -249,7 +250,7 @@ impl Applier {
     }
 }
 
-impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
+impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotData = RaftSnapshotData;
     type SnapshotBuilder = RaftCheckpointBuilder;
 

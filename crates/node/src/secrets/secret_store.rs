@@ -20,9 +20,9 @@ pub(crate) struct ClusterSecretStore {
     /// The cluster secrets on this server's disk, the newest first.
     stored: RwLock<Vec<Arc<ClusterSecret>>>,
     /// Fingerprint of a secret that no reachable member has.
-    lost: Mutex<Option<[u8; 16]>>,
+    lost_fingerprint: Mutex<Option<[u8; 16]>>,
     /// Lock that is held while the secrets on disk are changed.
-    changing: Mutex<()>,
+    write_lock: Mutex<()>,
     /// Channel for reporting a disk error, which stops the server.
     fault: watch::Sender<Option<Fault>>,
 }
@@ -58,8 +58,8 @@ impl ClusterSecretStore {
             threads,
             current,
             stored: RwLock::new(stored),
-            lost: Mutex::default(),
-            changing: Mutex::new(()),
+            lost_fingerprint: Mutex::default(),
+            write_lock: Mutex::new(()),
             fault,
         }
     }
@@ -67,12 +67,13 @@ impl ClusterSecretStore {
     /// Whether the current secret is missing, but may still arrive from another member.
     pub(crate) fn is_fetching(&self) -> bool {
         let current = *self.current.borrow();
-        current.is_some_and(|current| self.get(current).is_none()) && current != *self.lost.lock()
+        current.is_some_and(|current| self.get(current).is_none())
+            && current != *self.lost_fingerprint.lock()
     }
 
     /// Stops [`is_fetching`](Self::is_fetching) for a secret. The directory works without it.
     pub(crate) fn mark_lost(&self, fingerprint: [u8; 16]) {
-        *self.lost.lock() = Some(fingerprint);
+        *self.lost_fingerprint.lock() = Some(fingerprint);
     }
 
     /// Fingerprint of the current cluster secret, according to the replicated state. The receiver
@@ -112,7 +113,7 @@ impl ClusterSecretStore {
     pub(crate) async fn salvage(self: &Arc<Self>, fingerprint: [u8; 16]) -> Result<(), Fault> {
         let store = Arc::clone(self);
         let search = move || {
-            let _guard = store.changing.lock();
+            let _guard = store.write_lock.lock();
             if store.get(fingerprint).is_some() {
                 return None;
             }
@@ -130,7 +131,7 @@ impl ClusterSecretStore {
     }
 
     fn write(&self, secret: ClusterSecret) -> Result<(), Fault> {
-        let _guard = self.changing.lock();
+        let _guard = self.write_lock.lock();
         if self.get(secret.fingerprint()).is_some() {
             return Ok(());
         }

@@ -56,7 +56,7 @@ impl RaftNode {
         let others = members.nodes().filter(|(id, _)| **id != peers.this());
         let mut answers: FuturesUnordered<_> = others
             .map(|(id, member)| {
-                let mut client = peers.vote_connection_client(*id, &member.server);
+                let mut client = peers.vote_client(*id, &member.server);
                 let secret = bytes.clone();
                 let send = async move {
                     let request = proto::StoreSecretRequest { secret };
@@ -175,7 +175,7 @@ async fn ask_others(parts: &NodeParts, fingerprint: [u8; 16]) -> Option<(String,
     let members = current_members(&parts.raft);
     let members = members.membership().nodes();
     for (id, member) in members.filter(|(id, _)| **id != peers.this()) {
-        let mut client = peers.vote_connection_client(*id, &member.server);
+        let mut client = peers.vote_client(*id, &member.server);
         let request = proto::FetchSecretRequest {
             fingerprint: fingerprint.to_vec(),
         };

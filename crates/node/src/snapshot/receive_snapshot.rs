@@ -32,7 +32,7 @@ pub(crate) async fn receive(
 ) -> Result<SnapshotResponse<TypeConfig>, Status> {
     let raft = engine.raft.clone();
     let threads = &*engine.threads;
-    let guard = Arc::clone(&engine.receiving).lock_owned().await;
+    let guard = Arc::clone(&engine.snapshot_lock).lock_owned().await;
     let why = "the leader's log no longer has the entries that this server is missing";
     let (vote, snapshot) = load(&engine.store, threads, supports, parts, 0, why).await?;
     let check = move || check(&vote, &snapshot).map(|()| snapshot);

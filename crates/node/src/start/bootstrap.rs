@@ -20,7 +20,7 @@ use tonic::Status;
 use tracing::{info, warn};
 
 use super::{
-    own_identity::{FormedCluster, OwnServerIdentityStore},
+    own_identity::{FormedCluster, IdentityStore},
     start_refusal::StartRefusal,
 };
 use crate::{
@@ -61,7 +61,7 @@ pub(crate) struct Enlistment {
 /// Determines the cluster id and server id of this server. In a new cluster, waits until all
 /// initial servers are ready.
 pub(crate) async fn find_cluster(
-    own: &OwnServerIdentityStore,
+    own: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
     entropy: &dyn RandomByteSource,
@@ -181,7 +181,7 @@ pub(crate) async fn check_address(
     let is_same_server = answer.server_id == id && answer.cluster_id == identity.cluster_id;
     // An answer from this process itself does not indicate a copy: the address that the cluster
     // knows and the configured address may both point to this server.
-    if !is_same_server || answer.mark == peers.roll().mark() {
+    if !is_same_server || answer.mark == peers.registry().mark() {
         return Ok(());
     }
     Err(StartRefusal::Copied {
@@ -204,7 +204,7 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 /// initial servers, and then for a while longer. Returns early if one of them belongs to a cluster,
 /// or if a member calls. That may be a server that was added after the initial ones.
 async fn await_initial_servers(
-    own: &OwnServerIdentityStore,
+    own: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
 ) -> Result<Option<FormedCluster>, StartRefusal> {
@@ -326,7 +326,7 @@ pub(crate) fn check(
 /// Tells all other initial servers their server ids, and returns them as the initial members of the
 /// cluster.
 async fn form(
-    own: &OwnServerIdentityStore,
+    own: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
     identity: ServerIdentity,

@@ -169,7 +169,7 @@ async fn fetch(
         return Err(Status::failed_precondition("it is in another cluster"));
     }
     if let Some(members) = hello.roll {
-        peers.roll().update_from_peer(members);
+        peers.registry().update_from_peer(members);
     }
     let mut client = peers.bulk_client(hello.server_id, from, SNAPSHOT_PING_TIMEOUT);
     let request = proto::FetchSnapshotRequest {};

@@ -44,16 +44,16 @@ pub(crate) enum EnlistError {
 }
 
 /// The cluster id and server id of this server, in memory and on disk.
-pub(crate) struct OwnServerIdentityStore {
+pub(crate) struct IdentityStore {
     name: String,
     disk: Arc<dyn Disk>,
     known: watch::Sender<Option<ServerIdentity>>,
     formed: OnceLock<FormedCluster>,
     /// Locked while this server's identity is changed.
-    changing: Mutex<()>,
+    write_lock: Mutex<()>,
 }
 
-impl OwnServerIdentityStore {
+impl IdentityStore {
     /// `known` is the server identity that is on disk, if there is one.
     pub(crate) fn new(name: String, disk: Arc<dyn Disk>, known: Option<ServerIdentity>) -> Self {
         Self {
@@ -61,7 +61,7 @@ impl OwnServerIdentityStore {
             disk,
             known: watch::Sender::new(known),
             formed: OnceLock::new(),
-            changing: Mutex::new(()),
+            write_lock: Mutex::new(()),
         }
     }
 
@@ -90,7 +90,7 @@ impl OwnServerIdentityStore {
 
     /// Makes this server a permanent member of a cluster.
     pub(crate) fn enlist(&self, cluster_id: &str, server_id: u64) -> Result<(), EnlistError> {
-        let _guard = self.changing.lock();
+        let _guard = self.write_lock.lock();
         if let Some(known) = self.known.borrow().as_ref() {
             if known.cluster_id == cluster_id && known.server_id == server_id {
                 return Ok(());
@@ -183,7 +183,7 @@ impl OwnServerIdentityStore {
 
     /// Changes this server's identity on disk. Does nothing if the server belongs to no cluster.
     fn change(&self, change: impl FnOnce(&mut ServerIdentity)) -> Result<(), Fault> {
-        let _guard = self.changing.lock();
+        let _guard = self.write_lock.lock();
         let known = self.known.borrow().clone();
         let Some(known) = known else {
             return Ok(());

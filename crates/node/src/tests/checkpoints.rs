@@ -8,7 +8,7 @@ use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions};
 use tempfile::TempDir;
 use tokio::{runtime::Handle, sync::mpsc};
 
-use crate::replication::checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex};
+use crate::replication::checkpoints::{CheckpointWriter, SyncedIndex};
 
 struct Steps(mpsc::UnboundedSender<Box<dyn FnOnce() + Send>>);
 
@@ -34,7 +34,7 @@ async fn a_begun_checkpoint_is_finished_although_its_caller_is_aborted() {
         Ok(())
     });
     written.expect("applied");
-    let synced = LastSyncedRaftLogIndex::default();
+    let synced = SyncedIndex::default();
     synced.note(Some(position.index));
     let (sender, mut steps) = mpsc::unbounded_channel();
     let writer = CheckpointWriter::new(Arc::clone(&store), Arc::new(Steps(sender)), synced);

@@ -47,7 +47,7 @@ use super::flaky_network::FlakyTestNetwork;
 use crate::{
     ClusterNodeConfig, RaftNode, RaftTimingPreset, ServerStartError, StartingClusterNode, Timing,
     election::succession::Succession,
-    membership::member_registry::ClusterMemberRegistry,
+    membership::member_registry::MemberRegistry,
     peer::{dialer::PeerDialer, network::PeerClientFactory, peer_port},
 };
 
@@ -79,7 +79,7 @@ pub(super) struct TestCluster {
     /// Adjustable clock of each server, by the server's name.
     pub(super) clocks: BTreeMap<String, Arc<SkewableTestClock>>,
     /// List of cluster members as each started server knows it, by the server's name.
-    rolls: Arc<Mutex<BTreeMap<String, Weak<ClusterMemberRegistry>>>>,
+    rolls: Arc<Mutex<BTreeMap<String, Weak<MemberRegistry>>>>,
 }
 
 /// The operating system's clock, plus an error in ms that the test sets.
@@ -261,7 +261,7 @@ impl TestCluster {
     }
 
     /// The list of cluster members as a running server knows it.
-    pub(super) fn roll(&self, number: usize) -> Arc<ClusterMemberRegistry> {
+    pub(super) fn roll(&self, number: usize) -> Arc<MemberRegistry> {
         let rolls = self.rolls.lock();
         let roll = rolls[&self.servers[number].name].upgrade();
         roll.expect("it runs")
@@ -272,7 +272,7 @@ impl TestCluster {
     pub(super) fn peer_network_of(
         &self,
         number: usize,
-        roll: Arc<ClusterMemberRegistry>,
+        roll: Arc<MemberRegistry>,
         patience: Duration,
     ) -> PeerClientFactory {
         let tls = self.tls(&self.servers[number].name);
@@ -358,7 +358,7 @@ impl TestCluster {
             };
             let starting = StartingClusterNode::new(config, outside, peer_tls).expect("a start");
             let gate = starting.peer_service();
-            let roll = Arc::downgrade(&gate.local.roll);
+            let roll = Arc::downgrade(&gate.local.registry);
             rolls.lock().insert(name, roll);
             let port = ListeningPortConfig {
                 challenges: None,

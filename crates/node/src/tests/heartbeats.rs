@@ -13,9 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::harness::{DEADLINE, TestCluster, wait};
 use crate::{
-    membership::member_registry::{
-        ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity,
-    },
+    membership::member_registry::{DurableProgress, MemberRegistry, OwnIdentity},
     peer::{
         network::{PeerClientFactory, RaftPeerClient, RaftRpcError},
         wire,
@@ -114,8 +112,8 @@ async fn heartbeats_of_unknown_servers_and_for_another_leader_are_refused() {
         ),
     ];
     for (cluster_id, from, candidate, why) in cases {
-        let roll = ClusterMemberRegistry::new(1, None);
-        roll.begin(OwnClusterMemberIdentity {
+        let roll = MemberRegistry::new(1, None);
+        roll.begin(OwnIdentity {
             cluster_id: cluster_id.to_owned(),
             id: from,
             server: cluster.servers[other].clone(),

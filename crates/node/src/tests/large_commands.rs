@@ -26,7 +26,7 @@ use tokio::runtime::Handle;
 use super::harness::{TestCluster, create, wait};
 use crate::{
     peer::{network::MESSAGE_BYTES_MAX, wire},
-    replication::state_machine::DirectoryRaftStateMachine,
+    replication::state_machine::StateMachine,
     types::{EncodedLogCommand, RaftEntry},
 };
 
@@ -113,7 +113,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     written.expect("written");
     let threads = Arc::new(CountedBatches::default());
     let level = FeatureLevel::SUPPORTED;
-    let mut machine = DirectoryRaftStateMachine::new(
+    let mut machine = StateMachine::new(
         None,
         Arc::clone(&store),
         threads.clone(),

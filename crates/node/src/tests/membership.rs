@@ -233,7 +233,7 @@ async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
 /// Makes only the first of the two steps that change the voters, as a cancelled request does. The
 /// leader does not make the second step until the returned guard is dropped.
 async fn interrupt_change(leader: &RaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
-    let locked = leader.parts().changing.clone().lock_owned().await;
+    let locked = leader.parts().membership_lock.clone().lock_owned().await;
     let members = current_members(leader.raft());
     let nodes = members.nodes().map(|(id, node)| (*id, node.clone()));
     let old_and_new = vec![members.voter_ids().collect(), voters];

@@ -27,7 +27,7 @@ use tokio::{sync::watch, time::timeout};
 use crate::{
     RaftTimingPreset,
     election::succession::Succession,
-    membership::member_registry::ClusterMemberRegistry,
+    membership::member_registry::MemberRegistry,
     peer::{
         dialer::PeerDialer,
         network::PeerClientFactory,
@@ -88,7 +88,7 @@ fn peers(network: &Arc<impl Network>) -> PeerClientFactory {
         denied: watch::Sender::new(None),
     };
     let dialer = PeerDialer::new(network, tls, OPTION);
-    let roll = Arc::new(ClusterMemberRegistry::new(1, None));
+    let roll = Arc::new(MemberRegistry::new(1, None));
     let succession = Succession::new(RaftTimingPreset::Lan.timing(), Arc::default());
     PeerClientFactory::new(
         dialer,

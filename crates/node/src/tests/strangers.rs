@@ -11,9 +11,7 @@ use tonic::{Code, Status};
 
 use super::harness::{TestCluster, wait};
 use crate::{
-    membership::member_registry::{
-        ClusterMemberRegistry, DurableProgress, OwnClusterMemberIdentity,
-    },
+    membership::member_registry::{DurableProgress, MemberRegistry, OwnIdentity},
     peer::{
         network::PeerGrpcClient,
         wire::{self, proto},
@@ -163,8 +161,8 @@ async fn a_server_with_a_certificate_alone_is_no_member() {
     .await;
     cluster.servers.push(stranger);
     for (id, why) in [(9, "it is not a member"), (1, "is named s1")] {
-        let roll = ClusterMemberRegistry::new(1, None);
-        roll.begin(OwnClusterMemberIdentity {
+        let roll = MemberRegistry::new(1, None);
+        roll.begin(OwnIdentity {
             cluster_id: leader.state().cluster_id.clone(),
             id,
             server: cluster.servers[3].clone(),

@@ -502,7 +502,7 @@ impl FallbackConfigSection {
     pub const AUDIT_LOG: &str = "audit.log";
 
     /// Fills in the missing paths with the defaults.
-    pub(super) fn or_in(self, data_dir: &Path) -> Self {
+    pub(super) fn with_defaults_in(self, data_dir: &Path) -> Self {
         Self {
             backup_directory: self
                 .backup_directory

@@ -160,14 +160,14 @@ struct FormatV1AccountTotals {
 /// same username.
 fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
     let mut totals = FormatV1AccountTotals::default();
-    let mut holders = HashMap::new();
+    let mut ids_by_username = HashMap::new();
     rows.scan(&ACCOUNTS, None, |key, row| {
         let (object, _) = account(key, row)?;
         let username = object.username();
-        match holders.entry(username.to_owned()) {
-            Entry::Vacant(free) => drop(free.insert(object.id)),
-            Entry::Occupied(taken) => {
-                let one = taken.get();
+        match ids_by_username.entry(username.to_owned()) {
+            Entry::Vacant(vacant) => drop(vacant.insert(object.id)),
+            Entry::Occupied(occupied) => {
+                let one = occupied.get();
                 let other = object.id;
                 let why = format!("{one} and {other} have the same username, `{username}`");
                 return Err(Fault::new("comparing login names", why));

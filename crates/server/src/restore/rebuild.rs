@@ -506,10 +506,10 @@ impl<'a> Replay<'a> {
     /// Returns the last revision of `segment` to apply. Finds the last command that is not dated
     /// after `target`, and stops just before the next command.
     fn last_revision_until(&mut self, target: Time, segment: &Segment) -> u64 {
-        let settled = self.point.revision.max(self.floor);
+        let last_certain = self.point.revision.max(self.floor);
         let mut commands: Vec<_> = segment
             .entries()
-            .filter(|(at, _)| at.index > settled)
+            .filter(|(at, _)| at.index > last_certain)
             .filter_map(|(at, payload)| {
                 Some(Point {
                     revision: at.index,

@@ -47,7 +47,7 @@ use self::{
     bucket::BucketStore,
     folder::{Folder, NewBackup},
     segments::SegmentStore,
-    survey::{Proven, Survey},
+    survey::{OwnHistory, Survey},
 };
 use crate::{
     backup::{
@@ -83,27 +83,27 @@ struct ScheduledBackupTask {
     node: RaftNode,
     frontend: Weak<Frontend>,
     /// Settings of the configuration file.
-    own: Option<ScheduledBackupSettings>,
+    file_settings: Option<ScheduledBackupSettings>,
     /// Free space that backups and segments leave on their disk.
     free_bytes_min: u64,
-    links: Vec<Link>,
+    places: Vec<PlaceState>,
 }
 
 /// State shared by the two tasks of a place: the full backup task and the archiver.
-struct Link {
+struct PlaceState {
     kind: PlaceKind,
     /// The backup directory or, for the bucket, the spool directory for uploads.
     path: PathBuf,
     /// The archiver needs a backup of at least this revision.
-    due: AtomicU64,
+    due_revision: AtomicU64,
     /// Incremented by the archiver to request an immediate check, even after a failed backup.
     wakeups: AtomicU64,
     /// Number of backups that this process has made.
-    made: AtomicU64,
+    backup_count: AtomicU64,
     /// The lowest timeline still in use. Earlier ones are abandoned, even if it has no file yet.
     timeline: AtomicU32,
     /// How far the place is known to hold this server's history.
-    proven: Mutex<Proven>,
+    own_history: Mutex<OwnHistory>,
     /// Whether this process has been responsible for the place.
     was_used: AtomicBool,
 }
@@ -117,10 +117,10 @@ struct Job {
     keep: u32,
     recipients: Vec<BackupPublicKey>,
     /// A backup of an earlier revision is outdated.
-    due: u64,
+    due_revision: u64,
     has_sso: bool,
     /// Whether the log is archived beside the backups.
-    archives: bool,
+    is_archiving: bool,
 }
 
 /// State of a place at this server, since its job last changed.
@@ -171,16 +171,16 @@ impl ScheduledBackups {
         frontend: &Arc<Frontend>,
         config: &ValidatedServerConfig,
     ) -> Self {
-        let own = config.backup.clone();
-        let directory = own
+        let file_settings = config.backup.clone();
+        let directory = file_settings
             .iter()
-            .map(|own| Link::new(PlaceKind::Directory, own.directory.clone()));
-        let bucket = Link::new(PlaceKind::Bucket, config.data_dir.join("upload"));
+            .map(|file| PlaceState::new(PlaceKind::Directory, file.directory.clone()));
+        let bucket = PlaceState::new(PlaceKind::Bucket, config.data_dir.join("upload"));
         let task = Arc::new(ScheduledBackupTask {
             node: node.clone(),
             frontend: Arc::downgrade(frontend),
-            links: directory.chain([bucket]).collect(),
-            own,
+            places: directory.chain([bucket]).collect(),
+            file_settings,
             // The place may share its disk with the data, whose writes stop at the reserve.
             free_bytes_min: config.disk_reserve_bytes.saturating_mul(2),
         });
@@ -201,25 +201,26 @@ impl ScheduledBackups {
             // The caller's thread runs consensus, so it must not read the state.
             let runtime = frontend.threads.connection_runtime();
             let archived = runtime.spawn(async move {
-                let links = task.links.iter();
-                let used = links.filter(|link| leads || link.was_used.load(Ordering::Relaxed));
-                join_all(used.map(|link| task.archive_rest(&frontend, link))).await;
+                let places = task.places.iter();
+                let used_places =
+                    places.filter(|state| leads || state.was_used.load(Ordering::Relaxed));
+                join_all(used_places.map(|state| task.archive_rest(&frontend, state))).await;
             });
             drop(archived.await);
         }
     }
 }
 
-impl Link {
+impl PlaceState {
     fn new(kind: PlaceKind, path: PathBuf) -> Self {
         Self {
             kind,
             path,
-            due: AtomicU64::default(),
+            due_revision: AtomicU64::default(),
             wakeups: AtomicU64::default(),
-            made: AtomicU64::default(),
+            backup_count: AtomicU64::default(),
             timeline: AtomicU32::default(),
-            proven: Mutex::default(),
+            own_history: Mutex::default(),
             was_used: AtomicBool::default(),
         }
     }
@@ -228,21 +229,26 @@ impl Link {
 impl ScheduledBackupTask {
     /// Runs backups and archiving concurrently, because a full backup can take minutes.
     async fn run(self: Arc<Self>) {
-        let serve = |link| join(self.follow(link), self.archive(link));
-        join_all(self.links.iter().map(serve)).await;
+        let serve = |state| join(self.follow(state), self.archive(state));
+        join_all(self.places.iter().map(serve)).await;
     }
 
     /// Makes the full backups of one place when they are due, until the server stops.
-    async fn follow(&self, link: &Link) {
-        let kind = link.kind;
-        let folder = self.folder(link);
+    async fn follow(&self, state: &PlaceState) {
+        let kind = state.kind;
+        let folder = self.folder(state);
         if kind == PlaceKind::Bucket {
             bucket::clear_spool(&folder).await;
         }
         let current_job = |frontend: &Frontend| {
             let job = self.job(kind, frontend)?;
-            let due = job.due.max(link.due.load(Ordering::Relaxed));
-            Some(Job { due, ..job })
+            let due_revision = job
+                .due_revision
+                .max(state.due_revision.load(Ordering::Relaxed));
+            Some(Job {
+                due_revision,
+                ..job
+            })
         };
         let mut current = None;
         let mut known_wakeups = 0;
@@ -254,11 +260,11 @@ impl ScheduledBackupTask {
                 // about the place.
                 let pending = BackupPlace {
                     tried_revision: 0,
-                    ..self.place(&frontend, &folder, job, link).report(&progress)
+                    ..self.place(&frontend, &folder, job, state).report(&progress)
                 };
                 frontend.note_backups(kind, Some(pending));
             }
-            let wakeups = link.wakeups.load(Ordering::Relaxed);
+            let wakeups = state.wakeups.load(Ordering::Relaxed);
             if std::mem::replace(&mut known_wakeups, wakeups) != wakeups {
                 progress.failed_at = None;
                 progress.next_check = None;
@@ -279,12 +285,12 @@ impl ScheduledBackupTask {
             }
             match (&current, barrier) {
                 (Some(job), Some(barrier)) => {
-                    let place = self.place(&frontend, &folder, job, link);
+                    let place = self.place(&frontend, &folder, job, state);
                     let is_created =
                         Box::pin(place.back_up_if_due(&mut progress, barrier.err())).await;
                     frontend.note_backups(kind, Some(place.report(&progress)));
                     if is_created {
-                        link.made.fetch_add(1, Ordering::Relaxed);
+                        state.backup_count.fetch_add(1, Ordering::Relaxed);
                         Box::pin(place.remove_old_segments(&progress.survey)).await;
                     }
                 }
@@ -296,8 +302,8 @@ impl ScheduledBackupTask {
         }
     }
 
-    fn folder(&self, link: &Link) -> Folder {
-        Folder::new(link.path.clone(), self.node.threads(), self.free_bytes_min)
+    fn folder(&self, state: &PlaceState) -> Folder {
+        Folder::new(state.path.clone(), self.node.threads(), self.free_bytes_min)
     }
 
     fn place<'a>(
@@ -305,14 +311,14 @@ impl ScheduledBackupTask {
         frontend: &'a Frontend,
         folder: &'a Folder,
         job: &'a Job,
-        link: &'a Link,
+        state: &'a PlaceState,
     ) -> Place<'a> {
         Place {
             node: &self.node,
             frontend,
             folder,
             job,
-            link,
+            state,
         }
     }
 
@@ -345,13 +351,13 @@ impl ScheduledBackupTask {
                 .iter()
                 .flat_map(|key| key.parse())
                 .collect(),
-            due: site
+            due_revision: site
                 .backup_due
                 .unwrap_or_default()
                 .max(certificates.backup_due)
                 .0,
             has_sso,
-            archives: self.node.archive_epoch().ok()?.is_some(),
+            is_archiving: self.node.archive_epoch().ok()?.is_some(),
         };
         if kind == PlaceKind::Bucket {
             if job.recipients.is_empty() {
@@ -360,15 +366,15 @@ impl ScheduledBackupTask {
             job.bucket = Some(schedule.bucket?);
             return Some(job);
         }
-        let own = self.own.as_ref()?;
-        job.every_minutes = own.every_minutes.unwrap_or(job.every_minutes);
-        job.keep = own.keep.unwrap_or(job.keep);
-        if !own.recipients.is_empty() {
-            job.recipients.clone_from(&own.recipients);
+        let file = self.file_settings.as_ref()?;
+        job.every_minutes = file.every_minutes.unwrap_or(job.every_minutes);
+        job.keep = file.keep.unwrap_or(job.keep);
+        if !file.recipients.is_empty() {
+            job.recipients.clone_from(&file.recipients);
         } else if job.recipients.is_empty() {
-            job.recipients.clone_from(&own.fallback_recipients);
+            job.recipients.clone_from(&file.fallback_recipients);
         }
-        job.archives &= !job.recipients.is_empty();
+        job.is_archiving &= !job.recipients.is_empty();
         Some(job)
     }
 }
@@ -394,18 +400,18 @@ struct Place<'a> {
     /// For the bucket, the spool.
     folder: &'a Folder,
     job: &'a Job,
-    link: &'a Link,
+    state: &'a PlaceState,
 }
 
 impl Place<'_> {
-    /// Makes a backup if one is due. `stale` is the error of the read barrier, if it failed.
-    /// Returns whether a backup was created.
+    /// Makes a backup if one is due. `barrier_error` is the error of the read barrier, if it
+    /// failed. Returns whether a backup was created.
     async fn back_up_if_due(
         &self,
         progress: &mut Progress,
-        stale: Option<ServerUnavailable>,
+        barrier_error: Option<ServerUnavailable>,
     ) -> bool {
-        let mut blocker = stale.map(ScheduledBackupFailure::Stale);
+        let mut blocker = barrier_error.map(ScheduledBackupFailure::Stale);
         match self.survey().await {
             Ok(survey) => progress.survey = survey,
             Err(error) => {
@@ -468,7 +474,7 @@ impl Place<'_> {
             Some(made_at) if !is_planted(PlantedBug::ScheduleTrustsDates) => made_at.elapsed(),
             Some(_) | None => Duration::ZERO,
         };
-        by_date.max(by_timer) >= self.every() || last.revision < self.job.due
+        by_date.max(by_timer) >= self.every() || last.revision < self.job.due_revision
     }
 
     /// The newest backup of the current timeline, ignoring those dated in the future by a wrong
@@ -476,7 +482,7 @@ impl Place<'_> {
     fn last<'s>(&self, survey: &'s Survey) -> Option<&'s Backup> {
         // Without archiving, backups may be unencrypted and then have no history checksum, so a
         // possible divergence only counts while archiving.
-        if survey.may_have_diverged && self.job.archives {
+        if survey.may_have_diverged && self.job.is_archiving {
             return None;
         }
         let mut newest_first = survey.current().iter().rev();
@@ -511,7 +517,7 @@ impl Place<'_> {
         if self.lacks_secret(&backup).await {
             warn!(event = "backup_incomplete", %file, "the backup {file}: {LACKS_SECRET}; try: quorid backup set --new-key");
         }
-        self.mark_proven(backup.timeline, revision);
+        self.mark_own(backup.timeline, revision);
         progress.made_at = Some(Instant::now());
         progress.failed_at = None;
         progress.error.clear();
@@ -536,7 +542,7 @@ impl Place<'_> {
             bucket.clean_up(&self.prefix()).await?;
         }
         let recipients = self.job.recipients.clone();
-        if self.job.archives {
+        if self.job.is_archiving {
             // Create the segment folder first, because scripts treat the newest directory entry as
             // the latest backup. If this fails, the archiver reports it.
             let _ = SegmentStore::new(self, timeline)?.create().await;
@@ -671,8 +677,8 @@ impl Place<'_> {
             bytes: last.map_or(0, |last| last.bytes),
             lacks_secret: last.is_some() && progress.lacks_secret,
             error: progress.error.clone(),
-            tried_revision: self.job.due,
-            archive: self.job.archives.then(ArchiveStatus::default),
+            tried_revision: self.job.due_revision,
+            archive: self.job.is_archiving.then(ArchiveStatus::default),
             backups: backups.collect(),
         }
     }

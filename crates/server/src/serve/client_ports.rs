@@ -30,7 +30,7 @@ pub(super) struct ClientPortOpener {
     /// Networks of load balancers that send the client's address by the PROXY protocol.
     pub(super) balancers: Vec<IpNetwork>,
     pub(super) connections_max: usize,
-    pub(super) places: Arc<ConnectionSlotPool>,
+    pub(super) slots: Arc<ConnectionSlotPool>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) phase: watch::Receiver<ShutdownPhase>,
 }
@@ -53,7 +53,7 @@ impl ClientPortOpener {
             protocol,
             threads: Arc::clone(&self.threads),
             until: ShutdownPhase::Draining,
-            places: Arc::clone(&self.places),
+            places: Arc::clone(&self.slots),
             balancers: self.balancers.clone(),
             connections: Some(self.metrics.connections.clone()),
             refused: Some(self.metrics.connections_refused.clone()),
@@ -91,7 +91,7 @@ impl ClientPortOpener {
             router,
             proxies: settings.proxies,
             threads: Arc::clone(&self.threads),
-            places: Arc::clone(&self.places),
+            places: Arc::clone(&self.slots),
             requests_max: self.connections_max,
             connections: self.metrics.connections.clone(),
             refused: self.metrics.connections_refused.clone(),

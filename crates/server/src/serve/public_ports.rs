@@ -82,21 +82,21 @@ impl PublicPortTask {
     }
 
     async fn install(&self, frontend: &Frontend, stored: &Certificates, installed: &mut Installed) {
-        let wanted = stored
+        let certificate = stored
             .acme
             .as_ref()
             .and_then(|acme| acme.certificate.as_ref());
-        if wanted != installed.certificate.as_ref() {
+        if certificate != installed.certificate.as_ref() {
             // The cluster secret may arrive after the certificate.
-            let parsed = wanted.and_then(|certificate| {
+            let parsed = certificate.and_then(|certificate| {
                 let keys = frontend.service.certificates().acme_keys().ok()?;
                 let key = keys.open(&certificate.key)?;
                 AcmeCertificate::parse(&certificate.host, &certificate.chain, &key).ok()
             });
             // Install the parsed certificate, or remove the old one if the state has none.
-            if parsed.is_some() || wanted.is_none() {
+            if parsed.is_some() || certificate.is_none() {
                 self.replicated.set_acme(parsed);
-                installed.certificate = wanted.cloned();
+                installed.certificate = certificate.cloned();
             }
         }
         if stored.version == installed.version {
@@ -108,8 +108,8 @@ impl PublicPortTask {
         }
         let data_dir = self.data_dir.clone();
         let name = frontend.name.clone();
-        let all = stored.clone();
-        let save = move || certificate_files::save(&data_dir, &name, &all);
+        let certificates = stored.clone();
+        let save = move || certificate_files::save(&data_dir, &name, &certificates);
         match frontend.threads.run_in_pool(save).await {
             Ok(Ok(())) => installed.version = stored.version,
             Ok(Err(error)) => installed.report(error.to_string()),
@@ -183,9 +183,9 @@ impl PublicPortTask {
         let address = setting.clone().unwrap_or_else(|| format!("[::]:{number}"));
         let (listener, address) = bind(network, key, &address).await?;
         info!(event = "listening", port = name, %address, "listening for browsers on {address}");
-        let (phase, phases) = watch::channel(ShutdownPhase::Serving);
+        let (phase, phase_receiver) = watch::channel(ShutdownPhase::Serving);
         let opener = ClientPortOpener {
-            phase: phases,
+            phase: phase_receiver,
             ..self.opener.clone()
         };
         drop(opener.serve(name, listener, self.tls.clone(), protocol));

@@ -27,12 +27,12 @@ pub(super) async fn run(frontend: Weak<Frontend>) {
 }
 
 async fn order_certificates(frontend: &Weak<Frontend>) {
-    let mut compared = BTreeSet::new();
+    let mut compared_ids = BTreeSet::new();
     while let Some(frontend) = frontend.upgrade() {
         let service = &frontend.service;
         let leads = service.cluster().watch().borrow().leads();
         if leads && let Ok(stored) = service.certificates().stored() {
-            retire_renewals(&frontend, &stored, &mut compared).await;
+            retire_renewals(&frontend, &stored, &mut compared_ids).await;
             if stored.acme.is_some_and(|acme| acme::is_due(service, &acme)) {
                 wait_for_ports(&frontend).await;
                 Box::pin(acme::attempt(service, &frontend.apps)).await;
@@ -44,31 +44,35 @@ async fn order_certificates(frontend: &Weak<Frontend>) {
 }
 
 /// Drops the renewals of servers that were removed, or replaced under the same name. That revokes
-/// them. `compared` has the ids of the members whose certificates were compared with their
+/// them. `compared_ids` has the ids of the members whose certificates were compared with their
 /// renewals.
-async fn retire_renewals(frontend: &Frontend, stored: &Certificates, compared: &mut BTreeSet<u64>) {
+async fn retire_renewals(
+    frontend: &Frontend,
+    stored: &Certificates,
+    compared_ids: &mut BTreeSet<u64>,
+) {
     let cluster = Arc::clone(&frontend.service.cluster().watch().borrow());
     let mut retired = Vec::new();
-    let mut answered = Vec::new();
+    let mut answered_ids = Vec::new();
     for renewals in &stored.renewals {
         let Some(member) = cluster.named(renewals.server.as_str()) else {
             retired.push(renewals);
             continue;
         };
-        if !compared.contains(&member.id)
+        if !compared_ids.contains(&member.id)
             && let Ok(all) = frontend.all_servers().await
-            && let Some(reported) = all
+            && let Some(server) = all
                 .members
                 .iter()
                 .find(|other| other.member.id == member.id)
-            && let Ok(report) = &reported.status_report
-            && let Some(own) = report.site.certificates.first()
+            && let Ok(report) = &server.status_report
+            && let Some(current) = report.site.certificates.first()
         {
-            answered.push(member.id);
+            answered_ids.push(member.id);
             let issued_at =
                 |der: &Vec<u8>| issued(&der.as_slice().into()).map(|issuance| issuance.at);
             // A certificate that is newer than the renewals belongs to a replacement.
-            if renewals.certificates.first().and_then(issued_at) < issued_at(&own.certificate) {
+            if renewals.certificates.first().and_then(issued_at) < issued_at(&current.certificate) {
                 retired.push(renewals);
             }
         }
@@ -83,7 +87,7 @@ async fn retire_renewals(frontend: &Frontend, stored: &Certificates, compared: &
             .await
             .is_ok()
     {
-        compared.extend(answered);
+        compared_ids.extend(answered_ids);
     }
 }
 

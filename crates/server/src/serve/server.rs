@@ -79,7 +79,7 @@ pub struct RunningServer {
     /// The peer port closes last, because running requests need the other servers.
     peer_phase: watch::Sender<ShutdownPhase>,
     backups: ScheduledBackups,
-    deliveries: JoinHandle<()>,
+    provisioning: JoinHandle<()>,
     renewal: JoinHandle<()>,
     sources: JoinHandle<()>,
     audit: Option<Arc<AuditLineQueue>>,
@@ -159,7 +159,7 @@ impl RunningServer {
             Arc::clone(&entropy),
         );
         let mailer = Arc::new(mailer.context("cannot send email")?);
-        let (phase, phases) = watch::channel(ShutdownPhase::Serving);
+        let (phase, phase_receiver) = watch::channel(ShutdownPhase::Serving);
         let client_router = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;
         let peers = ListeningPortConfig {
@@ -178,8 +178,8 @@ impl RunningServer {
             connections: None,
             refused: None,
         };
-        let (peer_phase, peer_phases) = watch::channel(ShutdownPhase::Serving);
-        let peers = tokio::spawn(ports::serve(peers, peer_phases));
+        let (peer_phase, peer_phase_receiver) = watch::channel(ShutdownPhase::Serving);
+        let peers = tokio::spawn(ports::serve(peers, peer_phase_receiver));
         let challenge_service = Arc::new(OnceLock::new());
         let challenges = challenge_lookup(Arc::clone(&challenge_service));
         let ports = ClientPortOpener {
@@ -190,9 +190,9 @@ impl RunningServer {
             revoked: tls.revoked().clone(),
             balancers: config.proxy_protocol_from.clone(),
             connections_max,
-            places: Arc::new(ConnectionSlotPool::new(connections_max)),
+            slots: Arc::new(ConnectionSlotPool::new(connections_max)),
             metrics: Arc::clone(&metrics),
-            phase: phases.clone(),
+            phase: phase_receiver.clone(),
         };
         let protocol = PortProtocolConfig::http(client_router.router(starting.is_empty()));
         let clients = ports.serve(
@@ -255,7 +255,7 @@ impl RunningServer {
             client: apps.clone(),
             repeat_after: config.delivery_repeat,
         };
-        let deliveries = threads.spawn(dispatcher.run());
+        let provisioning = threads.spawn(dispatcher.run());
         let notices = BackchannelLogoutSender {
             service: Arc::downgrade(&service),
             client: apps.clone(),
@@ -275,7 +275,7 @@ impl RunningServer {
             metrics: Arc::clone(&metrics),
             traces,
             expiry,
-            phase: phases,
+            phase: phase_receiver,
             long_answers: LargeResponseLimit::default(),
             started,
             backups: BackupPlaces::default(),
@@ -285,26 +285,26 @@ impl RunningServer {
         });
         frontend.serve_status_requests();
         let backups = ScheduledBackups::start(&node, &frontend, &config);
-        let links = Arc::downgrade(&frontend);
+        let weak_frontend = Arc::downgrade(&frontend);
         let notices = email::notices::run(
             Arc::downgrade(&frontend.service),
             Arc::clone(&frontend.mailer),
-            Box::new(move |path| Some(links.upgrade()?.emailed_page(path))),
+            Box::new(move |path| Some(weak_frontend.upgrade()?.emailed_page(path))),
             node.written(),
         );
         threads.spawn(notices);
-        let links = Arc::downgrade(&frontend);
+        let weak_frontend = Arc::downgrade(&frontend);
         let invitations = InvitationSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
-            url: Box::new(move |code| Some(links.upgrade()?.emailed_link(code))),
+            url: Box::new(move |code| Some(weak_frontend.upgrade()?.emailed_link(code))),
         };
         threads.spawn(invitations.run());
-        let links = Arc::downgrade(&frontend);
+        let weak_frontend = Arc::downgrade(&frontend);
         let group_emails = email::groups::GroupEmailSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
-            url: Box::new(move |path| Some(links.upgrade()?.emailed_page(path))),
+            url: Box::new(move |path| Some(weak_frontend.upgrade()?.emailed_page(path))),
         };
         threads.spawn(group_emails.run());
         let service = &frontend.service;
@@ -371,7 +371,7 @@ impl RunningServer {
             peers,
             peer_phase,
             backups,
-            deliveries,
+            provisioning,
             renewal,
             sources,
             audit,
@@ -428,7 +428,7 @@ impl RunningServer {
         }
         self.phase.send_replace(ShutdownPhase::Draining);
         let archive_rest = self.backups.stop();
-        self.deliveries.abort();
+        self.provisioning.abort();
         self.renewal.abort();
         self.sources.abort();
         self.node.resign().await;

@@ -7,7 +7,7 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountName, Read};
 use serde_json::json;
 
-use super::{DemoTourState, ledger::DemoAcknowledgedAccounts};
+use super::{TourState, ledger::Ledger};
 use crate::error::{IoErrorContextExt as _, LabError, LabResult};
 
 /// Sample accounts, built into the program so that it needs no files.
@@ -17,7 +17,7 @@ const NOT_FOUND: i32 = 3;
 /// Username of the account that the tour of `quorid demo` looks up, if it exists.
 const PREFERRED: &str = "joão.brandão";
 
-pub(super) async fn run(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
+pub(super) async fn run(tour: &mut TourState<'_>, samples: Option<PathBuf>) -> LabResult {
     tour.narrator
         .chapter("accounts", "Users are imported and looked up")?;
     tour.narrator.say(
@@ -32,7 +32,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) 
     rename_and_delete(tour, &account).await
 }
 
-async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
+async fn import(tour: &mut TourState<'_>, samples: Option<PathBuf>) -> LabResult {
     let file = match samples {
         Some(file) => file,
         None => {
@@ -62,12 +62,12 @@ async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabRe
         "the sample users are imported",
         summary,
     )?;
-    tour.ledger = DemoAcknowledgedAccounts::begin(accounts);
+    tour.ledger = Ledger::begin(accounts);
     Ok(())
 }
 
 /// Selects the account that the tour of `quorid demo` looks up.
-async fn pick(tour: &DemoTourState<'_>) -> LabResult<Account> {
+async fn pick(tour: &TourState<'_>) -> LabResult<Account> {
     let client = tour.cluster.admin()?;
     let preferred = AccountName::Login(PREFERRED.to_owned());
     if let Ok(account) = client.get_account(&preferred, Read::Linearizable).await {
@@ -77,20 +77,20 @@ async fn pick(tour: &DemoTourState<'_>) -> LabResult<Account> {
     page.accounts.into_iter().next().ok_or(LabError::NoSample)
 }
 
-async fn lookup(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
+async fn lookup(tour: &mut TourState<'_>, account: &Account) -> LabResult {
     tour.narrator
         .say("A user can be looked up by username or by UUID, which never changes.")?;
     let by_name = tour.show(&["lookup", &account.login_name]).await?;
     let by_id = tour.show(&["reverse-lookup", &account.id]).await?;
-    let same = by_name.exit == Some(0) && by_name.text == by_id.text;
+    let is_same = by_name.exit == Some(0) && by_name.text == by_id.text;
     tour.narrator.check(
-        same && by_name.text.contains(&account.id),
+        is_same && by_name.text.contains(&account.id),
         "both lookups show the same user",
         account.id.clone(),
     )
 }
 
-async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> LabResult {
+async fn rename_and_delete(tour: &mut TourState<'_>, account: &Account) -> LabResult {
     let new_name = format!("{}.renamed", account.login_name);
     let client = tour.cluster.admin()?;
     let id = account.id.parse().map(AccountName::Id).map_err(|_| {
@@ -98,25 +98,25 @@ async fn rename_and_delete(tour: &mut DemoTourState<'_>, account: &Account) -> L
     })?;
     tour.show(&["modify", &account.login_name, &new_name])
         .await?;
-    let found = client.get_account(&id, Read::Linearizable).await?;
-    let old = tour.show(&["lookup", &account.login_name]).await?;
+    let renamed = client.get_account(&id, Read::Linearizable).await?;
+    let old_lookup = tour.show(&["lookup", &account.login_name]).await?;
     tour.ledger.rename(&account.id, &new_name);
     tour.narrator.check(
-        found.login_name == new_name && old.exit == Some(NOT_FOUND),
+        renamed.login_name == new_name && old_lookup.exit == Some(NOT_FOUND),
         "a renamed user keeps their UUID, and the old username is not found",
         format!("{} is now {new_name}", account.login_name),
     )?;
     tour.show(&["delete", &new_name]).await?;
-    let gone = tour.show(&["reverse-lookup", &account.id]).await?;
+    let deleted_lookup = tour.show(&["reverse-lookup", &account.id]).await?;
     tour.narrator.check(
-        gone.exit == Some(NOT_FOUND),
+        deleted_lookup.exit == Some(NOT_FOUND),
         "a deleted user is not found",
         format!("{new_name} can be restored for 30 days"),
     )?;
     tour.show(&["restore", &new_name]).await?;
-    let back = client.get_account(&id, Read::Linearizable).await?;
+    let restored = client.get_account(&id, Read::Linearizable).await?;
     tour.narrator.check(
-        back.login_name == new_name && back.create_time == found.create_time,
+        restored.login_name == new_name && restored.create_time == renamed.create_time,
         "a restored user is the one that was deleted",
         format!("{} users exist", tour.ledger.len()),
     )

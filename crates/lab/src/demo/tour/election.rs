@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT};
-use crate::{demo::narrator::DemoTourPrinter, error::LabResult, testbed::Testbed};
+use super::{ClockReading, EVENT_TIMEOUT, Timeline, TourState};
+use crate::{demo::narrator::Narrator, error::LabResult, testbed::Testbed};
 
 const TIMELINE_EVENTS: [&str; 6] = [
     "listening",
@@ -17,7 +17,7 @@ const TIMELINE_EVENTS: [&str; 6] = [
 /// Starts the servers for the tour of `quorid demo`. Returns the start time, for the time line.
 pub(super) async fn start(
     cluster: &mut Testbed,
-    narrator: &mut DemoTourPrinter,
+    narrator: &mut Narrator,
 ) -> LabResult<ClockReading> {
     narrator.chapter("election", "Three servers start, and elect a leader")?;
     narrator.say(&format!(
@@ -32,22 +32,22 @@ pub(super) async fn start(
     Ok(began)
 }
 
-pub(super) async fn run(tour: &mut DemoTourState<'_>, began: ClockReading) -> LabResult {
-    let heard = tour.watcher.leader_since(began.process, None).await?;
+pub(super) async fn run(tour: &mut TourState<'_>, began: ClockReading) -> LabResult {
+    let report = tour.watcher.leader_since(began.process, None).await?;
     let leader = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let events = tour.logged_events(began, &TIMELINE_EVENTS)?;
-    let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
-    timeline.add_leader_report(&heard);
+    let mut timeline = Timeline::new(tour.cluster, began, &events);
+    timeline.add_leader_report(&report);
     tour.narrator.timeline(timeline.events)?;
     let statuses = tour.cluster.statuses().await;
     let leaders: Vec<_> = statuses
         .iter()
         .map(|(_, status)| (status.leader_id, status.term))
         .collect();
-    let agreed = leaders.len() == tour.cluster.len()
+    let all_agree = leaders.len() == tour.cluster.len()
         && leaders
             .iter()
-            .all(|seen| *seen == leaders[0] && seen.0 != 0);
+            .all(|(id, term)| (*id, *term) == leaders[0] && *id != 0);
     let elections = events.iter().filter(|event| event.is("elected")).count();
     let name = tour.name(leader);
     let term = leaders.first().map_or(0, |(_, term)| *term);
@@ -57,11 +57,11 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, began: ClockReading) -> La
         "term": term,
         "elections": elections,
         "elected_ms": elected.map(|event| began.ms_until_wall(event.at)),
-        "heard_from": heard.sender(),
-        "heard_ms": began.ms_until(heard.at),
+        "heard_from": report.sender(),
+        "heard_ms": began.ms_until(report.at),
     }));
     tour.narrator.check(
-        agreed,
+        all_agree,
         "all three servers follow one leader",
         format!("{name}, in term {term}, elections: {elections}"),
     )?;

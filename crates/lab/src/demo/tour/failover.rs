@@ -2,15 +2,15 @@
 
 use serde_json::json;
 
-use super::{ClockReading, DemoTimeline, DemoTourState, PAUSE_MAX, whole_ms};
+use super::{ClockReading, PAUSE_MAX, Timeline, TourState, whole_ms};
 use crate::{
-    demo::{narrator::ms, watcher::TimestampedClusterView, writers::WriteResults},
+    demo::{narrator::ms, watcher::LeaderReport, writers::WriteResults},
     error::LabResult,
     testbed::ParsedServerLogLine,
 };
 
 /// Data about the replacement of a failed leader by another server.
-pub(super) struct DemoFailoverMeasurement {
+pub(super) struct Failover {
     /// Time at which the old leader failed.
     pub(super) began: ClockReading,
     /// Type of the leader's failure as a time line event, such as `kill`.
@@ -23,23 +23,23 @@ pub(super) struct DemoFailoverMeasurement {
     /// Log events of the servers during the change of leader.
     pub(super) events: Vec<ParsedServerLogLine>,
     /// First message that informed a client about the new leader.
-    pub(super) heard: TimestampedClusterView,
+    pub(super) report: LeaderReport,
 }
 
-impl DemoFailoverMeasurement {
+impl Failover {
     /// Prints the events of the change of leader as a time line.
-    pub(super) fn show(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
-        let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
+    pub(super) fn show(&self, tour: &mut TourState<'_>, writes: &WriteResults) -> LabResult {
+        let mut timeline = Timeline::new(tour.cluster, self.began, &self.events);
         let old = tour.name(self.old);
         let what = format!("leader {old} {}", self.failure_description);
         timeline.begin_with(self.failure_kind, &what);
-        timeline.add_leader_report(&self.heard);
-        if let Some(resumed) = written.resumed(self.began.process) {
+        timeline.add_leader_report(&self.report);
+        if let Some(resumed) = writes.resumed(self.began.process) {
             let what = "the first write is acknowledged by the new leader";
             timeline.add(resumed, "client", "acknowledged", what);
         }
         tour.narrator.timeline(timeline.events)?;
-        let acknowledged = written.acknowledged.iter();
+        let acknowledged = writes.acknowledged.iter();
         let acknowledged = acknowledged.map(|write| self.began.millis_until(write.at));
         tour.narrator.acknowledged(acknowledged);
         Ok(())
@@ -47,22 +47,24 @@ impl DemoFailoverMeasurement {
 
     /// Checks that the servers elected a new leader, that a client was informed, and that writes
     /// continued.
-    pub(super) fn check(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
+    pub(super) fn check(&self, tour: &mut TourState<'_>, writes: &WriteResults) -> LabResult {
         let is_survivor = |event: &&ParsedServerLogLine| event.server != self.old;
         let elected = self.events.iter().filter(is_survivor);
         let elected = elected.rev().find(|event| event.is("elected"));
         let term = elected.and_then(|event| event.number("term")).unwrap_or(0);
         // The first event that a surviving server logs after the leader's failure, such as
         // `candidate`, marks when it detected the failure. The event `follows` does not count.
-        let mut noticed = self.events.iter().filter(is_survivor);
-        let noticed = noticed.find(|event| !event.is("follows")).map(|event| {
-            let after = self.began.ms_until_wall(event.at);
-            (tour.name(event.server), after)
-        });
+        let mut survivor_events = self.events.iter().filter(is_survivor);
+        let detection = survivor_events
+            .find(|event| !event.is("follows"))
+            .map(|event| {
+                let after = self.began.ms_until_wall(event.at);
+                (tour.name(event.server), after)
+            });
         let new = tour.name(self.new);
-        let heard_ms = self.began.ms_until(self.heard.at);
-        let pause = written.longest_pause(self.began.process);
-        let creates_after_failure = written
+        let heard_ms = self.began.ms_until(self.report.at);
+        let pause = writes.longest_pause(self.began.process);
+        let creates_after_failure = writes
             .acknowledged
             .iter()
             .filter(|write| write.at > self.began.process)
@@ -71,32 +73,33 @@ impl DemoFailoverMeasurement {
             "old": tour.name(self.old),
             "new": new,
             "term": term,
-            "noticed_by": noticed.as_ref().map(|(who, _)| who),
-            "noticed_ms": noticed.as_ref().map(|(_, ms)| ms),
+            "noticed_by": detection.as_ref().map(|(who, _)| who),
+            "noticed_ms": detection.as_ref().map(|(_, ms)| ms),
             "elected_ms": elected.map(|event| self.began.ms_until_wall(event.at)),
-            "heard_from": self.heard.sender(),
+            "heard_from": self.report.sender(),
             "heard_ms": heard_ms,
             "pause_ms": pause.map(whole_ms),
-            "creates": written.acknowledged.len(),
+            "creates": writes.acknowledged.len(),
             "creates_later": creates_after_failure,
-            "errors": written.failed.len(),
+            "errors": writes.failed.len(),
         }));
-        let noticed = noticed.map_or_else(
+        let detection = detection.map_or_else(
             || "no server noticed".to_owned(),
             |(who, ms)| format!("{who} noticed after {ms} ms"),
         );
-        let held = self.new != self.old && elected.is_some_and(|event| event.server == self.new);
+        let is_replaced =
+            self.new != self.old && elected.is_some_and(|event| event.server == self.new);
         tour.narrator.check(
-            held,
+            is_replaced,
             "the servers replaced their leader by themselves",
-            format!("{noticed}; {new} was elected in term {term}"),
+            format!("{detection}; {new} was elected in term {term}"),
         )?;
         tour.narrator.check(
-            self.heard.leader() == new && self.heard.sender() != tour.name(self.old),
+            self.report.leader() == new && self.report.sender() != tour.name(self.old),
             "a server notified a listening client",
             format!(
                 "{}, {heard_ms} ms after the {}",
-                self.heard.sender(),
+                self.report.sender(),
                 self.failure_kind
             ),
         )?;
@@ -106,13 +109,13 @@ impl DemoFailoverMeasurement {
             pause.map_or_else(|| "they never resumed".to_owned(), ms),
         )?;
         tour.narrator.check(
-            written.failed.is_empty(),
+            writes.failed.is_empty(),
             "no client saw an error",
             format!(
                 "{} creates acknowledged, {creates_after_failure} of them after the {}, {}",
-                written.acknowledged.len(),
+                writes.acknowledged.len(),
                 self.failure_kind,
-                written.errors()
+                writes.errors()
             ),
         )
     }

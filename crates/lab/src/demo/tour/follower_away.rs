@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, revision_at_start, whole_ms,
+    ClockReading, EVENT_TIMEOUT, Timeline, TourState, ledger, revision_at_start, whole_ms,
 };
 use crate::{
     demo::narrator::ms,
@@ -25,7 +25,7 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(4);
 const CREATES: usize = 200;
 const POLL: Duration = Duration::from_millis(20);
 
-pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
     tour.narrator
         .chapter("follower_away", "A follower is away for too long")?;
     tour.narrator.say(
@@ -54,7 +54,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let target_revision = tour.cluster.status(leader).await?.applied_index;
     let status = tour.wait_applied(follower, target_revision).await?;
     let caught_up = began.process.elapsed();
-    let written = tour.stop_writers(writers, CREATES).await?;
+    let writes = tour.stop_writers(writers, CREATES).await?;
 
     let mut events = tour.logged_events(began, &TIMELINE_EVENTS)?;
     events.retain(|event| event.server == follower);
@@ -70,7 +70,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
             format!("the leader removed its log entries up to {purged}"),
         ),
     ])?;
-    let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
+    let mut timeline = Timeline::new(tour.cluster, began, &events);
     timeline.begin_with("started", &format!("{name} is restarted"));
     let revision = status.applied_index;
     let what = format!("caught up with the leader at revision {revision}");
@@ -94,14 +94,14 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
             ms(caught_up)
         ),
     )?;
-    tour.check_writes_continued(&written, killed)?;
+    tour.check_writes_continued(&writes, killed)?;
     ledger::verify(tour).await
 }
 
 /// Waits until the leader has purged entries after `follower_last_index`, so that the follower
 /// needs a snapshot. Returns the index of the last purged entry.
 async fn wait_purged(
-    tour: &DemoTourState<'_>,
+    tour: &TourState<'_>,
     leader: usize,
     follower_last_index: u64,
 ) -> LabResult<u64> {

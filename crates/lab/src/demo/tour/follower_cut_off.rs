@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{
-    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, NETWORK_EVENTS, ledger, whole_ms,
-};
+use super::{ClockReading, EVENT_TIMEOUT, NETWORK_EVENTS, Timeline, TourState, ledger, whole_ms};
 use crate::{
     demo::narrator::ms,
     error::LabResult,
@@ -18,7 +16,7 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// is cut off, and after it is connected again.
 const CREATES: usize = 300;
 
-pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
     tour.narrator.chapter(
         "follower_cut_off",
         "A follower loses its network for a while",
@@ -40,21 +38,21 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let term = tour.cluster.status(leader).await?.term;
     tour.cluster.cut(follower, PartitionKind::All).await?;
     tour.wait_event(follower, "leader_lost", cut).await?;
-    writers.more(CREATES).await?;
+    writers.await_creates(CREATES).await?;
     let healed = ClockReading::now();
     tour.cluster.heal().await?;
     let target_revision = tour.cluster.status(leader).await?.applied_index;
     let status = tour.wait_applied(follower, target_revision).await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
-    let written = tour.stop_writers(writers, CREATES).await?;
+    let writes = tour.stop_writers(writers, CREATES).await?;
 
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
     let follows = |event: &ParsedServerLogLine| event.server == follower && event.is("follows");
     let follows_again = events
         .iter()
         .any(|event| event.at >= healed.wall && follows(event));
-    let mut timeline = DemoTimeline::new(tour.cluster, cut, &events);
+    let mut timeline = Timeline::new(tour.cluster, cut, &events);
     timeline.begin_with("cut", &format!("{name} is cut off from the network"));
     let restored = format!("{name} is reconnected to the network");
     timeline.add(healed.process, "tour", "healed", &restored);
@@ -85,6 +83,6 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
             ms(caught_up)
         ),
     )?;
-    tour.check_writes_continued(&written, cut.process)?;
+    tour.check_writes_continued(&writes, cut.process)?;
     ledger::verify(tour).await
 }

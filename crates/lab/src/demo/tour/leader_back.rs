@@ -4,7 +4,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, revision_at_start, whole_ms,
+    ClockReading, EVENT_TIMEOUT, Timeline, TourState, ledger, revision_at_start, whole_ms,
 };
 use crate::error::LabResult;
 
@@ -16,7 +16,7 @@ const TIMELINE_EVENTS: [&str; 5] = [
     "snapshot_installed",
 ];
 
-pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
+pub(super) async fn run(tour: &mut TourState<'_>, old: usize) -> LabResult {
     let name = tour.name(old);
     tour.narrator
         .chapter("leader_back", "The old leader comes back")?;
@@ -36,7 +36,7 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
 
     let mut events = tour.logged_events(began, &TIMELINE_EVENTS)?;
     events.retain(|event| event.server == old);
-    let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
+    let mut timeline = Timeline::new(tour.cluster, began, &events);
     timeline.begin_with("started", &format!("{name} is restarted"));
     timeline.add_catch_up(caught_up_at, &name, &status);
     tour.narrator.timeline(timeline.events)?;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, NETWORK_EVENTS, WRITERS,
-    failover::DemoFailoverMeasurement, ledger, whole_ms,
+    ClockReading, EVENT_TIMEOUT, NETWORK_EVENTS, Timeline, TourState, WRITERS, failover::Failover,
+    ledger, whole_ms,
 };
 use crate::{error::LabResult, testbed::PartitionKind};
 
@@ -19,7 +19,7 @@ const STOPS_WITHIN: Duration = Duration::from_millis(1500);
 /// cut off, and after it is connected again.
 const CREATES: usize = 300;
 
-pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
     tour.narrator
         .chapter("leader_cut_off", "The leader's network is cut")?;
     tour.narrator.say(&format!(
@@ -34,11 +34,11 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let cut = ClockReading::now();
     tour.cluster.cut(old, PartitionKind::All).await?;
     let name = tour.name(old);
-    let heard = tour.watcher.leader_since(cut.process, Some(&name)).await?;
-    let replaced = cut.wall + (heard.at - cut.process);
+    let report = tour.watcher.leader_since(cut.process, Some(&name)).await?;
+    let replaced_at = cut.wall + (report.at - cut.process);
     let new = tour.cluster.leader(EVENT_TIMEOUT).await?;
-    let lost = tour.wait_event(old, "majority_lost", cut).await?;
-    writers.more(CREATES).await?;
+    let majority_lost = tour.wait_event(old, "majority_lost", cut).await?;
+    writers.await_creates(CREATES).await?;
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
 
     let healed = ClockReading::now();
@@ -48,23 +48,26 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let status = tour.wait_applied(old, target_revision).await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
-    let written = tour.stop_writers(writers, CREATES).await?;
+    let writes = tour.stop_writers(writers, CREATES).await?;
 
-    let failover = DemoFailoverMeasurement {
+    let failover = Failover {
         began: cut,
         failure_kind: "cut",
         failure_description: "is cut off from the network",
         old,
         new,
         events,
-        heard,
+        report,
     };
-    failover.show(tour, &written)?;
-    failover.check(tour, &written)?;
+    failover.show(tour, &writes)?;
+    failover.check(tour, &writes)?;
     tour.narrator.check(
-        lost.at < replaced + STOPS_WITHIN,
+        majority_lost.at < replaced_at + STOPS_WITHIN,
         "the old leader stopped serving by itself",
-        format!("{name}, {} ms after the cut", cut.ms_until_wall(lost.at)),
+        format!(
+            "{name}, {} ms after the cut",
+            cut.ms_until_wall(majority_lost.at)
+        ),
     )?;
 
     tour.narrator.say(&format!(
@@ -72,13 +75,13 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
          log entries that never reached a majority, and receives those that it missed."
     ))?;
     let events = tour.logged_events(healed, &NETWORK_EVENTS)?;
-    let mut timeline = DemoTimeline::new(tour.cluster, healed, &events);
+    let mut timeline = Timeline::new(tour.cluster, healed, &events);
     timeline.begin_with("healed", &format!("{name} is reconnected to the network"));
     timeline.add_catch_up(healed.process + caught_up, &name, &status);
     tour.narrator.timeline(timeline.events)?;
     let leader = tour.cluster.leader(EVENT_TIMEOUT).await?;
     tour.narrator.figures(json!({
-        "stopped_ms": cut.ms_until_wall(lost.at),
+        "stopped_ms": cut.ms_until_wall(majority_lost.at),
         "healed_ms": cut.ms_until(healed.process),
         "stepped_down_ms": healed.ms_until_wall(stepped_down.at),
         "caught_up_ms": whole_ms(caught_up),

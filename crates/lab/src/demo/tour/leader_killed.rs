@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    ClockReading, DemoTourState, EVENT_TIMEOUT, FAILOVER_EVENTS, WRITERS,
-    failover::DemoFailoverMeasurement, ledger,
+    ClockReading, EVENT_TIMEOUT, FAILOVER_EVENTS, TourState, WRITERS, failover::Failover, ledger,
 };
 use crate::error::LabResult;
 
@@ -14,7 +13,7 @@ const CREATES: usize = 300;
 
 /// Kills the leader while clients write, and shows the election. Returns the index of the killed
 /// server, which is not restarted.
-pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
+pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult<usize> {
     tour.narrator
         .chapter("leader_killed", "The leader is killed")?;
     tour.narrator.say(&format!(
@@ -31,24 +30,24 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     let killed = ClockReading::now();
     tour.cluster.kill9(old).await?;
     let old_name = tour.name(old);
-    let heard = tour.watcher.leader_since(killed.process, Some(&old_name));
-    let heard = heard.await?;
+    let report = tour.watcher.leader_since(killed.process, Some(&old_name));
+    let report = report.await?;
     let new = tour.cluster.leader(EVENT_TIMEOUT).await?;
-    let written = tour.stop_writers(writers, CREATES).await?;
+    let writes = tour.stop_writers(writers, CREATES).await?;
 
     let mut events = tour.logged_events(killed, &FAILOVER_EVENTS)?;
     events.retain(|event| event.server != old);
-    let failover = DemoFailoverMeasurement {
+    let failover = Failover {
         began: killed,
         failure_kind: "kill",
         failure_description: "is killed with SIGKILL",
         old,
         new,
         events,
-        heard,
+        report,
     };
-    failover.show(tour, &written)?;
-    failover.check(tour, &written)?;
+    failover.show(tour, &writes)?;
+    failover.check(tour, &writes)?;
     tour.show(&["cluster", "status"]).await?;
     ledger::verify(tour).await?;
     Ok(old)

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorid_api::Account;
 use serde_json::json;
 
-use super::{DemoTourState, EVENT_TIMEOUT};
+use super::{EVENT_TIMEOUT, TourState};
 use crate::{demo::writers::WriteResults, error::LabResult};
 
 /// Accounts whose creation the cluster has acknowledged, by id.
 #[derive(Debug, Default)]
-pub(super) struct DemoAcknowledgedAccounts {
+pub(super) struct Ledger {
     usernames: BTreeMap<String, String>,
     /// Usernames of accounts whose creation has an unknown outcome. These accounts may exist.
     possible: BTreeSet<String>,
@@ -24,7 +24,7 @@ pub(super) struct DemoAccountDiscrepancies {
     renamed: usize,
 }
 
-impl DemoAcknowledgedAccounts {
+impl Ledger {
     /// Creates the list of acknowledged accounts from the accounts that exist already.
     pub(super) fn begin(accounts: Vec<Account>) -> Self {
         let entry = |account: Account| (account.id, account.login_name);
@@ -34,12 +34,12 @@ impl DemoAcknowledgedAccounts {
         }
     }
 
-    pub(super) fn add(&mut self, written: &WriteResults) {
-        for created in &written.acknowledged {
+    pub(super) fn add(&mut self, writes: &WriteResults) {
+        for created in &writes.acknowledged {
             self.usernames
                 .insert(created.id.clone(), created.login_name.clone());
         }
-        let failed = written.failed.iter().map(|(name, _)| name.clone());
+        let failed = writes.failed.iter().map(|(name, _)| name.clone());
         self.possible.extend(failed);
     }
 
@@ -71,7 +71,7 @@ impl DemoAcknowledgedAccounts {
 
 /// Checks that every running server has exactly the acknowledged accounts, and that the states of
 /// the servers are equal.
-pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn verify(tour: &mut TourState<'_>) -> LabResult {
     let leader = tour.cluster.leader(EVENT_TIMEOUT).await?;
     // The leader's last applied revision includes all changes that were acknowledged before.
     let revision = tour.cluster.status(leader).await?.applied_index;
@@ -129,8 +129,7 @@ mod tests {
 
     #[test]
     fn lost_duplicate_and_renamed_accounts_are_distinguished() {
-        let mut ledger =
-            DemoAcknowledgedAccounts::begin(vec![account("1", "a"), account("2", "b")]);
+        let mut ledger = Ledger::begin(vec![account("1", "a"), account("2", "b")]);
         ledger.add(&WriteResults {
             acknowledged: Vec::new(),
             failed: vec![("maybe".to_owned(), "no answer".to_owned())],

@@ -5,19 +5,17 @@ use quorid_api::ServerStatus;
 use tokio::time::Instant;
 
 use crate::{
-    demo::{
-        narrator::DemoTimelineEvent, start_time::ClockReading, watcher::TimestampedClusterView,
-    },
+    demo::{narrator::TimelineEvent, start_time::ClockReading, watcher::LeaderReport},
     testbed::{ParsedServerLogLine, Testbed},
 };
 
 /// Events of a time line, not yet sorted by time.
-pub(super) struct DemoTimeline {
+pub(super) struct Timeline {
     start: ClockReading,
-    pub(super) events: Vec<DemoTimelineEvent>,
+    pub(super) events: Vec<TimelineEvent>,
 }
 
-impl DemoTimeline {
+impl Timeline {
     /// Creates a time line that begins at `start`, with events from the servers' logs.
     pub(super) fn new(
         cluster: &Testbed,
@@ -27,7 +25,7 @@ impl DemoTimeline {
         let event = |line: &ParsedServerLogLine| {
             let who = cluster.name(line.server);
             let what = line.message.trim_start_matches(&format!("{who}: "));
-            DemoTimelineEvent {
+            TimelineEvent {
                 term: line.number("term"),
                 ..event(start.ms_until_wall(line.at), who, &line.event, what)
             }
@@ -47,9 +45,9 @@ impl DemoTimeline {
     }
 
     /// Adds the moment when a client learned of a new leader.
-    pub(super) fn add_leader_report(&mut self, report: &TimestampedClusterView) {
+    pub(super) fn add_leader_report(&mut self, report: &LeaderReport) {
         let ms = self.start.ms_until(report.at);
-        self.events.push(DemoTimelineEvent {
+        self.events.push(TimelineEvent {
             told_by: Some(report.sender()),
             ..event(ms, "client", "heard", &report.sentence())
         });
@@ -62,8 +60,8 @@ impl DemoTimeline {
     }
 }
 
-fn event(ms: i64, who: &str, kind: &str, what: &str) -> DemoTimelineEvent {
-    DemoTimelineEvent {
+fn event(ms: i64, who: &str, kind: &str, what: &str) -> TimelineEvent {
+    TimelineEvent {
         ms,
         who: who.to_owned(),
         event: kind.to_owned(),

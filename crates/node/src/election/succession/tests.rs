@@ -131,9 +131,9 @@ async fn an_election_gets_time_for_its_fsyncs() {
     let mut vote = metrics(1).vote;
     for committed in [false, true] {
         vote.committed = committed;
-        voter.given.note(vote);
+        voter.last_vote.note(vote);
         voter
-            .given
+            .last_vote
             .record_persisted(&vote, Duration::from_millis(100));
         advance(Duration::from_millis(349)).await;
         assert_eq!(voter.awaits_result(), !committed);

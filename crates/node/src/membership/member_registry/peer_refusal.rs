@@ -2,7 +2,7 @@
 
 /// Reason why this server refuses a message of another server.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum PeerMessageRefusalReason {
+pub(crate) enum PeerRefusal {
     /// The message was meant for another server or another cluster.
     #[error("{0}")]
     Misdirected(String),

@@ -57,7 +57,7 @@ impl AddressChange {
 /// Data of the member registry: the known members of the cluster, their progress and their new
 /// addresses.
 #[derive(Default)]
-pub(super) struct ClusterMemberRegistryData {
+pub(super) struct RegistryData {
     /// The last cluster membership in this server's log, committed or not.
     pub(super) effective: ClusterMemberList,
     /// Server ids of the voters in the last cluster membership.
@@ -78,7 +78,7 @@ pub(super) struct ClusterMemberRegistryData {
     pub(super) refused: BTreeMap<String, String>,
 }
 
-impl ClusterMemberRegistryData {
+impl RegistryData {
     /// The later one of the two lists of members.
     pub(super) fn members(&self) -> &ClusterMemberList {
         if self.effective.index >= self.committed.index {

@@ -10,18 +10,18 @@ fn member(id: u64) -> NamedServer {
 
 /// Creates the registry of a server that was started this number of times and whose log ends at
 /// this index.
-fn server(id: u64, starts: u64, index: u64) -> ClusterMemberRegistry {
+fn server(id: u64, starts: u64, index: u64) -> MemberRegistry {
     let marks: Vec<_> = (1..=starts).rev().map(|start| 100 * id + start).collect();
     started(id, &marks, (1, index))
 }
 
 /// Creates the registry of a server with these random numbers of its starts, the newest first. Its
 /// log ends with a committed entry of this term and index.
-fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> ClusterMemberRegistry {
+fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> MemberRegistry {
     let mut identity = ServerIdentity::default();
     identity.marks[..marks.len() - 1].copy_from_slice(&marks[1..]);
-    let roll = ClusterMemberRegistry::new(marks[0], Some(&identity));
-    roll.begin(OwnClusterMemberIdentity {
+    let roll = MemberRegistry::new(marks[0], Some(&identity));
+    roll.begin(OwnIdentity {
         cluster_id: "c".to_owned(),
         id,
         server: member(id),
@@ -71,7 +71,7 @@ async fn a_server_that_has_less_than_it_acknowledged_must_stop() {
     let newer = server(1, 3, 90).introduction(2);
     other.admit(&newer, "s1").expect("a member");
     let judged = own.admit(&other.introduction(1), "s2");
-    assert_eq!(judged, Err(PeerMessageRefusalReason::OwnDataLost));
+    assert_eq!(judged, Err(PeerRefusal::OwnDataLost));
     assert!(matches!(
         own.wait_membership_end().await,
         StartRefusal::Forgot { .. }
@@ -91,7 +91,7 @@ fn an_older_copy_is_recognised_however_often_it_was_started() {
     assert!(witness.admit(&copy.introduction(1), "s2").is_err());
     assert_eq!(
         copy.admit(&witness.introduction(2), "s1"),
-        Err(PeerMessageRefusalReason::OwnDataLost)
+        Err(PeerRefusal::OwnDataLost)
     );
     let original = started(2, &[15, 14, 13, 12, 11], (1, 20));
     assert_eq!(witness.admit(&original.introduction(1), "s2"), Ok(()));

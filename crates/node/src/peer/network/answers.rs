@@ -23,14 +23,14 @@ use crate::{
 /// Receives the responses to a stream of append requests, with a time-out for each response.
 pub(super) struct AppendResponses {
     pub(super) responses: tonic::Streaming<proto::AppendResponse>,
-    pub(super) sent: Arc<SentAppendRequestCount>,
+    pub(super) sent: Arc<RequestCount>,
     pub(super) received: u64,
-    pub(super) patience: Duration,
+    pub(super) time_limit: Duration,
 }
 
 /// Number of append requests that were sent on a stream. Shows whether a response is missing.
 #[derive(Default)]
-pub(super) struct SentAppendRequestCount {
+pub(super) struct RequestCount {
     pub(super) requests: AtomicU64,
     /// True if all append requests were sent, so that no further responses follow.
     pub(super) is_finished: AtomicBool,
@@ -43,7 +43,7 @@ impl AppendResponses {
     ) -> Option<Result<RaftStreamAppendResult, RaftRpcError>> {
         loop {
             let is_waiting = self.sent.requests.load(Ordering::Relaxed) > self.received;
-            match timeout(self.patience, self.responses.message()).await {
+            match timeout(self.time_limit, self.responses.message()).await {
                 Ok(Ok(Some(response))) => {
                     self.received += 1;
                     return Some(wire::append_result_from(response).map_err(RaftRpcError::from));
@@ -64,7 +64,7 @@ impl AppendResponses {
                 // A time-out is ignored if no append request was unanswered when the wait began.
                 Err(_) if !is_waiting => {}
                 Err(_) => {
-                    let timeout = client.timed_out(RPCTypes::AppendEntries, self.patience);
+                    let timeout = client.timed_out(RPCTypes::AppendEntries, self.time_limit);
                     return Some(Err(RPCError::Timeout(timeout)));
                 }
             }

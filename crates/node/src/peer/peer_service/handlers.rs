@@ -61,7 +61,7 @@ impl Peer for PeerService {
         if let Ok(caller) = introduction(request.metadata())
             && let Some(name) = peer
         {
-            drop(self.local.roll.admit(&caller, name));
+            drop(self.local.registry.admit(&caller, name));
         }
         let identity = self.local.identity.known().clone().unwrap_or_default();
         // In the response, 0 stands for an unknown server.
@@ -87,8 +87,8 @@ impl Peer for PeerService {
             level: self.local.supports.0,
             holds_level: self.local.level_hold.is_active(),
             own: Some(self.local.own.clone()),
-            mark: self.local.roll.mark(),
-            roll: self.local.roll.message(),
+            mark: self.local.registry.mark(),
+            roll: self.local.registry.message(),
         }))
     }
 
@@ -189,13 +189,13 @@ impl Peer for PeerService {
         request: Request<Streaming<proto::BarrierRequest>>,
     ) -> Result<Response<Self::BarriersStream>, Status> {
         self.engine(&request)?;
-        let given = Arc::clone(&self.local.given);
+        let last_vote = Arc::clone(&self.local.last_vote);
         let answers = request.into_inner().map(move |check| {
             let check = check?;
             let vote = wire::vote_from(check.vote)?;
             Ok(proto::BarrierResponse {
                 id: check.id,
-                held: given.is_for(&vote) || is_planted(PlantedBug::VoteHeldForGood),
+                held: last_vote.is_for(&vote) || is_planted(PlantedBug::VoteHeldForGood),
             })
         });
         Ok(Response::new(answers.boxed()))
@@ -210,7 +210,7 @@ impl Peer for PeerService {
         check_vote(raft, from, &request.vote)?;
         let candidate_log = request.last_log_id;
         let mut response = raft.pre_vote(request).await.or_unavailable()?;
-        let is_later = from > self.local.roll.id();
+        let is_later = from > self.local.registry.id();
         self.local
             .succession
             .judge_pre_vote(is_later, candidate_log, &mut response);
@@ -248,7 +248,7 @@ impl Peer for PeerService {
         check_vote(raft, from, &leader)?;
         let last = message.last_log_id.map(wire::log_id_from);
         let request = TransferLeaderRequest::new(leader, message.to, last);
-        if message.to == self.local.roll.id() {
+        if message.to == self.local.registry.id() {
             self.local.contact.record_offer(leader.leader_id.term + 1);
         }
         self.local.contact.record_handover();

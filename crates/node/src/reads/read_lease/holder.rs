@@ -9,7 +9,7 @@ use tokio::{
 };
 
 use super::{Lease, Leases, margin};
-use crate::{ObservedCluster, RaftNode, forwarding::answer_followers::WeakRaftNodeHandle};
+use crate::{ObservedCluster, RaftNode, forwarding::answer_followers::WeakNode};
 
 /// Number of renewals within the length of a lease.
 const RENEWALS: u32 = 4;
@@ -59,7 +59,7 @@ impl Leases {
 
 /// Keeps a lease while the setting is on, until the node stops.
 pub(crate) async fn renew(
-    node: WeakRaftNodeHandle,
+    node: WeakNode,
     leases: Arc<Leases>,
     mut cluster: watch::Receiver<Arc<ObservedCluster>>,
 ) {

@@ -72,16 +72,17 @@ impl Dates {
     ) -> Option<RangeInclusive<u64>> {
         let floor = self.floor();
         let last = floor.max(*applied.last()?);
-        let is_earlier = |at: &&Point| at.revision < last.revision || **at == floor;
+        let is_earlier = |point: &&Point| point.revision < last.revision || **point == floor;
         let earlier = self.named_points.iter().filter(is_earlier);
         let mut before: Vec<_> = earlier.chain(applied).copied().collect();
         before.sort();
-        let is_late =
-            |at: &Point| self.is_credible(at.time) && at.time > self.target.after(TOLERANCE_MS);
-        let is_too_old = |at: &Point| at.time < *self.credible.start();
+        let is_late = |point: &Point| {
+            self.is_credible(point.time) && point.time > self.target.after(TOLERANCE_MS)
+        };
+        let is_too_old = |point: &Point| point.time < *self.credible.start();
         // The doubt begins before the first date that is well after the target, or else where
         // the dates start to be too old for this archive.
-        let last_not_too_old = before.iter().rposition(|at| !is_too_old(at));
+        let last_not_too_old = before.iter().rposition(|point| !is_too_old(point));
         let too_old_from = last_not_too_old
             .map(|index| index + 1)
             .filter(|index| *index < before.len());
@@ -100,30 +101,31 @@ impl Dates {
     fn revision_before_clock_reset(&self, rest: &[Point]) -> Option<u64> {
         let next = *rest.first()?;
         let read_until = rest.last()?.revision;
-        let named = self
+        let named_later = self
             .named_points
             .iter()
-            .filter(|at| at.revision > read_until);
-        let mut later: Vec<_> = rest.iter().chain(named).copied().collect();
-        later.retain(|at| at.time >= *self.credible.start());
+            .filter(|point| point.revision > read_until);
+        let mut later: Vec<_> = rest.iter().chain(named_later).copied().collect();
+        later.retain(|point| point.time >= *self.credible.start());
         let mut pauses = Vec::new();
         let mut previous = next;
-        for at in &later {
+        for point in &later {
             // A later revision with a date before that of `next` shows that the clock was set back.
-            if at.time.after(TOLERANCE_MS) < next.time {
+            if point.time.after(TOLERANCE_MS) < next.time {
                 return Some(previous.revision);
             }
-            pauses.push(at.time.0.saturating_sub(previous.time.0));
-            let step_back = previous.time.0.saturating_sub(at.time.0);
+            pauses.push(point.time.0.saturating_sub(previous.time.0));
+            let step_back = previous.time.0.saturating_sub(point.time.0);
             // A jump forward after `next` explains a step back of the same size.
             let explains = |pause: &u64| pause.abs_diff(step_back) <= step_back / 20 + TOLERANCE_MS;
             // Otherwise, all dates up to this one may belong before the target.
             let latest = self.target.after(step_back + TOLERANCE_MS);
             if step_back > TOLERANCE_MS && next.time <= latest && !pauses.iter().any(explains) {
-                let safe = later.iter().find(|at| at.time > latest);
-                return Some(safe.unwrap_or(&previous).revision.min(previous.revision));
+                let first_safe = later.iter().find(|point| point.time > latest);
+                let first_safe = first_safe.unwrap_or(&previous);
+                return Some(first_safe.revision.min(previous.revision));
             }
-            previous = *at;
+            previous = *point;
         }
         // No step back was found, but a date in the future must still come from a wrong clock.
         (next.time > *self.credible.end()).then_some(previous.revision.max(next.revision))

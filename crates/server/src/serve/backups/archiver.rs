@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::{
-    Job, Link, Place, RETRY_INTERVAL, Result, ScheduledBackupTask, TICK, read_barrier,
+    Job, Place, PlaceState, RETRY_INTERVAL, Result, ScheduledBackupTask, TICK, read_barrier,
     segments::SegmentStore,
     survey::{Ancestry, file_at},
 };
@@ -52,8 +52,8 @@ struct Archiver {
     recoverable: Point,
     /// The revision after which the segments resume, while no backup bridges the gap before it.
     gap: Option<u64>,
-    /// The value of [`Link::made`] at the last scan.
-    scanned: u64,
+    /// The value of [`PlaceState::backup_count`] at the last scan.
+    backups_at_scan: u64,
     next_scan: Instant,
     next_upload: Instant,
     has_failed: bool,
@@ -68,34 +68,36 @@ struct Archiver {
 
 impl ScheduledBackupTask {
     /// Archives the log in one place, whenever this server is responsible for that.
-    pub(super) async fn archive(&self, link: &Link) {
-        let kind = link.kind;
-        let folder = self.folder(link);
+    pub(super) async fn archive(&self, state: &PlaceState) {
+        let kind = state.kind;
+        let folder = self.folder(state);
         let mut archiver: Option<Archiver> = None;
         let mut known_epoch = None;
         while let Some(frontend) = self.frontend.upgrade() {
-            let wanted = self.archive_job(kind, &frontend);
-            let epoch = wanted.as_ref().map(|(_, epoch)| *epoch);
+            let current_job = self.archive_job(kind, &frontend);
+            let epoch = current_job.as_ref().map(|(_, epoch)| *epoch);
             if known_epoch.is_some() && epoch.is_some() && epoch != known_epoch {
                 // Request a full backup, so that the newest backup has the current keys and feature
                 // level without a log replay.
-                link.due.fetch_max(self.node.written().0, Ordering::Relaxed);
+                state
+                    .due_revision
+                    .fetch_max(self.node.written().0, Ordering::Relaxed);
             }
             known_epoch = epoch;
             archiver.take_if(|archiver| {
-                wanted
+                current_job
                     .as_ref()
                     .is_none_or(|(job, _)| !job.has_destination_of(&archiver.job))
             });
             let mut pause = TICK;
-            if let Some((job, _)) = wanted {
-                link.was_used.store(true, Ordering::Relaxed);
+            if let Some((job, _)) = current_job {
+                state.was_used.store(true, Ordering::Relaxed);
                 let archiver = archiver.get_or_insert_with(|| Archiver::new(job.clone()));
-                let place = self.place(&frontend, &folder, &job, link);
+                let place = self.place(&frontend, &folder, &job, state);
                 // Entries that follow a change of keys must not be encrypted to the old ones.
                 let is_current = || {
                     self.archive_job(kind, &frontend)
-                        .is_some_and(|(now, _)| now.has_destination_of(&job))
+                        .is_some_and(|(latest, _)| latest.has_destination_of(&job))
                 };
                 frontend.note_archive(kind, Some(archiver.status()));
                 let result = Box::pin(archiver.step(&place, is_current)).await;
@@ -109,20 +111,20 @@ impl ScheduledBackupTask {
 
     /// Archives what a stopping server has applied. It does so even if it no longer leads, because
     /// its successor may be stopping too.
-    pub(super) async fn archive_rest(&self, frontend: &Frontend, link: &Link) {
-        let job = self.settings(link.kind, frontend);
-        let Some(job) = job.filter(|job| job.archives) else {
+    pub(super) async fn archive_rest(&self, frontend: &Frontend, state: &PlaceState) {
+        let job = self.settings(state.kind, frontend);
+        let Some(job) = job.filter(|job| job.is_archiving) else {
             return;
         };
-        let folder = self.folder(link);
-        let place = self.place(frontend, &folder, &job, link);
+        let folder = self.folder(state);
+        let place = self.place(frontend, &folder, &job, state);
         let mut archiver = Archiver {
             is_stopping: true,
             ..Archiver::new(job.clone())
         };
         let is_current = || {
-            self.settings(link.kind, frontend)
-                .is_some_and(|now| now.has_destination_of(&job))
+            self.settings(state.kind, frontend)
+                .is_some_and(|latest| latest.has_destination_of(&job))
         };
         let written = self.node.written().0;
         let archived = async {
@@ -140,7 +142,7 @@ impl ScheduledBackupTask {
     }
 
     fn archive_job(&self, kind: PlaceKind, frontend: &Frontend) -> Option<(Job, Epoch)> {
-        let job = self.job(kind, frontend).filter(|job| job.archives)?;
+        let job = self.job(kind, frontend).filter(|job| job.is_archiving)?;
         Some((job, self.node.archive_epoch().ok()??))
     }
 }
@@ -159,7 +161,7 @@ impl Archiver {
             end: None,
             recoverable: Point::default(),
             gap: None,
-            scanned: 0,
+            backups_at_scan: 0,
             next_scan: Instant::now(),
             next_upload: Instant::now(),
             has_failed: false,
@@ -172,30 +174,30 @@ impl Archiver {
 
     /// Uploads at most one segment. Returns whether more entries are waiting.
     async fn step(&mut self, place: &Place<'_>, is_current: impl Fn() -> bool) -> Result<bool> {
-        let made = place.link.made.load(Ordering::Relaxed);
-        if self.next_scan <= Instant::now() || made != self.scanned {
+        let backup_count = place.state.backup_count.load(Ordering::Relaxed);
+        if self.next_scan <= Instant::now() || backup_count != self.backups_at_scan {
             self.scan(place).await?;
-            self.scanned = made;
+            self.backups_at_scan = backup_count;
         }
         let Some(end) = self.end else {
             return Ok(false);
         };
         let mut now = place.frontend.clock.now();
-        let waiting = place.node.written().0.saturating_sub(end.revision);
-        if waiting == 0 {
+        let pending_entries = place.node.written().0.saturating_sub(end.revision);
+        if pending_entries == 0 {
             if place.node.check_ready().is_ok() {
                 self.advance(end.revision, now);
             }
             return Ok(false);
         }
-        if self.next_upload > Instant::now() && waiting < WAITING_ENTRIES_MAX {
+        if self.next_upload > Instant::now() && pending_entries < WAITING_ENTRIES_MAX {
             return Ok(false);
         }
         let started = Instant::now();
         // Another writer may have added segments: an earlier leader, or this same process before
         // its VM was reverted to a snapshot.
-        let unproven = place.proven(self.timeline) + 1;
-        if !self.store().list(unproven).await?.is_empty() {
+        let first_unchecked = place.own_revision(self.timeline) + 1;
+        if !self.store().list(first_unchecked).await?.is_empty() {
             self.next_scan = started;
             return Ok(true);
         }
@@ -232,7 +234,7 @@ impl Archiver {
         if survey.timeline != self.timeline {
             if self.has_failed {
                 // The task for full backups has not seen this timeline either.
-                place.link.wakeups.fetch_add(1, Ordering::Relaxed);
+                place.state.wakeups.fetch_add(1, Ordering::Relaxed);
             }
             self.store = Some(SegmentStore::new(place, survey.timeline)?);
             self.timeline = survey.timeline;
@@ -248,7 +250,7 @@ impl Archiver {
             // The full backup task detects an empty place by itself.
             let must_wake = !survey.backups.is_empty();
             if must_wake && !std::mem::replace(&mut self.awaits_backup, true) {
-                place.link.wakeups.fetch_add(1, Ordering::Relaxed);
+                place.state.wakeups.fetch_add(1, Ordering::Relaxed);
             }
             self.end = None;
             self.recoverable = Point::default();
@@ -294,7 +296,7 @@ impl Archiver {
         let end = reach(backup.point(), &segments);
         let path = file_at(end.revision, backup, &segments);
         let ancestry = place.ancestry(end.revision, &path).await?;
-        Ok(matches!(ancestry, Ancestry::Own | Ancestry::Unnamed).then_some(end))
+        Ok(matches!(ancestry, Ancestry::Own | Ancestry::NoChecksum).then_some(end))
     }
 
     /// Resumes at a backup that bridges the gap. Without one, requests a full backup and resumes
@@ -314,7 +316,10 @@ impl Archiver {
             revision,
             time: Time(0),
         });
-        place.link.due.fetch_max(revision, Ordering::Relaxed);
+        place
+            .state
+            .due_revision
+            .fetch_max(revision, Ordering::Relaxed);
     }
 
     async fn upload(
@@ -333,7 +338,7 @@ impl Archiver {
             .run_in_pool(move || segment.seal(&recipients, history))
             .await??;
         self.store().put(name, sealed).await?;
-        place.mark_proven(self.timeline, last);
+        place.mark_own(self.timeline, last);
         self.advance(last, time);
         Ok(())
     }
@@ -353,7 +358,7 @@ impl Archiver {
     /// Logs a change of the error. Returns the pause before the next step.
     fn record(&mut self, result: Result<bool>, place: &Place<'_>) -> Duration {
         if (self.gap.is_some() || self.end.is_none()) && result.is_ok() && self.has_failed {
-            place.link.wakeups.fetch_add(1, Ordering::Relaxed);
+            place.state.wakeups.fetch_add(1, Ordering::Relaxed);
         }
         self.has_failed = result.is_err();
         let gap_error = self.gap.map_or("", |_| BRIDGING).to_owned();

@@ -30,7 +30,7 @@ pub(super) struct Survey {
 
 /// The last revision that is known to be this server's own, in one timeline of one place.
 #[derive(Default)]
-pub(super) struct Proven {
+pub(super) struct OwnHistory {
     location: String,
     timeline: u32,
     revision: u64,
@@ -42,7 +42,7 @@ pub(super) enum Ancestry {
     /// The cluster's data was rolled back after the file was written.
     Abandoned,
     /// The file has no history checksum, like files from version 0.5.
-    Unnamed,
+    NoChecksum,
     /// The log has been truncated, so the file cannot be compared with it.
     Unknown,
 }
@@ -59,9 +59,9 @@ impl Place<'_> {
     /// Lists the place. Begins the next timeline if the cluster has abandoned the last one.
     pub(super) async fn survey(&self) -> Result<Survey> {
         let Listing { own, others } = self.list().await?;
-        let listed = own.iter().chain(&others).map(|backup| backup.timeline);
-        let lowest_timeline = self.link.timeline.load(Ordering::Relaxed);
-        let timeline = listed.fold(lowest_timeline.max(FIRST_TIMELINE), u32::max);
+        let timelines = own.iter().chain(&others).map(|backup| backup.timeline);
+        let lowest_timeline = self.state.timeline.load(Ordering::Relaxed);
+        let timeline = timelines.fold(lowest_timeline.max(FIRST_TIMELINE), u32::max);
         let mut survey = Survey {
             timeline,
             backups: own,
@@ -79,12 +79,12 @@ impl Place<'_> {
         } else {
             return Ok(survey);
         };
-        if revision <= self.proven(timeline) {
+        if revision <= self.own_revision(timeline) {
             return Ok(survey);
         }
         match self.ancestry(revision, &path).await? {
-            Ancestry::Own => self.mark_proven(timeline, revision),
-            Ancestry::Unnamed | Ancestry::Unknown => survey.may_have_diverged = true,
+            Ancestry::Own => self.mark_own(timeline, revision),
+            Ancestry::NoChecksum | Ancestry::Unknown => survey.may_have_diverged = true,
             Ancestry::Abandoned => {
                 survey.timeline = timeline.saturating_add(1);
                 survey.segments.clear();
@@ -112,20 +112,20 @@ impl Place<'_> {
         Ok(match header::history_in(&self.read_header(path).await?) {
             Some(checksum) if checksum == own => Ancestry::Own,
             Some(_) => Ancestry::Abandoned,
-            None => Ancestry::Unnamed,
+            None => Ancestry::NoChecksum,
         })
     }
 
     /// The revision up to which a timeline is known to have this server's history.
-    pub(super) fn proven(&self, timeline: u32) -> u64 {
-        let proven = self.link.proven.lock();
-        let applies = proven.timeline == timeline && proven.location == self.location();
-        if applies { proven.revision } else { 0 }
+    pub(super) fn own_revision(&self, timeline: u32) -> u64 {
+        let own_history = self.state.own_history.lock();
+        let applies = own_history.timeline == timeline && own_history.location == self.location();
+        if applies { own_history.revision } else { 0 }
     }
 
-    pub(super) fn mark_proven(&self, timeline: u32, revision: u64) {
-        let revision = revision.max(self.proven(timeline));
-        *self.link.proven.lock() = Proven {
+    pub(super) fn mark_own(&self, timeline: u32, revision: u64) {
+        let revision = revision.max(self.own_revision(timeline));
+        *self.state.own_history.lock() = OwnHistory {
             location: self.location(),
             timeline,
             revision,
@@ -133,7 +133,7 @@ impl Place<'_> {
     }
 
     fn begin_timeline(&self, timeline: u32, abandoned: &str) {
-        if self.link.timeline.fetch_max(timeline, Ordering::Relaxed) < timeline {
+        if self.state.timeline.fetch_max(timeline, Ordering::Relaxed) < timeline {
             let location = self.location();
             warn!(event = "backup_timeline", %location, timeline, "the cluster's data was rolled \
                 back: it lacks changes that {abandoned} has; the backups in {location} continue \
