@@ -35,7 +35,7 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
     let mut settings = parse(path, &text)?;
     let config_dir = path.parent().unwrap_or_else(|| Path::new(""));
     let tls = &mut settings.tls;
-    for entry in [
+    let paths = [
         &mut settings.data_dir,
         &mut settings.backup.directory,
         &mut tls.ca,
@@ -48,10 +48,9 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
         &mut settings.mail.authorities,
         &mut settings.fallback.backup_directory,
         &mut settings.fallback.audit_log,
-    ] {
-        if let Some(path) = entry {
-            *path = config_dir.join(&*path);
-        }
+    ];
+    for path in paths.into_iter().flatten() {
+        *path = config_dir.join(&*path);
     }
     let audit_log = settings.audit_log.take();
     settings.audit_log = audit_log.map(|relative| relative.from_directory(config_dir));
