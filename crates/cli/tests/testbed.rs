@@ -95,7 +95,7 @@ async fn servers_are_started_killed_restarted_and_end_with_the_cluster() {
     cluster.start(leader).await.expect("started");
     cluster.wait_ready(PATIENCE).await.expect("ready");
     let digests = cluster.digests(PATIENCE).await.expect("digests");
-    assert!(digests.equal() && digests.of.len() == 3, "{digests:?}");
+    assert!(digests.equal() && digests.digests.len() == 3, "{digests:?}");
     let revision = admin.session_revision();
     let held = cluster.accounts_of(leader, revision).await.expect("listed");
     assert_eq!(held.len(), 2);

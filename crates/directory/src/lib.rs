@@ -43,8 +43,8 @@ pub use apps::{
     claim::{Source, Subject, attribute_claims, claim_path, fill_template, filter_groups},
     client,
     grant::{
-        Concerned, GrantState, InvalidGrant, OauthAppGrant, SweepCursor, ValidGrant, check_grant,
-        concerned_by, has_stale_logins, is_grant_valid,
+        AffectedAccounts, GrantState, InvalidGrant, OauthAppGrant, SweepCursor, ValidGrant,
+        affected_accounts, check_grant, has_stale_logins, is_grant_valid,
     },
     levels, lifetime, options as app_options,
     rules::{STANDARD_CLAIMS, Violation},
@@ -78,7 +78,7 @@ pub use engine::planted::{PlantedBug, is_planted};
 pub use engine::planted::{plant, use_small_steps};
 pub use engine::{
     command::{
-        Command, GroupMemberEditOperation, GroupMemberEdits, HashChange, ObjectSelector, Operation,
+        Command, GroupMemberEdits, HashChange, MembersOnlyChange, ObjectSelector, Operation,
         Principal, RequestFingerprint, TokenSelector,
     },
     deadline::{Deadline, DueTask},
@@ -102,15 +102,17 @@ pub use groups::{
     staged::{
         StagedChange, StagedChangeCommit, StagedChangeId, StagedChangePhase, StagedChangeStep,
     },
-    timed_members::{EndChange, Joining, TimedMembers, has_fresh_factor, latest_end, parse_reason},
+    timed_members::{
+        EndChange, TemporaryJoin, TimedMembers, has_fresh_factor, latest_end, parse_reason,
+    },
 };
 pub use history::{
     change_record::{
-        AttributeValuesChange, ChangeRecord, ClosedApp, GroupMemberChange, GroupWithChangedMembers,
+        AttributeValuesChange, ChangeRecord, ChangedGroup, ClosedApp, GroupMemberChange,
         ObjectStamps, PasswordEffect,
     },
     deleted::{ExpiringItem, Expiry, OwnershipReason, Tombstone, UsernameReservation},
-    recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
+    recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord, SettingDiff},
     restore::Restore,
     retention::Retention,
     revert::Irreversible,
@@ -120,20 +122,19 @@ pub use history::{
 };
 pub use model::{
     ChangeAuthor, ChangeMetadata, ClientAddress, CommonName, InvalidClientAddress,
-    InvalidStoredPasswordHash, Revision, StoredHash, Time,
+    InvalidStoredHash, Revision, StoredHash, Time,
     definition::{AttributeProperties, Definition, InvalidAttributeDefinition},
     edit::{AttributeEdit, EditAction},
     filter::{
-        DerivedAttributeTextRule, InvalidRule, InvalidSearchFilter, KeyTerm, MemberRule,
-        SearchFilter, Term, TermPosition, WildcardTextPattern, key_variants, normalize_text,
-        searchable_texts,
+        InvalidRule, InvalidSearchFilter, KeyTerm, MemberRule, SearchFilter, Term, TermPosition,
+        TextDerivation, WildcardTextPattern, key_variants, normalize_text, searchable_texts,
     },
     id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId},
     invalid_name::{CharacterError, InvalidNameReason, NameKind},
     name::{FullName, GroupName, Username},
     numbers::NUMBERS_FROM,
     object::{
-        AccountBar, DirectoryObject, ObjectKind, SchemaViolation, SearchKey, UniqueValueKey,
+        DirectoryObject, LoginBlock, ObjectKind, SchemaViolation, SearchKey, UniqueValueKey,
         is_posix_name,
     },
     reference::referenced_account,
@@ -181,7 +182,7 @@ pub use site::{
     acme::{Acme, AcmeAccount, AcmeAttempts, AcmeOrder, AcmeSettings, PublicCertificate},
     certificates::{AdminCertificate, Certificates, Expiring, Renewals, SealedKey, SentWarning},
     color::RgbColor,
-    settings::{DirectorySetting, InvalidSettingChangeReason, SettingChange, SettingValueUnit},
+    settings::{DirectorySetting, InvalidSetting, SettingChange, SettingValueUnit},
 };
 pub use sources::{
     LdapSource, PasswordSource, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,

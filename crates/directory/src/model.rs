@@ -197,15 +197,15 @@ impl StoredHash {
 
     /// Parses a password hash. Checks its length, its characters and how it begins, but not whether
     /// the server supports the hash algorithm.
-    pub fn parse(text: &str) -> Result<Self, InvalidStoredPasswordHash> {
+    pub fn parse(text: &str) -> Result<Self, InvalidStoredHash> {
         if text.is_empty() || text.len() > Self::BYTES_MAX {
-            return Err(InvalidStoredPasswordHash::Length { bytes: text.len() });
+            return Err(InvalidStoredHash::Length { bytes: text.len() });
         }
         if !text.starts_with(['$', '{']) {
-            return Err(InvalidStoredPasswordHash::Shape);
+            return Err(InvalidStoredHash::Shape);
         }
         match first_not_graphic(text) {
-            Some(position) => Err(InvalidStoredPasswordHash::Character { position }),
+            Some(position) => Err(InvalidStoredHash::Character { position }),
             None => Ok(Self(text.to_owned())),
         }
     }
@@ -224,7 +224,7 @@ impl fmt::Debug for StoredHash {
 
 /// Error for a text that is not a password hash. The error messages do not contain the text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidStoredPasswordHash {
+pub enum InvalidStoredHash {
     /// The password hash is empty or too long.
     #[error(
         "the password verifier is {bytes} bytes long; it must be 1 to {} bytes",
@@ -262,7 +262,7 @@ impl CommonName {
 
     /// Converts the common name in a certificate. A long name is truncated and control characters
     /// are replaced. That is safe because the name is only displayed and grants no permissions.
-    pub fn of_certificate(common_name: &str) -> Self {
+    pub fn from_certificate(common_name: &str) -> Self {
         let chars = common_name.chars().take(Self::CHARS_MAX);
         let chars = chars.map(|c| if c.is_control() { '\u{fffd}' } else { c });
         Self(chars.collect())

@@ -139,19 +139,19 @@ impl Permission {
 pub enum Refusal {
     /// The provider is disabled or deleted, or has another issuer or secret by now.
     #[error("the identity provider is disabled, or was changed during the login")]
-    ProviderOff,
+    ProviderInactive,
     /// No account has the link.
     #[error("no account is linked to this external account")]
     NotLinked,
     /// The account is disabled, expired or not valid yet.
     #[error("the linked account is disabled, has expired or is not valid yet")]
-    AccountOff,
+    AccountInactive,
     /// The account has a link to another account at the same provider.
     #[error(
         "the account is already linked to a different external account at this identity provider; remove that link \
          first"
     )]
-    LinkedOtherwise,
+    AlreadyLinked,
     /// The settings of the provider or the group do not allow the step.
     #[error("the identity provider is not allowed to do this")]
     NotAllowed,
@@ -166,7 +166,7 @@ pub enum Refusal {
         "this linked identity is the account's last login method; set a password or add a \
         passkey first"
     )]
-    LastWayIn,
+    LastLoginMethod,
     /// The account could log in without the provider that has created it.
     #[error(
         "this account can log in only via the identity provider that created it, unless an admin allows local logins \

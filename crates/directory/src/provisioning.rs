@@ -35,7 +35,7 @@ use crate::{
     },
 };
 
-pub use checklist::{Checklist, Departure, Line, Tick, has_left};
+pub use checklist::{Checklist, Departure, DoneMark, Line, has_left};
 pub(crate) use checklist::{
     follow_departure, follow_rename, forget as forget_checklist, note_login,
 };
@@ -43,7 +43,7 @@ pub use consequences::{Consequences, ended_members, exceeds_threshold, is_urgent
 pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
-pub use scim::{Plan, ScimUser, Scope, Step, Wanted};
+pub use scim::{DesiredState, Plan, ScimUser, Scope, Step};
 
 /// The protocol over which an app gets changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display, IntoStaticStr)]
@@ -102,9 +102,9 @@ pub struct ProvisioningTarget {
     pub id: TargetId,
     /// Revision that added the target. Its copies are stored under it, so another SCIM address
     /// begins without any.
-    pub since: Revision,
+    pub added_revision: Revision,
     /// Revision of the last change by an admin. The leader restarts its work after one.
-    pub version: Revision,
+    pub admin_revision: Revision,
     /// Revision of the last change of any kind.
     pub revision: Revision,
     /// Reason why nothing is sent.
@@ -113,19 +113,19 @@ pub struct ProvisioningTarget {
     /// cluster secret.
     pub secrets: Vec<Vec<u8>>,
     /// Time at which the first secret was set.
-    pub secret_set: Time,
+    pub secret_time: Time,
     /// The progress that the leader has reported.
     pub progress: Progress,
     /// Number of users whose copy is active.
-    pub accounts: u64,
+    pub active_users: u64,
     /// Number of copies with an error.
-    pub failed: u64,
+    pub failed_copies: u64,
     /// Number of users with a [namesake](RemoteCopy::namesake).
     pub namesakes: u64,
     /// A header of each webhook, as `name: value` and encrypted like the secrets; empty for none.
     pub header: Vec<u8>,
     /// Revision of the last request to recheck a user. A change of it wakes the leader's sender.
-    pub asked: Revision,
+    pub recheck_revision: Revision,
 }
 
 /// Reason why a target gets nothing until an admin resumes it.
@@ -152,11 +152,11 @@ pub struct Progress {
     /// Whether all objects have to be compared with their copies.
     pub is_comparing: bool,
     /// Time at which all users and groups were last listed at the target; `None` if that is due.
-    pub read: Option<Time>,
+    pub last_listing: Option<Time>,
     /// Number of deactivations that exceed the threshold and wait for an admin's approval.
-    pub held: u64,
+    pub pending_deactivations: u64,
     /// Number of deactivations that an admin has approved for the next comparison.
-    pub allowed: u64,
+    pub approved_deactivations: u64,
     /// Time of the first request that has failed since the last success.
     pub failing_since: Option<Time>,
     /// The last error that concerned the target as a whole.
@@ -164,16 +164,16 @@ pub struct Progress {
     /// Time of that error.
     pub error_time: Time,
     /// Features that the target does not support, and whose fallback has worked.
-    pub lacks: Features,
+    pub missing_features: Features,
     /// Whether a comparison has completed. Until then, the threshold does not apply to creations.
     pub is_synchronized: bool,
     /// Number of creations that exceed the threshold and wait for an admin's approval.
-    pub held_creations: u64,
+    pub pending_creations: u64,
     /// Number of creations that an admin has approved for the next comparison.
-    pub allowed_creations: u64,
+    pub approved_creations: u64,
     /// Revision of the backup from which the cluster was restored. The former cluster may have sent
     /// more afterwards.
-    pub restored: Revision,
+    pub restore_revision: Revision,
     /// Whether the target has ever returned a user by id. Only then does a 404 prove that a user is
     /// gone.
     pub shows_by_id: bool,
@@ -222,14 +222,14 @@ pub struct RemoteCopy {
     /// Whether the target has confirmed the item, and with which content.
     pub state: CopyState,
     /// Time at which the item is sent again, even without a change.
-    pub due: Option<Time>,
+    pub retry_at: Option<Time>,
     /// Number of consecutive failures.
     pub failures: u32,
     /// The last of these failures.
     pub error: String,
     /// Revision after which the target confirmed that the user has no active account there; 0 if it
     /// has not.
-    pub checked: Revision,
+    pub check_revision: Revision,
     /// The target's id of an active user with the local user's name or address that is not managed
     /// from here, or empty.
     pub namesake: String,
@@ -237,16 +237,16 @@ pub struct RemoteCopy {
     pub has_conflict: bool,
     /// A name that was free at the target when a creation with an unknown outcome was sent, or
     /// empty. It identifies the result where `externalId` is not kept.
-    pub claim: String,
+    pub claimed_name: String,
     /// A bit for each attribute whose value at the target is not managed by Quorid: none was sent,
     /// or the target ignores it.
-    pub unowned: u32,
+    pub unmanaged_bits: u32,
     /// The target's ids of all other accounts that were ever found for the user.
-    pub others: Vec<String>,
+    pub other_ids: Vec<String>,
     /// The names in the creations that the target has rejected with 409.
     pub conflicts: Vec<SentNames>,
     /// A digest of the last value that was sent for each attribute, in the order of their bits.
-    pub sent: Vec<u64>,
+    pub sent_digests: Vec<u64>,
 }
 
 impl RemoteCopy {
@@ -261,7 +261,7 @@ impl RemoteCopy {
     /// Whether the copy only records what was read: the user was not provisioned to the target, and
     /// no request is pending.
     fn is_only_observed(&self) -> bool {
-        self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
+        self.id.is_empty() && self.state == CopyState::Inactive && self.retry_at.is_none()
     }
 }
 
@@ -306,9 +306,9 @@ pub enum Control {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     /// The target.
-    pub receiver: TargetId,
+    pub target: TargetId,
     /// The report has no effect unless this is the target's `revision`.
-    pub after: Revision,
+    pub base_revision: Revision,
     /// Replaces the stored progress.
     pub progress: Progress,
     /// Whether the target has answered `410 Gone`.
@@ -319,7 +319,7 @@ pub struct Report {
 
 /// Makes the leader check again whether a user is deprovisioned at SCIM targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Question {
+pub struct Recheck {
     /// The user, who may be deleted.
     pub account: ObjectId,
     /// The apps of the targets.

@@ -107,7 +107,7 @@ impl BucketRole {
     }
 
     /// Finds a role by its name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|role| role.as_str() == name)
     }
 }
@@ -134,14 +134,14 @@ impl Site {
     }
 
     /// The time at which the issuer first had its current `host`.
-    pub fn first_at(&self, host: &str) -> Time {
+    pub fn host_start(&self, host: &str) -> Time {
         let hosts = self.former_hosts.iter();
         let earlier = hosts.take_while(|former| former.host != host).last();
         earlier.map_or(Time(0), |former| former.until)
     }
 
     /// Records that the issuer no longer uses `host`.
-    pub fn leave_host(&mut self, host: &str, now: Time) {
+    pub fn retire_host(&mut self, host: &str, now: Time) {
         if self.former_hosts.len() == Self::FORMER_HOSTS_MAX {
             self.former_hosts.remove(0);
         }
@@ -205,7 +205,7 @@ impl SiteText {
     }
 
     /// Finds a text by its name.
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|text| text.as_str() == name)
     }
 
@@ -225,8 +225,8 @@ mod tests {
     #[test]
     fn a_time_belongs_to_the_host_that_the_issuer_had_then() {
         let mut site = Site::default();
-        site.leave_host("a.example", Time(10));
-        site.leave_host("b.example", Time(20));
+        site.retire_host("a.example", Time(10));
+        site.retire_host("b.example", Time(20));
         let hosts = [9, 10, 19, 20].map(|time| site.former_host_at(Time(time)));
         let [a, b] = [Some("a.example"), Some("b.example")];
         assert_eq!(hosts, [a, b, b, None]);

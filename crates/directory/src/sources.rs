@@ -30,7 +30,7 @@ pub struct SyncSource {
     /// What an admin has configured.
     pub settings: SourceSettings,
     /// Time from which syncs are expected: that of the creation, or of the end of a pause.
-    pub since: Time,
+    pub active_since: Time,
     /// End of the last sync that succeeded.
     pub last_success: Option<Time>,
     /// The last sync, other than dry runs.
@@ -166,7 +166,7 @@ impl SourceSettings {
 
     /// The admin name that the history shows for the leader's syncs.
     pub fn author(&self) -> CommonName {
-        CommonName::of_certificate(&format!("{AUTHOR_PREFIX}{}", self.name))
+        CommonName::from_certificate(&format!("{AUTHOR_PREFIX}{}", self.name))
     }
 }
 
@@ -208,7 +208,7 @@ impl SyncSource {
 
     /// Whether no sync has succeeded for two intervals and five minutes.
     pub fn is_overdue(&self, now: Time) -> bool {
-        let last = self.last_success.unwrap_or_default().max(self.since);
+        let last = self.last_success.unwrap_or_default().max(self.active_since);
         !self.settings.is_paused && last.after(2 * self.interval_ms() + 5 * MINUTE_MS) < now
     }
 
@@ -224,7 +224,7 @@ impl SyncSource {
 
     fn configure(&mut self, settings: &SourceSettings, now: Time) {
         if self.settings.is_paused && !settings.is_paused {
-            self.since = now;
+            self.active_since = now;
         }
         if self.settings.ldap != settings.ldap {
             self.preview = None;
@@ -282,7 +282,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 name: name.clone(),
                 ..SourceSettings::default()
             },
-            since: now,
+            active_since: now,
             ..SyncSource::default()
         };
         let mut source = before.clone();

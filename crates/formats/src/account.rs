@@ -119,7 +119,7 @@ impl fmt::Debug for Credentials {
 impl ParsedAccount {
     /// Checks an imported account after its last field was added. Fails if the account has both a
     /// password and a password hash. Converts the POSIX number `auto` to `assign_posix_number`.
-    pub fn whole(mut self) -> Result<Self, String> {
+    pub fn finish(mut self) -> Result<Self, String> {
         if self.password.is_some() && self.password_hash.is_some() {
             return Err("password and password_hash are both given; specify only one".to_owned());
         }

@@ -74,7 +74,7 @@ impl<'s> AccountField<'s> {
     }
 
     /// The fields that users can have, for lists from which somebody chooses.
-    pub fn of_users(schema: &'s Schema) -> impl Iterator<Item = Self> {
+    pub fn for_users(schema: &'s Schema) -> impl Iterator<Item = Self> {
         Self::all(schema).filter(|field| !matches!(field, Self::Attribute(row) if !row.kinds.contains(&ObjectKind::User)))
     }
 
@@ -131,7 +131,7 @@ impl<'s> AccountField<'s> {
 
 /// Names of the fields of users, separated by commas, for error messages.
 fn names(schema: &Schema) -> String {
-    let names: Vec<_> = AccountField::of_users(schema)
+    let names: Vec<_> = AccountField::for_users(schema)
         .map(AccountField::name)
         .collect();
     names.join(", ")

@@ -14,7 +14,7 @@ pub struct Encoding(pub(super) &'static encoding_rs::Encoding);
 impl Encoding {
     /// Names of the usual encodings other than UTF-8, each with the computers or languages that use
     /// it.
-    pub const USUAL: [(&str, &str); 11] = [
+    pub const COMMON: [(&str, &str); 11] = [
         ("windows-1252", "Western European"),
         ("windows-1250", "Central European"),
         ("windows-1251", "Cyrillic"),
@@ -36,7 +36,7 @@ impl FromStr for Encoding {
     fn from_str(name: &str) -> Result<Self, String> {
         let encoding = encoding_rs::Encoding::for_label_no_replacement(name.as_bytes());
         encoding.map(Self).ok_or_else(|| {
-            let usual = Self::USUAL.map(|(name, _)| name).join(", ");
+            let usual = Self::COMMON.map(|(name, _)| name).join(", ");
             format!("use an encoding such as {usual}")
         })
     }

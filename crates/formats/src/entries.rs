@@ -21,9 +21,8 @@ use super::{
     lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 use crate::ldap::{
-    RootDse,
+    RootDse, canonical_name,
     dn::{Dn, RelativeDistinguishedName as Rdn},
-    usual_attribute_name,
 };
 use active_directory::PrimaryGroups;
 use compressed_lines::CompressedImportLines;
@@ -80,14 +79,14 @@ pub struct LdifImportConverter<'s> {
     windows_groups: PrimaryGroups,
     /// The attributes that the server maintains. `None` for a file, whose import removes no values.
     maintained: Option<MaintainedAttributes>,
-    passed_over: IgnoredLdifItemCounts,
+    ignored: IgnoredLdifItemCounts,
     unknown: BTreeSet<String>,
 }
 
 /// Accounts and groups of an LDIF import file.
 pub struct LdifContent {
     pub(super) accounts: LdifAccounts,
-    pub(super) others: LdifRemainder,
+    pub(super) remainder: LdifRemainder,
 }
 
 /// Accounts of an LDIF import file. Their references are resolved as they are read.
@@ -121,7 +120,7 @@ pub struct LdifRemainder {
     /// The entries of a server that share a name.
     pub namesakes: Namesakes,
     /// Numbers of ignored LDIF entries and values.
-    pub passed_over: IgnoredLdifItemCounts,
+    pub ignored: IgnoredLdifItemCounts,
     /// Whether the import deletes the users without an entry, and removes the members that a
     /// group's entry does not have.
     pub deletes_others: bool,
@@ -161,7 +160,7 @@ impl LdifContent {
         if !has_account {
             return Err(LdifUsernamesError::Empty);
         }
-        self.others.deletes_others = true;
+        self.remainder.deletes_others = true;
         Ok(())
     }
 }
@@ -196,7 +195,7 @@ impl LdifAccounts {
 /// Converts a username to the form in which accounts store it. An invalid name is returned
 /// unchanged.
 #[must_use]
-pub fn normal_name(name: &str) -> String {
+pub fn stored_username(name: &str) -> String {
     Username::parse(name).map_or_else(|_| name.to_owned(), |login| login.as_str().to_owned())
 }
 
@@ -212,7 +211,7 @@ pub struct LdifGroup {
     /// The immutable ID of an LDAP entry; empty without one.
     pub key: String,
     /// The `sAMAccountName`, which is unique in a domain, unlike the `cn`; empty without one.
-    pub other_name: String,
+    pub sam_name: String,
 }
 
 /// Key of the private group of an account: a group with the account's name and POSIX number.
@@ -253,7 +252,7 @@ impl IgnoredLdifItemCounts {
     }
 
     /// Counts a value that the import ignores.
-    pub fn value(&mut self, what: impl Into<String>) {
+    pub fn count_value(&mut self, what: impl Into<String>) {
         self.add(what, 1);
     }
 
@@ -281,7 +280,7 @@ impl<'e> ParsedLdifEntry<'e> {
         let rdn = parts.next();
         let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
         for (name, value) in &entry.attributes {
-            let name = usual_attribute_name(name).to_ascii_lowercase();
+            let name = canonical_name(name).to_ascii_lowercase();
             match values.iter_mut().find(|(known, _)| *known == name) {
                 Some((_, known_values)) => known_values.push(value),
                 None => values.push((name, vec![value])),
@@ -354,7 +353,7 @@ impl<'s> LdifImportConverter<'s> {
             primary_groups: Vec::new(),
             windows_groups: PrimaryGroups::default(),
             maintained: None,
-            passed_over: IgnoredLdifItemCounts::default(),
+            ignored: IgnoredLdifItemCounts::default(),
             unknown: BTreeSet::new(),
         }
     }
@@ -376,14 +375,14 @@ impl<'s> LdifImportConverter<'s> {
     pub fn add(&mut self, position: FilePosition, entry: Result<LdifEntry, String>) {
         let entry = match entry {
             Ok(entry) => entry,
-            Err(why) => return self.account(position, Err(InvalidImportLine::invalid("", why))),
+            Err(why) => return self.account(position, Err(InvalidImportLine::new("", why))),
         };
         let parsed = ParsedLdifEntry::new(&entry);
         if !self.is_new(&parsed) {
             return;
         }
         if self.is_non_user(&parsed) {
-            self.passed_over.entries += 1;
+            self.ignored.entries += 1;
             return;
         }
         if parsed.has_class(&GROUPS) {
@@ -402,9 +401,9 @@ impl<'s> LdifImportConverter<'s> {
                  mail=login_name",
                 parsed.dn
             );
-            Err(InvalidImportLine::invalid("", why))
+            Err(InvalidImportLine::new("", why))
         } else {
-            self.passed_over.entries += 1;
+            self.ignored.entries += 1;
             return;
         };
         let account = account.map_err(|mut bad| {
@@ -440,7 +439,7 @@ impl<'s> LdifImportConverter<'s> {
         let names = parsed.naming_values("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
             let why = format!("the group `{}` has no cn to use as its name", parsed.dn);
-            return self.account(position, Err(InvalidImportLine::invalid("", why)));
+            return self.account(position, Err(InvalidImportLine::new("", why)));
         };
         let object = ObjectNamedByDn::Group(name.clone());
         // A server returns a group twice if it also matches the filter for users.
@@ -451,7 +450,7 @@ impl<'s> LdifImportConverter<'s> {
         }
         if let Err(why) = self.claim(position.line, parsed, object) {
             let name = format!("group:{name}");
-            return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
+            return self.account(position, Err(InvalidImportLine::new(&name, why)));
         }
         let mut line = ParsedGroup {
             group_name: name,
@@ -482,7 +481,7 @@ impl<'s> LdifImportConverter<'s> {
             line,
             members,
             key: tracking::id(parsed).unwrap_or_default(),
-            other_name: parsed.texts("samaccountname").take(1).collect(),
+            sam_name: parsed.texts("samaccountname").take(1).collect(),
         });
     }
 
@@ -495,14 +494,14 @@ impl<'s> LdifImportConverter<'s> {
                 let values = texts.iter().map(|text| names::value(row, text));
                 let values: Vec<_> = values.take(row.values_max).collect();
                 if values.len() < texts.len() {
-                    self.passed_over.value(extra_values_label(name));
+                    self.ignored.count_value(extra_values_label(name));
                 }
                 line.attributes.insert(row.name.to_string(), values);
             }
             Err(ImportTarget::Unknown) if !self.names.is_account_attribute(name) => {
                 self.unknown(name)
             }
-            Err(_) => self.passed_over.value(format!("{name} of groups")),
+            Err(_) => self.ignored.count_value(format!("{name} of groups")),
         }
     }
 
@@ -520,7 +519,7 @@ impl<'s> LdifImportConverter<'s> {
             return Err(unknown_names("attribute", &unknown));
         }
         self.resolve_members();
-        std::mem::take(&mut self.windows_groups).resolve(&mut self.groups, &mut self.passed_over);
+        std::mem::take(&mut self.windows_groups).resolve(&mut self.groups, &mut self.ignored);
         self.add_primary_group_members();
         self.deduplicate_members();
         let rows = self.names.schema.rows().iter();
@@ -533,11 +532,11 @@ impl<'s> LdifImportConverter<'s> {
                 maintained: self.maintained,
                 replace_passwords: false,
             },
-            others: LdifRemainder {
+            remainder: LdifRemainder {
                 groups: self.groups,
                 primary_groups: self.primary_groups,
                 namesakes: self.namesakes,
-                passed_over: self.passed_over,
+                ignored: self.ignored,
                 deletes_others: false,
                 warning: None,
             },
@@ -560,8 +559,8 @@ impl<'s> LdifImportConverter<'s> {
                     // Active Directory has no dangling members, so this is no mistake: it is a
                     // computer, a contact, a foreign principal, or was filtered out.
                     None if self.names.is_active_directory() => {
-                        self.passed_over
-                            .value("group members that were not read as users or groups");
+                        self.ignored
+                            .count_value("group members that were not read as users or groups");
                     }
                     None => group.members.push(member),
                 }
@@ -588,7 +587,7 @@ impl<'s> LdifImportConverter<'s> {
             !is_private
         });
         let dropped = before - self.groups.len();
-        self.passed_over.add("private groups of accounts", dropped);
+        self.ignored.add("private groups of accounts", dropped);
         let mut numbered = HashMap::<_, Vec<_>>::new();
         for (index, group) in self.groups.iter().enumerate() {
             if let Some(number) = number(group) {

@@ -10,7 +10,7 @@ mod objects;
 
 use std::io::BufRead;
 
-use quorid_passwords::{given_hash, is_hash};
+use quorid_passwords::{import_hash, is_hash};
 use serde_json::Value;
 
 pub(super) use self::objects::{KEYCLOAK, is_realm, rewrite};
@@ -68,7 +68,7 @@ impl Kind {
         let convert = |(index, (number, members)): (usize, Entry)| {
             let mut content = members.and_then(|members| json::line(members, columns));
             if let Ok(account) = &mut content
-                && let Some(Err(why)) = account.password_hash.as_deref().map(given_hash)
+                && let Some(Err(why)) = account.password_hash.as_deref().map(import_hash)
             {
                 account.password_hash = None;
                 account.left_out.push(format!(

@@ -66,7 +66,7 @@ pub(super) fn line(
         members = nested::flatten(members, &|path| columns.skips(path));
     }
     let username = members.username(columns);
-    let bad = |message: String| InvalidImportLine::invalid(&username, message);
+    let bad = |message: String| InvalidImportLine::new(&username, message);
     let advice = advice.map_err(bad)?;
     let origin = Origin::detect(|name| members.0.iter().any(|(key, _)| key == name));
     let mut keys = BTreeSet::new();
@@ -224,7 +224,7 @@ pub(super) fn bad_line(error: &serde_json::Error, line: u64) -> InvalidImportLin
         0 | 1 => "at column".to_owned(),
         relative_line => format!("at line {} column", line + relative_line as u64 - 1),
     };
-    InvalidImportLine::invalid(
+    InvalidImportLine::new(
         "",
         error
             .to_string()

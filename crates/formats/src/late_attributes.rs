@@ -41,7 +41,7 @@ impl Origin {
 /// imports alone.
 pub(crate) fn is_late(attribute: &SchemaAttribute) -> bool {
     let number = attribute.number;
-    number > LAST_ALWAYS_READ && number != FORMER_SUBJECT && !number.is_site_attribute()
+    number > LAST_ALWAYS_READ && number != FORMER_SUBJECT && !number.is_custom()
 }
 
 /// Whether `--ignore-others` skips the attribute's column. Scripts for 0.2.0 rely on skipping the
@@ -53,5 +53,5 @@ pub(crate) fn is_skipped(attribute: &SchemaAttribute) -> bool {
 /// Whether the attribute's column follows all others in a CSV export, so that these keep their
 /// positions.
 pub fn is_appended(attribute: &SchemaAttribute) -> bool {
-    attribute.number > LAST_IN_PLACE && !attribute.number.is_site_attribute()
+    attribute.number > LAST_IN_PLACE && !attribute.number.is_custom()
 }

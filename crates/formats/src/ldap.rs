@@ -9,20 +9,20 @@ use prost_types::Timestamp;
 use quorid_directory::{AttributeSyntax, Time};
 
 pub use self::{
-    attributes::{ATTRIBUTES, oid_and_name, usual_attribute_name},
+    attributes::{ATTRIBUTES, canonical_name, oid_and_name},
     range::ValueRange,
     root_dse::RootDse,
 };
 
 /// Value of `pwdAccountLockedTime` for an account that stays locked until an administrator unlocks
 /// it (draft-behera-ldap-password-policy-10).
-pub const LOCKED_FOR_GOOD: &str = "000001010000Z";
+pub const PERMANENT_LOCK: &str = "000001010000Z";
 
 /// LDAP format of the values of an attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LdapValueFormat {
     /// The attribute value has the same text in LDAP as in all other interfaces.
-    Alike,
+    Text,
     /// Boolean attribute value in LDAP: `TRUE` or `FALSE`.
     Flag,
     /// Generalized time of LDAP, such as `20261231180000Z`.
@@ -58,7 +58,7 @@ impl LdapValueFormat {
             | AttributeSyntax::WebAddress
             | AttributeSyntax::TokenLifetime
             | AttributeSyntax::SigningAlgorithm
-            | AttributeSyntax::Oauth(_) => Self::Alike,
+            | AttributeSyntax::Oauth(_) => Self::Text,
         }
     }
 }

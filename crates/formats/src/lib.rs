@@ -125,7 +125,7 @@ pub struct FilePosition {
 
 /// Detects the format of an import file by its first characters: `{` or `[` for JSON, `dn:` for
 /// LDIF, anything else for CSV. `None` if the file has no text.
-pub fn format_of(
+pub fn detect_format(
     input: &mut TextDecodingReader<impl BufRead>,
 ) -> io::Result<Option<AccountFileFormat>> {
     let ahead = input.ahead_until(|ahead| first_content_line(ahead).is_some())?;
@@ -193,7 +193,11 @@ mod tests {
             ("dn: dc=org", Some(AccountFileFormat::Ldif)),
         ] {
             let mut input = TextDecodingReader::open(text.as_bytes()).expect("text");
-            assert_eq!(format_of(&mut input).expect("read"), expected, "{text:?}");
+            assert_eq!(
+                detect_format(&mut input).expect("read"),
+                expected,
+                "{text:?}"
+            );
         }
     }
 

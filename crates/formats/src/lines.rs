@@ -175,7 +175,7 @@ pub struct InvalidImportLine {
 impl InvalidImportLine {
     /// Creates the error for an invalid line of an import file. `username` is empty if it could not
     /// be read.
-    pub fn invalid(username: &str, message: impl Into<String>) -> Self {
+    pub fn new(username: &str, message: impl Into<String>) -> Self {
         Self {
             login_name: username.to_owned(),
             message: message.into(),
@@ -231,7 +231,7 @@ pub struct ImportFileReader<R, C: ImportLineParser> {
     /// The names of a CSV file's columns, by field.
     column_names: Vec<(C::Field, String)>,
     /// Groups and numbers of ignored entries in an LDIF file. `None` for other formats.
-    pub others: Option<LdifRemainder>,
+    pub remainder: Option<LdifRemainder>,
 }
 
 enum FormatReader<R, C: ImportLineParser> {
@@ -268,7 +268,7 @@ impl<R, C: ImportLineParser> ImportFileReader<R, C> {
             unterminated: None,
             warnings: Vec::new(),
             column_names: Vec::new(),
-            others: None,
+            remainder: None,
         }
     }
 }
@@ -278,7 +278,7 @@ impl<R> AccountImportFileReader<'_, R> {
     pub fn from_ldif(content: LdifContent) -> Self {
         let lines = Box::new(content.accounts.into_lines());
         Self {
-            others: Some(content.others),
+            remainder: Some(content.remainder),
             ..Self::new(FormatReader::Entries(lines))
         }
     }
@@ -409,9 +409,7 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
             match self.review(&mut line) {
                 None => {}
                 Some(Verdict::Warn(message)) => self.warnings.push((line.number, message)),
-                Some(Verdict::Reject(why)) => {
-                    line.content = Err(InvalidImportLine::invalid("", why))
-                }
+                Some(Verdict::Reject(why)) => line.content = Err(InvalidImportLine::new("", why)),
                 Some(Verdict::Skip(message)) => {
                     self.warnings.push((line.number, message));
                     continue;
@@ -520,7 +518,7 @@ fn read_entries<R: BufRead>(
         return Err(EMPTY.to_owned());
     }
     let mut content = entries.finish()?;
-    content.others.warning = reader.unterminated().map(|line| (line, UNTERMINATED));
+    content.remainder.warning = reader.unterminated().map(|line| (line, UNTERMINATED));
     Ok(content)
 }
 
@@ -643,11 +641,11 @@ fn csv_line<C: ImportLineParser>(
 ) -> Result<C::Line, InvalidImportLine> {
     let mut fields = record
         .fields
-        .map_err(|error| InvalidImportLine::invalid("", error))?;
+        .map_err(|error| InvalidImportLine::new("", error))?;
     let name = header.name.and_then(|index| fields.get(index));
     let name = name.map(|field| String::from_utf8_lossy(field).into_owned());
     let bad =
-        |message: String| InvalidImportLine::invalid(name.as_deref().unwrap_or_default(), message);
+        |message: String| InvalidImportLine::new(name.as_deref().unwrap_or_default(), message);
     if fields
         .iter()
         .skip(header.count)
@@ -725,18 +723,18 @@ fn next_json<R: BufRead, C: ImportLineParser>(
                     format";
                 return Err(read(io::Error::other(why)));
             }
-            Err(InvalidImportLine::invalid("", limit.exceeded))
+            Err(InvalidImportLine::new("", limit.exceeded))
         } else if text.trim_ascii().is_empty() {
             continue;
         } else if let Err(why) = input.decoded(&text)
             && text.trim_ascii_end().ends_with(b"}")
         {
-            Err(InvalidImportLine::invalid("", why))
+            Err(InvalidImportLine::new("", why))
         } else {
             match columns.of_json(&text) {
                 Ok(content) => content,
                 Err(_) if text.trim_ascii_end().contains(&b'\r') => {
-                    Err(InvalidImportLine::invalid("", CARRIAGE_RETURNS))
+                    Err(InvalidImportLine::new("", CARRIAGE_RETURNS))
                 }
                 Err(error) if error.is_eof() && !complete => {
                     return Err(ImportReadError::truncated(
@@ -767,9 +765,9 @@ fn next_element<R: BufRead, C: ImportLineParser>(
         return Ok(None);
     };
     let content = if text.len() > C::LIMIT.bytes {
-        Err(InvalidImportLine::invalid("", C::LIMIT.exceeded))
+        Err(InvalidImportLine::new("", C::LIMIT.exceeded))
     } else if let Err(why) = input.decoded(&text) {
-        Err(InvalidImportLine::invalid("", why))
+        Err(InvalidImportLine::new("", why))
     } else {
         let parsed = columns.of_json(&text);
         parsed.unwrap_or_else(|error| Err(json::bad_line(&error, number)))

@@ -90,7 +90,7 @@ mod tests {
         for preset in Preset::value_variants() {
             let layout = preset.layout();
             for (name, columns) in &layout.columns {
-                let mut fields = AccountField::of_users(Schema::builtin());
+                let mut fields = AccountField::for_users(Schema::builtin());
                 assert!(fields.any(|field| field.name() == name), "{name}");
                 assert!(
                     !columns.iter().any(|column| layout.ignores(column)),

@@ -169,6 +169,6 @@ impl Row {
             account.value(name).is_none() && !account.invalid_attributes.contains(name)
         });
         account.nulls = nulls;
-        account.whole()
+        account.finish()
     }
 }

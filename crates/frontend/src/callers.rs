@@ -20,7 +20,7 @@ pub fn caller(remote: &Remote, interface: Interface) -> Result<Caller, ServiceEr
     let address = ClientAddress::parse(&remote.address.to_string())
         .map_err(|error| Fault::new("reading a connection's address", error))?;
     let admin = match &remote.holder {
-        Holder::Admin(name) => Some(CommonName::of_certificate(name)),
+        Holder::Admin(name) => Some(CommonName::from_certificate(name)),
         Holder::Server(_) | Holder::Other => None,
     };
     let mut caller = Caller::new(address);
@@ -88,7 +88,7 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     // error as for a wrong password.
     let username = LoginCredentials::parse_name(&username).ok_or(AccessDenied::WrongPassword)?;
     let password =
-        ClearTextPassword::presented(&password).map_err(|_| AccessDenied::WrongPassword)?;
+        ClearTextPassword::parse_login(&password).map_err(|_| AccessDenied::WrongPassword)?;
     Ok(LoginCredentials::new(username, password))
 }
 

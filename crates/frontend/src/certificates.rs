@@ -17,7 +17,7 @@ use quorid_directory::{
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_net::{
     certs::have_same_original,
-    tls::{acme::client_trusting, issued},
+    tls::{acme::client_trusting, issuance_of},
 };
 use quorid_outbound::acme::LETS_ENCRYPT;
 use quorid_service::{AtRevision, Caller, ServiceError, SsoUpdateError};
@@ -106,7 +106,7 @@ impl Frontend {
         for server in &mut servers {
             server.has_renewals =
                 self.has_renewals(&stored.value, &server.server, &server.certificate)?;
-            let name = CommonName::of_certificate(&server.server);
+            let name = CommonName::from_certificate(&server.server);
             let revoked = self.service.certificates().renewals_revoked_until(&name)?;
             let renewals = stored.value.renewals_of(&server.server);
             server.renewals_signed_ms = renewals
@@ -294,7 +294,7 @@ impl Frontend {
             )
         };
         let first = new.certificates.first().ok_or_else(mismatch)?;
-        let issuance = issued(&first.as_slice().into()).ok_or_else(mismatch)?;
+        let issuance = issuance_of(&first.as_slice().into()).ok_or_else(mismatch)?;
         let (HolderName::Server(server), Some(signed)) = (issuance.holder, issuance.renewed) else {
             return Err(mismatch());
         };

@@ -35,7 +35,7 @@ impl Frontend {
         let cluster_report = self.all_servers_within(age_max).await?;
         let report = cluster_report.site();
         let issuer = self.issuer();
-        let url = issuer.as_ref().map(|issuer| issuer.issuer.clone());
+        let url = issuer.as_ref().map(|issuer| issuer.url.clone());
         let servers = cluster_report
             .members
             .iter()
@@ -58,7 +58,7 @@ impl Frontend {
         let reader = self
             .service
             .objects()
-            .reading(caller, ReadConsistency::Stale)
+            .reader(caller, ReadConsistency::Stale)
             .await?;
         let users = reader
             .all(SearchFilter::Kinds(ObjectKind::USERS), 2)

@@ -80,7 +80,7 @@ pub struct Frontend {
     /// Phase of the server: whether it is serving or shutting down.
     pub phase: watch::Receiver<ShutdownPhase>,
     /// Limits the number of large responses that are held in memory until clients have read them.
-    pub long_answers: LargeResponseLimit,
+    pub large_responses: LargeResponseLimit,
     /// Time at which the server started.
     pub started: Instant,
     /// State of this server's scheduled backups.

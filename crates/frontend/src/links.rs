@@ -25,7 +25,7 @@ impl Frontend {
         // The link omits the default HTTPS port, as browsers do.
         let issuer = self.issuer();
         let address = match &issuer {
-            Some(issuer) if self.console_follows_issuer => issuer.issuer.authority(),
+            Some(issuer) if self.console_follows_issuer => issuer.url.authority(),
             Some(_) | None => &*self.console_address,
         };
         let address = format!("{address}/").replacen(":443/", "/", 1);
@@ -42,7 +42,7 @@ impl Frontend {
     pub fn emailed_page(&self, path: &str) -> String {
         match self.issuer() {
             Some(issuer) if self.has_default_console_address => {
-                issuer.issuer.url(&format!("/console/{path}"))
+                issuer.url.url(&format!("/console/{path}"))
             }
             Some(_) | None => self.console_link(path),
         }
@@ -52,7 +52,7 @@ impl Frontend {
     #[must_use]
     pub fn url(&self) -> Option<String> {
         match self.issuer() {
-            Some(issuer) if self.shared.fallback.has_url => Some(issuer.issuer.to_string()),
+            Some(issuer) if self.shared.fallback.has_url => Some(issuer.url.to_string()),
             Some(_) | None => self.shared.url.clone(),
         }
     }

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use prost::Message as _;
 use quorid_api::proto::{ServerStatus, SiteReport};
 use quorid_service::{
-    ClusterMember, ObservedCluster, ServerStatusForPeers, ServerStatusWithChecksums, ServiceError,
+    ClusterMember, ObservedCluster, PeerStatus, ServerStatusWithChecksums, ServiceError,
 };
 use tokio::{sync::Mutex, time::Instant};
 
@@ -72,7 +72,7 @@ impl ClusterStatusReport {
     }
 
     /// Finds a member by its name.
-    pub fn named(&self, name: &str) -> Option<&ClusterMemberStatusReport> {
+    pub fn member(&self, name: &str) -> Option<&ClusterMemberStatusReport> {
         self.members
             .iter()
             .find(|member| member.member.server.name == name)
@@ -86,14 +86,16 @@ impl Frontend {
         // cycle: `self` owns the service, the service owns the node, and the node owns the
         // callback.
         let frontend = Arc::downgrade(self);
-        self.service.cluster().described_by(Box::new(move || {
-            let frontend = frontend.upgrade()?;
-            let own = frontend.own_report().ok()?;
-            Some(ServerStatusForPeers {
-                status: own.status.encode_to_vec(),
-                site: own.site.encode_to_vec(),
-            })
-        }));
+        self.service
+            .cluster()
+            .set_status_provider(Box::new(move || {
+                let frontend = frontend.upgrade()?;
+                let own = frontend.own_report().ok()?;
+                Some(PeerStatus {
+                    status: own.status.encode_to_vec(),
+                    site: own.site.encode_to_vec(),
+                })
+            }));
     }
 
     fn own_report(&self) -> Result<ServerStatusReport, ServiceError> {
@@ -134,7 +136,7 @@ impl Frontend {
         let mut answers: BTreeMap<_, _> = answers.into_iter().collect();
         let mut members = Vec::new();
         for member in cluster.servers.iter().cloned() {
-            let status_report = if member.id == cluster.this {
+            let status_report = if member.id == cluster.own_id {
                 Ok(self.own_report()?)
             } else if let Some(answer) = answers.remove(&member.id) {
                 answer.and_then(read)
@@ -156,7 +158,7 @@ impl Frontend {
     }
 }
 
-fn read(response: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
+fn read(response: PeerStatus) -> Result<ServerStatusReport, String> {
     let unreadable = |error| format!("its response cannot be read: {error}");
     let status = ServerStatus::decode(response.status.as_slice()).map_err(unreadable)?;
     let site = SiteReport::decode(response.site.as_slice()).map_err(unreadable)?;

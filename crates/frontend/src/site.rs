@@ -272,7 +272,7 @@ fn role(requested: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError
             "specify either an access key or a role for the bucket, not both",
         ));
     }
-    let role = BucketRole::named(&requested.role);
+    let role = BucketRole::from_name(&requested.role);
     role.map(Some)
         .ok_or_else(|| invalid(ROLE, "the role must be `instance` or `web-identity`"))
 }

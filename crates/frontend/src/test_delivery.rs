@@ -10,7 +10,7 @@ use super::Frontend;
 impl Frontend {
     /// Tests a target for an admin, without a retry. The inner error says why the target has not
     /// accepted it.
-    pub async fn test_receiver(
+    pub async fn test_target(
         &self,
         caller: &Caller,
         app: &ObjectSelector,

@@ -35,7 +35,7 @@ pub enum TestEmailError {
 impl Frontend {
     /// Sends one email for an admin, without a retry. The inner error says why the SMTP server has
     /// not accepted it.
-    pub async fn send_test_mail(
+    pub async fn send_test_email(
         &self,
         caller: &Caller,
         to: &str,

@@ -52,7 +52,7 @@ impl GrpcCall<'_> {
                     login_name: account.login_name,
                     last_login_day: account.last_login.map(convert::timestamp),
                     disable_time: account.deadline.map(convert::timestamp),
-                    has_mail: account.has_mail,
+                    has_mail: account.has_email,
                 });
             proto::ListDormantAccountsResponse {
                 accounts: accounts.collect(),

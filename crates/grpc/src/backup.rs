@@ -11,7 +11,7 @@ pub fn parts(
     backup: StateBackupReader,
 ) -> impl Stream<Item = Result<BackupPart, Fault>> + Send + 'static {
     let part = |part| BackupPart { part: Some(part) };
-    let about = &backup.about;
+    let about = &backup.metadata;
     let secret = backup.secret.as_ref().map(|secret| BackupSecret {
         value: secret.expose().to_vec(),
     });

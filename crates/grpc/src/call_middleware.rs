@@ -13,7 +13,7 @@ use quorid_frontend::{
     Frontend,
     envelope::{EnvelopeError, RequestEnvelope},
 };
-use quorid_net::ports::{Remote, until_taken};
+use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
 use tonic::{Code, Status};
 
@@ -53,13 +53,11 @@ pub(super) async fn wrap(
         let Some(remote) = &remote else {
             return next.run(request).await;
         };
-        let long_answers = &frontend.long_answers;
+        let long_answers = &frontend.large_responses;
         let refusal = || axum::Error::new(errors::too_many_requests());
         request = request.map(|body| remote.messages(body, refusal));
         if method.is_list() {
-            return remote
-                .answer_at_length(long_answers, next.run(request))
-                .await;
+            return remote.large_response(long_answers, next.run(request)).await;
         }
         if !method.is_stream() {
             return next.run(request).await;
@@ -95,7 +93,7 @@ pub(super) async fn wrap(
     if method.is_list() || method.is_stream() {
         response
     } else {
-        response.map(|body| until_taken(body, permit))
+        response.map(|body| hold_until_sent(body, permit))
     }
 }
 

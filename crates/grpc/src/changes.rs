@@ -92,7 +92,7 @@ impl GrpcCall<'_> {
         Ok(page.await?.map(|page| ListHistoryResponse {
             changes: page.changes.iter().map(convert::change).collect(),
             next_page_token: pages::HISTORY.token(page.next),
-            older_are_gone: page.older_are_gone,
+            older_are_gone: page.is_truncated,
         }))
     }
 

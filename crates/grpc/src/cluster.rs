@@ -52,7 +52,7 @@ pub(super) async fn backup(
     let cluster = frontend.service.cluster();
     let backup = cluster.backup(&caller, min_revision, request.with_cluster_secret);
     let backup = backup.await.map_err(errors::to_status)?;
-    let revision = backup.about.revision;
+    let revision = backup.metadata.revision;
     let stalled = Box::pin(backup.stalled());
     let parts = backup::parts(backup).map_err(|fault| errors::to_status(fault.into()));
     Ok(answer(Box::pin(parts.take_until(stalled)), revision))
@@ -235,7 +235,7 @@ fn holder(requested: Option<revocation::Holder>) -> Result<HolderName, RequestEr
         Some(revocation::Holder::Operator(name)) => (name, HolderName::Admin),
         None => (String::new(), HolderName::Admin),
     };
-    let normalized = CommonName::of_certificate(&name);
+    let normalized = CommonName::from_certificate(&name);
     if name.is_empty() || normalized.as_str() != name {
         let max = CommonName::CHARS_MAX;
         let why = format!(

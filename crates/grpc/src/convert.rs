@@ -18,7 +18,7 @@ use quorid_directory::{
     RequestId, Revision, Schema, SchemaAttribute, SearchFilter, StoredHash, Time, Username,
     ValueError,
 };
-use quorid_passwords::given_hash;
+use quorid_passwords::import_hash;
 use quorid_service::{
     ChangeRequest, CreateRequest, DeleteRequest, PasswordChange, ReadConsistency, VisibleObject,
 };
@@ -120,7 +120,7 @@ fn named_values<'s>(
     name: &str,
     values: &[String],
 ) -> Result<(&'s SchemaAttribute, Vec<AttributeValue>), RequestError> {
-    let attribute = schema.by_spelling(name)?;
+    let attribute = schema.by_name_or_alias(name)?;
     let values = values.iter().map(|text| value(attribute, text));
     Ok((attribute, values.collect::<Result<_, _>>()?))
 }
@@ -274,7 +274,7 @@ fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestErro
 
 /// Like [`password`], for a password that is checked against a stored hash.
 fn presented_password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
-    take_password(field, ClearTextPassword::presented)
+    take_password(field, ClearTextPassword::parse_login)
 }
 
 fn take_password(
@@ -296,7 +296,7 @@ fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash
     let hash = std::mem::take(field);
     match (password, hash.as_str()) {
         (_, "") => Ok(None),
-        ("", hash) => Ok(Some(given_hash(hash)?)),
+        ("", hash) => Ok(Some(import_hash(hash)?)),
         (_, _) => Err(RequestError::Password(
             "specify either password or password_hash, not both".to_owned(),
         )),

@@ -20,7 +20,7 @@ impl GrpcCall<'_> {
             why,
         })?;
         let (frontend, to) = (self.frontend, to.to_string());
-        let sent = frontend.send_test_mail(self.caller, &to).await?;
+        let sent = frontend.send_test_email(self.caller, &to).await?;
         let email = frontend.email();
         Ok(AtRevision {
             value: SendTestMailResponse {

@@ -8,7 +8,7 @@ use std::{collections::HashMap, time::Duration};
 use quorid_api::{Reason, SHORT_PAGE};
 use quorid_directory::{
     InvalidAttributeDefinition, InvalidNameReason, InvalidRequestId, InvalidSearchFilter,
-    InvalidSettingChangeReason, InvalidTokenId, UnknownAttributeError, ValueError,
+    InvalidSetting, InvalidTokenId, UnknownAttributeError, ValueError,
 };
 use quorid_frontend::links::NO_SMTP_SERVER;
 use quorid_oidc::InvalidOidcIssuerUrl;
@@ -79,7 +79,7 @@ pub enum RequestError {
     )]
     ReadOptions(i32),
     #[error(transparent)]
-    Setting(#[from] InvalidSettingChangeReason),
+    Setting(#[from] InvalidSetting),
     #[error(transparent)]
     Issuer(#[from] InvalidOidcIssuerUrl),
     #[error(transparent)]
@@ -134,8 +134,8 @@ impl From<RequestError> for Status {
         let info = match &invalid {
             Value { attribute, .. } => info.with("attribute", attribute),
             Attribute(unknown) => info.with("attribute", &unknown.name),
-            Setting(InvalidSettingChangeReason::Unknown { name }) => info.with("setting", name),
-            Setting(InvalidSettingChangeReason::OutOfBounds { setting, value }) => {
+            Setting(InvalidSetting::Unknown { name }) => info.with("setting", name),
+            Setting(InvalidSetting::OutOfBounds { setting, value }) => {
                 info.with("setting", setting).with("value", value)
             }
             Issuer(_) => info.with("setting", "issuer"),
@@ -432,7 +432,9 @@ fn membership(refused: &MembershipError) -> GrpcErrorInfo {
         MembershipError::Exists(_) => info(Code::AlreadyExists, Reason::ServerExists),
         MembershipError::NotReady { .. }
         | MembershipError::NotTransferred(_)
-        | MembershipError::Needed { .. } => info(Code::FailedPrecondition, Reason::ServerNotReady),
+        | MembershipError::NotRemovable { .. } => {
+            info(Code::FailedPrecondition, Reason::ServerNotReady)
+        }
         MembershipError::CatchingUp { name } => {
             info(Code::FailedPrecondition, Reason::ServerNotReady).with("catching_up", name)
         }

@@ -69,7 +69,7 @@ impl GrpcCall<'_> {
             },
         };
         self.at_current_revision(TakeResponse {
-            held: taken.held,
+            held: taken.is_open,
             answer: taken.answer.unwrap_or_default(),
             settings: Some(SharedSettings {
                 access: shared.access.to_string(),

@@ -92,14 +92,14 @@ impl GrpcCall<'_> {
         let protocol = protocol(&request.protocol)?;
         let sent = self
             .frontend
-            .test_receiver(self.caller, &app, protocol)
+            .test_target(self.caller, &app, protocol)
             .await?;
         let value = match sent {
             Ok(findings) => TestReceiverResponse {
                 error: String::new(),
                 lacks: missing_features(findings.lacks),
                 existing: findings.namesakes,
-                read_all: findings.is_whole,
+                read_all: findings.is_complete,
                 advice: findings.advice,
             },
             Err(error) => TestReceiverResponse {
@@ -149,7 +149,7 @@ impl GrpcCall<'_> {
         let wait = Duration::from_millis(request.wait_ms.into());
         let deliveries = self.service.deliveries();
         Ok(deliveries
-            .receipt(self.caller, &account, wait, request.ask)
+            .deprovisioning_status(self.caller, &account, wait, request.ask)
             .await?
             .map(receipt))
     }
@@ -160,7 +160,7 @@ impl GrpcCall<'_> {
         let id = convert::request_id(&request.request_id)?;
         let deliveries = self.service.deliveries();
         Ok(deliveries
-            .tick_off(self.caller, (&account, &app), !request.undo, id)
+            .mark_done(self.caller, (&account, &app), !request.undo, id)
             .await?
             .map(receipt))
     }
@@ -194,9 +194,9 @@ fn target(status: Status) -> proto::Receiver {
         accounts: status.accounts,
         failed: status.failed,
         failures: status.failed_items.into_iter().map(failure).collect(),
-        held: status.progress.held,
-        read_time: status.progress.read.map(timestamp),
-        held_creations: status.progress.held_creations,
+        held: status.progress.pending_deactivations,
+        read_time: status.progress.last_listing.map(timestamp),
+        held_creations: status.progress.pending_creations,
         existing: status.namesakes,
         lacks: missing_features(status.lacks),
         header_fingerprint: status.header_fingerprint,
@@ -219,7 +219,7 @@ fn receipt(receipt: DeprovisioningStatus) -> proto::Receipt {
             .into_iter()
             .map(confirmation)
             .collect(),
-        by_hand: receipt.by_hand.into_iter().map(confirmation).collect(),
+        by_hand: receipt.manual_tasks.into_iter().map(confirmation).collect(),
     }
 }
 

@@ -240,7 +240,7 @@ fn entry(entry: Entry) -> proto::AccessEntry {
 }
 
 fn refusal_text(refusal: Refusal) -> String {
-    if let Refusal::Barred(bar) = refusal {
+    if let Refusal::Blocked(bar) = refusal {
         LoginFailure::from(bar).label().to_owned()
     } else if refusal == Refusal::NotCalled {
         "the account has no access to any client that calls the API".to_owned()

@@ -38,7 +38,7 @@ pub enum ComparisonKind {
 /// Limit for the result of a comparison: how much more one kind of requests may cost than the
 /// other.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum BenchmarkRelativeCostLimit {
+pub enum CostLimit {
     /// Maximum ratio between the times of the second and the first kind of requests, for equal
     /// numbers of requests.
     Ratio(f64),
@@ -60,7 +60,7 @@ impl ComparisonKind {
 
     /// Default number of requests of each kind per round of a comparison. They take about half a
     /// second, which is long enough for a comparison.
-    pub fn usual_requests(self) -> u64 {
+    pub fn default_requests(self) -> u64 {
         match self {
             Self::Member => 5_000,
             Self::Groups => 1_000,
@@ -69,16 +69,16 @@ impl ComparisonKind {
     }
 
     /// Limit for the cost of the second kind of requests, relative to the first.
-    pub fn bound(self) -> BenchmarkRelativeCostLimit {
+    pub fn bound(self) -> CostLimit {
         match self {
-            Self::Member => BenchmarkRelativeCostLimit::Ratio(2.0),
-            Self::Groups => BenchmarkRelativeCostLimit::Extra(Duration::from_millis(1)),
+            Self::Member => CostLimit::Ratio(2.0),
+            Self::Groups => CostLimit::Extra(Duration::from_millis(1)),
             // A lookup by email address should cost the same as one by username. The limit is a
             // tenth higher, because of noise on a busy machine.
-            Self::Email => BenchmarkRelativeCostLimit::Ratio(1.1),
+            Self::Email => CostLimit::Ratio(1.1),
             // A search by title should cost as much as a lookup by email address, plus one more row
             // of the index.
-            Self::Title => BenchmarkRelativeCostLimit::Ratio(1.2),
+            Self::Title => CostLimit::Ratio(1.2),
         }
     }
 }
@@ -114,7 +114,7 @@ pub struct ComparisonBenchmarkResult {
     /// time of the first. Sorted, lowest first.
     pub ratios: Vec<f64>,
     /// Description of the test data, such as `a group of 100000 members`.
-    pub setting: String,
+    pub description: String,
 }
 
 impl ComparisonBenchmarkResult {
@@ -139,12 +139,10 @@ impl ComparisonBenchmarkResult {
 
     /// Whether the second kind of requests costs no more than the limit allows, relative to the
     /// first.
-    pub fn is_within(&self, bound: BenchmarkRelativeCostLimit) -> bool {
+    pub fn is_within(&self, bound: CostLimit) -> bool {
         match bound {
-            BenchmarkRelativeCostLimit::Ratio(max) => self.ratio() <= max,
-            BenchmarkRelativeCostLimit::Extra(max) => {
-                self.extra_ms() <= max.as_secs_f64() * 1_000.0
-            }
+            CostLimit::Ratio(max) => self.ratio() <= max,
+            CostLimit::Extra(max) => self.extra_ms() <= max.as_secs_f64() * 1_000.0,
         }
     }
 }
@@ -183,7 +181,7 @@ pub async fn run(
     Ok(ComparisonBenchmarkResult {
         sides,
         ratios,
-        setting: test_data.setting,
+        description: test_data.setting,
     })
 }
 
@@ -237,7 +235,7 @@ mod tests {
         ComparisonBenchmarkResult {
             sides,
             ratios: ratios.to_vec(),
-            setting: String::new(),
+            description: String::new(),
         }
     }
 
@@ -255,9 +253,9 @@ mod tests {
     #[test]
     fn a_bound_limits_the_ratio_or_the_additional_latency() {
         let slow = compared(&[2.5], [200, 1_400]);
-        assert!(slow.is_within(BenchmarkRelativeCostLimit::Ratio(3.0)));
-        assert!(!slow.is_within(BenchmarkRelativeCostLimit::Ratio(2.0)));
-        assert!(slow.is_within(BenchmarkRelativeCostLimit::Extra(Duration::from_millis(2))));
-        assert!(!slow.is_within(BenchmarkRelativeCostLimit::Extra(Duration::from_millis(1))));
+        assert!(slow.is_within(CostLimit::Ratio(3.0)));
+        assert!(!slow.is_within(CostLimit::Ratio(2.0)));
+        assert!(slow.is_within(CostLimit::Extra(Duration::from_millis(2))));
+        assert!(!slow.is_within(CostLimit::Extra(Duration::from_millis(1))));
     }
 }

@@ -56,9 +56,9 @@ use rustix::process::Signal;
 
 pub use self::{
     builder::TestbedBuilder,
-    clients::StateDigestsByServer,
+    clients::StateDigests,
     error::{TestbedError, TestbedResult},
-    log_events::{ParsedServerLogLine, TestbedServerLogReader},
+    log_events::{LogEvent, LogReader},
     stage::PartitionKind,
 };
 use self::{
@@ -147,7 +147,7 @@ impl Testbed {
     }
 
     /// Whether the given directory already contained a cluster, from an earlier run.
-    pub fn existed(&self) -> bool {
+    pub fn is_reused(&self) -> bool {
         match &self.placement {
             Placement::Local(local) => local.layout.existed,
             Placement::Stage(_) => false,
@@ -156,7 +156,7 @@ impl Testbed {
 
     /// Where the test servers run: `process` for the local machine, or a value such as `host` from
     /// the file that lists remote servers.
-    pub fn what(&self) -> &str {
+    pub fn platform(&self) -> &str {
         match &self.placement {
             Placement::Local(_) => "process",
             Placement::Stage(stage) => &stage.what,
@@ -428,7 +428,7 @@ impl Testbed {
     }
 
     /// All events that the servers have logged since `since`, in the order of time.
-    pub fn events_since(&self, since: SystemTime) -> TestbedResult<Vec<ParsedServerLogLine>> {
+    pub fn events_since(&self, since: SystemTime) -> TestbedResult<Vec<LogEvent>> {
         let mut events = Vec::new();
         for server in 0..self.len() {
             let log = self.log(server);
@@ -445,8 +445,8 @@ impl Testbed {
         &self,
         since: SystemTime,
         time_limit: Duration,
-        is_match: impl Fn(&ParsedServerLogLine) -> bool,
-    ) -> TestbedResult<ParsedServerLogLine> {
+        is_match: impl Fn(&LogEvent) -> bool,
+    ) -> TestbedResult<LogEvent> {
         let wait = ConditionWait::begin("an event in the servers' logs", time_limit);
         loop {
             let events = self.events_since(since)?;
@@ -459,8 +459,8 @@ impl Testbed {
     }
 
     /// Returns a reader for the events that the servers log from now on.
-    pub fn follow_logs(&self) -> TestbedResult<TestbedServerLogReader> {
-        TestbedServerLogReader::at_end((0..self.len()).map(|server| self.log(server).to_owned()))
+    pub fn follow_logs(&self) -> TestbedResult<LogReader> {
+        LogReader::at_end((0..self.len()).map(|server| self.log(server).to_owned()))
     }
 
     /// Returns the indices and exit statuses of servers that ended by themselves. These servers no

@@ -130,7 +130,7 @@ impl LdapMessageStream {
     /// has one. The reservation ends after the client has read the response.
     pub(super) async fn reserve_memory(&mut self) {
         if self.reservation.is_none() {
-            self.reservation = Some(self.remote.room(&self.memory_limit).await);
+            self.reservation = Some(self.remote.reserve_response(&self.memory_limit).await);
         }
     }
 

@@ -5,7 +5,7 @@ use quorid_directory::{
     ChangeAuthor, ChangeMetadata, DirectoryObject, FAMILY_NAME, GIVEN_NAME, HOME, ObjectKind,
     POSIX_NUMBER, Schema,
 };
-use quorid_formats::ldap::LOCKED_FOR_GOOD;
+use quorid_formats::ldap::PERMANENT_LOCK;
 use quorid_service::{GroupMemberCursor, Reader, ServiceError};
 
 use super::{
@@ -346,11 +346,11 @@ fn account(reader: &Reader, object: &DirectoryObject, builder: &mut LdapEntryBui
     for name in ["givenName", "sn", "homeDirectory"] {
         builder.user(name, || default_value(object, name));
     }
-    if reader.lets_in(object) {
+    if reader.may_log_in(object) {
         return;
     }
     builder.operational("nsAccountLock", || ["TRUE"]);
-    builder.operational("pwdAccountLockedTime", || [LOCKED_FOR_GOOD]);
+    builder.operational("pwdAccountLockedTime", || [PERMANENT_LOCK]);
     // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is
     // long past, so POSIX systems refuse the account.
     if !object.values(POSIX_NUMBER).is_empty() {
@@ -419,7 +419,7 @@ fn all_if_few(
     mut members: GroupMemberCursor,
 ) -> Result<Option<Vec<NamedMember>>, ServiceError> {
     let mut all = Vec::new();
-    while !members.have_ended() {
+    while !members.has_ended() {
         all.append(&mut reader.next_members(&mut members, LOADED_MEMBERS_MAX + 1)?);
         if all.len() > LOADED_MEMBERS_MAX {
             return Ok(None);

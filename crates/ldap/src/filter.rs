@@ -4,12 +4,12 @@ use std::ops::RangeInclusive;
 
 use ldap3_proto::proto::{LdapFilter, LdapMatchingRuleAssertion, LdapSubstringFilter};
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, AttributeValue, DEFAULT_HOME_PREFIX,
-    DerivedAttributeTextRule, DirectoryObject, FAMILY_NAME, LOGIN_NAME, ObjectId, ObjectKind,
-    ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute, SearchFilter, Time,
-    Username, WildcardTextPattern, normalize_text,
+    AttributeNumber, AttributeSyntax, AttributeValue, DEFAULT_HOME_PREFIX, DirectoryObject,
+    FAMILY_NAME, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME,
+    Revision, Schema, SchemaAttribute, SearchFilter, TextDerivation, Time, Username,
+    WildcardTextPattern, normalize_text,
 };
-use quorid_formats::ldap::{LOCKED_FOR_GOOD, dn::Dn, usual_attribute_name};
+use quorid_formats::ldap::{PERMANENT_LOCK, canonical_name, dn::Dn};
 use quorid_service::ServiceError;
 
 use super::{
@@ -26,14 +26,12 @@ const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 /// stored value: the server computes the first two from the full name, and the last from the
 /// username. The object classes require `sn` and `homeDirectory`, and clients show `givenName` with
 /// `sn`.
-pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, DerivedAttributeTextRule) =
-    (REAL_NAME, DerivedAttributeTextRule::WithoutLastWord);
-pub(super) const DEFAULT_SURNAME: (AttributeNumber, DerivedAttributeTextRule) =
-    (REAL_NAME, DerivedAttributeTextRule::LastWord);
-pub(super) const DEFAULT_HOME: (AttributeNumber, DerivedAttributeTextRule) = (
-    LOGIN_NAME,
-    DerivedAttributeTextRule::WithPrefix(DEFAULT_HOME_PREFIX),
-);
+pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, TextDerivation) =
+    (REAL_NAME, TextDerivation::WithoutLastWord);
+pub(super) const DEFAULT_SURNAME: (AttributeNumber, TextDerivation) =
+    (REAL_NAME, TextDerivation::LastWord);
+pub(super) const DEFAULT_HOME: (AttributeNumber, TextDerivation) =
+    (LOGIN_NAME, TextDerivation::WithPrefix(DEFAULT_HOME_PREFIX));
 
 /// Attributes of password policies that no entry has, in lower case. A condition for them is false
 /// instead of undefined, so that `(!(pwdReset=TRUE))` finds everybody.
@@ -253,7 +251,7 @@ impl LdapFilterConverter<'_> {
                 .object(value)?
                 .map_or(match_none(), |object| match_id(object.id)),
             ("memberof", Comparison::Equal) => self.member_of(value)?,
-            ("pwdaccountlockedtime", Comparison::Equal) if value == LOCKED_FOR_GOOD => {
+            ("pwdaccountlockedtime", Comparison::Equal) if value == PERMANENT_LOCK => {
                 self.locked_accounts()
             }
             ("nsaccountlock" | "logindisabled", Comparison::Equal)
@@ -328,7 +326,7 @@ impl LdapFilterConverter<'_> {
                 operator_filter(row, number, comparison)
             });
         }
-        match values::parse_value(self.tree, row, text).or_else(|error| error.unless_searched(text))
+        match values::parse_value(self.tree, row, text).or_else(|error| error.or_search_value(text))
         {
             Ok(value) => operator_filter(row, value, comparison),
             Err(_) if [AttributeSyntax::Flag, AttributeSyntax::Time].contains(&row.syntax) => {
@@ -438,7 +436,7 @@ impl LdapFilterConverter<'_> {
 /// Kinds of objects with the LDAP object class `class`. `None` if the filter condition is not for
 /// `objectClass`, or the class does not narrow the kind.
 fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
-    if !usual_attribute_name(name).eq_ignore_ascii_case("objectClass") {
+    if !canonical_name(name).eq_ignore_ascii_case("objectClass") {
         return None;
     }
     match class.trim().to_ascii_lowercase().as_str() {

@@ -1,7 +1,7 @@
 //! Limits the work that an LDAP filter causes.
 
 use ldap3_proto::proto::LdapFilter;
-use quorid_formats::ldap::usual_attribute_name;
+use quorid_formats::ldap::canonical_name;
 
 /// Maximum cost of a filter. An operator and a comparison of a stored value for equality cost 1
 /// each.
@@ -35,7 +35,7 @@ fn cost(filter: &LdapFilter) -> usize {
         LdapFilter::Equality(name, _)
             if !REFERENCES
                 .iter()
-                .any(|attribute| attribute.eq_ignore_ascii_case(usual_attribute_name(name))) =>
+                .any(|attribute| attribute.eq_ignore_ascii_case(canonical_name(name))) =>
         {
             1
         }

@@ -34,7 +34,7 @@ use super::{
 /// Fuzz check for LDAP: decodes messages and converts their filters. A parsed DN must not change
 /// when it is written and parsed again.
 pub fn check(data: &[u8]) {
-    let tree = LdapTreeLayout::below("dc=example,dc=org").expect("a name");
+    let tree = LdapTreeLayout::new("dc=example,dc=org").expect("a name");
     let mut bytes = BytesMut::from(data);
     while let Ok(Some(LdapDecodeProgress::Whole(request))) =
         LdapRequestDecoder::up_to(data.len()).decode(&mut bytes)

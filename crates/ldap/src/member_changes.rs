@@ -225,7 +225,7 @@ impl<'a> LdapMembersDraft<'a> {
         } else {
             self.reader.members(&self.group)
         };
-        while !stored.have_ended() {
+        while !stored.has_ended() {
             for (kind, name) in self.reader.next_members(&mut stored, MEMBERS_PER_YIELD)? {
                 let Some(member) = selector(kind, name).filter(|member| !missing.remove(member))
                 else {

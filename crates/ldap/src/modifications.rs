@@ -11,7 +11,7 @@ use quorid_directory::{
     DirectoryObject, EditAction, FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, ObjectKind, ObjectSelector,
     POSIX_NUMBER, REAL_NAME, Schema, SchemaAttribute, StoredHash,
 };
-use quorid_passwords::{given_hash, has_hash_scheme};
+use quorid_passwords::{has_hash_scheme, import_hash};
 use quorid_service::{ChangeRequest, PasswordChange, Reader};
 
 use super::{
@@ -272,7 +272,8 @@ impl<'a> LdapEntryDraft<'a> {
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, LdapError> {
         let name = row.ldap_names().next().unwrap_or_default();
         let value = values::parse_value(self.tree, row, text);
-        let value = value.or_else(|error| error.unless_among(self.stored_values(row.number), text));
+        let value =
+            value.or_else(|error| error.or_stored_value(self.stored_values(row.number), text));
         let value = value.map_err(|error| invalid(&name, &error))?;
         if row.syntax != AttributeSyntax::Reference {
             return Ok(value);
@@ -451,7 +452,7 @@ impl LdapEntryChanges {
 /// Parses a password hash that another program computed, such as `{SSHA}…`. `None` if the text is a
 /// clear-text password.
 pub(super) fn hash(text: &str) -> Result<Option<StoredHash>, LdapError> {
-    let hash = has_hash_scheme(text).then(|| given_hash(text)).transpose();
+    let hash = has_hash_scheme(text).then(|| import_hash(text)).transpose();
     hash.map_err(|error| invalid("userPassword", &error))
 }
 

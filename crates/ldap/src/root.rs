@@ -2,7 +2,7 @@
 //! units.
 
 use ldap3_proto::proto::{LdapFilter, LdapSearchResultEntry, OID_PASSWORD_MODIFY, OID_WHOAMI};
-use quorid_formats::ldap::{dn::eq_normalized, usual_attribute_name};
+use quorid_formats::ldap::{canonical_name, dn::eq_normalized};
 use quorid_runtime::build;
 use quorid_service::Reader;
 
@@ -94,7 +94,7 @@ pub(super) fn container(
 /// result is undefined, as for an unknown attribute (RFC 4511, 4.5.1.7).
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
-        let name = usual_attribute_name(name);
+        let name = canonical_name(name);
         let mut attributes = entry
             .attributes
             .iter()

@@ -105,7 +105,7 @@ impl LdapSearchResponder<'_> {
         for list in &lists {
             let mut members = list.members.clone();
             let mut length = 0;
-            while !members.have_ended() {
+            while !members.has_ended() {
                 let next = list.next(&self.reader, self.tree, &self.selection, &mut members)?;
                 length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
                 self.check_deadline()?;
@@ -143,7 +143,7 @@ impl LdapSearchResponder<'_> {
             ];
             self.wire.feed(prefix.concat()).await?;
             let mut members = list.members.clone();
-            while !members.have_ended() {
+            while !members.has_ended() {
                 let next = list.next(&self.reader, self.tree, &self.selection, &mut members);
                 // The first part of the LDAP entry has already been sent, so an error can only
                 // close the connection.

@@ -130,7 +130,7 @@ pub(super) async fn serve(
         identity: LdapBindIdentity::Anonymous,
         current_caller: None,
     };
-    let memory_limit = session.ldap.frontend.long_answers.clone();
+    let memory_limit = session.ldap.frontend.large_responses.clone();
     let mut wire = LdapMessageStream::new(stream, session.remote.clone(), memory_limit);
     let mut abandon_budget = ABANDONED_MAX;
     loop {
@@ -160,7 +160,7 @@ pub(super) async fn serve(
         } else if abandon_budget > 0 {
             abandon_budget -= 1;
         } else {
-            session.remote.has_flooded();
+            session.remote.report_flood();
             let why = "the connection has sent too many Abandon requests";
             wire.notice(LdapResultCode::Busy, why).await;
             return None;
@@ -407,7 +407,7 @@ impl LdapServerSession {
             }
             LdapBindCred::Simple(password) => {
                 let password =
-                    ClearTextPassword::presented(&password).map_err(|_| invalid_credentials())?;
+                    ClearTextPassword::parse_login(&password).map_err(|_| invalid_credentials())?;
                 // Active Directory accepts `user@domain` and `DOMAIN\user` in place of a DN.
                 let username = if request.dn.contains(['@', '\\']) && !request.dn.contains('=') {
                     LoginCredentials::parse_name(&request.dn)
@@ -518,7 +518,7 @@ impl LdapServerSession {
     pub(super) async fn reading(&self) -> Result<Reader, Failure> {
         let caller = self.caller()?;
         let service = &self.ldap.frontend.service;
-        self.with_current_state(|consistency| service.objects().reading(&caller, consistency))
+        self.with_current_state(|consistency| service.objects().reader(&caller, consistency))
             .await
     }
 

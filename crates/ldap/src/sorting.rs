@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use ldap3_lber::structure::StructureTag;
 use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{DirectoryObject, ObjectId, Schema, SearchFilter};
-use quorid_formats::ldap::usual_attribute_name;
+use quorid_formats::ldap::canonical_name;
 use quorid_service::ServiceError;
 
 use super::{
@@ -100,7 +100,7 @@ impl LdapSortControl {
             });
         }
         for key in &self.keys {
-            let name = usual_attribute_name(&key.attribute);
+            let name = canonical_name(&key.attribute);
             let is_known = is_known(&key.attribute) || schema.by_ldap_name(name).next().is_some();
             let is_supported = |rule: &str| RULES.iter().any(|own| own.eq_ignore_ascii_case(rule));
             let code = if !is_known {

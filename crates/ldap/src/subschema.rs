@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use ldap3_proto::proto::LdapSearchResultEntry;
 use quorid_directory::{ObjectKind, Schema, Time};
-use quorid_formats::ldap::{ATTRIBUTES, LdapValueFormat, oid_and_name, usual_attribute_name};
+use quorid_formats::ldap::{ATTRIBUTES, LdapValueFormat, canonical_name, oid_and_name};
 
 use super::{
     entry::{AttributeSelection, LdapEntryBuilder, structural},
@@ -17,7 +17,7 @@ use super::{
 /// takes precedence over an alias of the same name.
 pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     let name = name.split(';').next().unwrap_or_default();
-    let usual = usual_attribute_name(name);
+    let usual = canonical_name(name);
     if usual != name && schema.by_ldap_name(name).next().is_some() {
         name
     } else {
@@ -34,7 +34,7 @@ pub(super) fn is_known(name: &str) -> bool {
             .filter_map(|attribute| oid_and_name(attribute));
         rows.map(|(_, name)| name).collect()
     });
-    let name = usual_attribute_name(name);
+    let name = canonical_name(name);
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
@@ -100,7 +100,7 @@ fn custom_attributes(schema: &Schema) -> impl Iterator<Item = String> {
             LdapValueFormat::Account => {
                 "EQUALITY distinguishedNameMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.12"
             }
-            LdapValueFormat::Alike => {
+            LdapValueFormat::Text => {
                 "EQUALITY caseIgnoreMatch SUBSTR caseIgnoreSubstringsMatch SYNTAX \
                  1.3.6.1.4.1.1466.115.121.1.15"
             }

@@ -90,7 +90,7 @@ impl OrgUnit {
 impl LdapTreeLayout {
     /// Creates the LDAP tree below a base DN such as `dc=example,dc=org`. Fails if the DN is
     /// invalid or empty.
-    pub fn below(base: &str) -> Result<Self, InvalidDistinguishedName> {
+    pub fn new(base: &str) -> Result<Self, InvalidDistinguishedName> {
         let base = Dn::parse(base)?;
         if base.parts().is_empty() {
             return Err(InvalidDistinguishedName::Part);
@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn every_dn_has_an_entry_type() {
-        let tree = LdapTreeLayout::below("dc=example, dc=org").expect("valid");
+        let tree = LdapTreeLayout::new("dc=example, dc=org").expect("valid");
         let login = |name| ObjectSelector::Username(Username::parse(name).expect("valid"));
         let nowhere = |matched: &str| DnTarget::Nowhere {
             matched: matched.to_owned(),
@@ -270,12 +270,12 @@ mod tests {
         let named = ObjectSelector::GroupName(GroupName::parse("R+D").expect("valid"));
         let found = tree.entry_kind(&Dn::parse(&group).expect("valid"));
         assert_eq!(found, DnTarget::Object(OrgUnit::Groups, named));
-        assert!(LdapTreeLayout::below("").is_err());
+        assert!(LdapTreeLayout::new("").is_err());
     }
 
     #[test]
     fn users_log_in_by_uid_anywhere_below_the_base() {
-        let tree = LdapTreeLayout::below("dc=example,dc=org").expect("valid");
+        let tree = LdapTreeLayout::new("dc=example,dc=org").expect("valid");
         let name = |dn| tree.username(&Dn::parse(dn).expect("valid"));
         let ana = Username::parse("ana").expect("valid");
         for dn in [

@@ -30,7 +30,7 @@ pub(super) fn format_value(
             }
             Err(_) => None,
         },
-        LdapValueFormat::Alike => Some(text),
+        LdapValueFormat::Text => Some(text),
     })
 }
 
@@ -43,7 +43,7 @@ pub(super) fn parse_value(
     let other = match LdapValueFormat::for_syntax(attribute.syntax) {
         LdapValueFormat::Time => parse_time(text).map(|time| timestamp(time).to_string()),
         LdapValueFormat::Account => account_named(tree, text),
-        LdapValueFormat::Flag | LdapValueFormat::Alike => None,
+        LdapValueFormat::Flag | LdapValueFormat::Text => None,
     };
     attribute.syntax.parse(other.as_deref().unwrap_or(text))
 }

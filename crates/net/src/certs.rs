@@ -33,7 +33,9 @@ use time::OffsetDateTime;
 
 pub use ca::CertificateAuthority;
 pub use error::CertError;
-pub use inspect::{CertificateDetails, CertificatePurpose, InvalidCertificate, facts, inspect};
+pub use inspect::{
+    CertificateDetails, CertificatePurpose, InvalidCertificate, inspect, parse_details,
+};
 pub use remote_keys::{NewCertificateSubject, check_applicant, key_of};
 pub use renewals::have_same_original;
 

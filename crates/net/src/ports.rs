@@ -29,7 +29,7 @@ pub use self::{
     connection_slots::ConnectionSlotPool,
     http::{
         IDLE, LargeResponseLimit, LargeResponsePermits, OPENING_TIMEOUT, ReverseProxyPortConfig,
-        ReverseProxyPortSettings, serve_reverse_proxies, until_taken,
+        ReverseProxyPortSettings, hold_until_sent, serve_reverse_proxies,
     },
     line_limit::LineLimit,
     load::ClientRequestPermit,
@@ -94,7 +94,7 @@ impl Remote {
 
     /// Records that the client has flooded the connection with HTTP/2 frames. For some seconds,
     /// only clients with a certificate can connect from the same address.
-    pub fn has_flooded(&self) {
+    pub fn report_flood(&self) {
         self.flooded.store(true, Ordering::Relaxed);
     }
 

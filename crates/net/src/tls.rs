@@ -129,10 +129,10 @@ pub fn holder_of(certificate: &CertificateDer<'_>) -> Holder {
 /// creates are valid from an hour before their issue, so that hour is added. A renewal counts as
 /// issued with its original.
 #[must_use]
-pub fn issued(certificate: &CertificateDer<'_>) -> Option<Issuance> {
+pub fn issuance_of(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let holder = match holder_of(certificate) {
-        Holder::Server(name) => HolderName::Server(CommonName::of_certificate(&name)),
-        Holder::Admin(name) => HolderName::Admin(CommonName::of_certificate(&name)),
+        Holder::Server(name) => HolderName::Server(CommonName::from_certificate(&name)),
+        Holder::Admin(name) => HolderName::Admin(CommonName::from_certificate(&name)),
         Holder::Other => return None,
     };
     let parsed = parse(certificate)?;
@@ -140,7 +140,7 @@ pub fn issued(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let renewal = renewal_times(parsed.subject());
     Some(Issuance {
         holder,
-        at: renewal.map_or(valid_from.after(CLOCK_SKEW.as_secs() * 1_000), |(at, _)| at),
+        issued_at: renewal.map_or(valid_from.after(CLOCK_SKEW.as_secs() * 1_000), |(at, _)| at),
         renewed: renewal.map(|(_, signed)| signed),
         expires: time_of(parsed.validity().not_after.timestamp()),
     })
@@ -489,7 +489,7 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         let verified = self
             .of_ca
             .verify_client_cert(end_entity, intermediates, now)?;
-        if issued(end_entity).is_some_and(|certificate| self.revoked.has(&certificate)) {
+        if issuance_of(end_entity).is_some_and(|certificate| self.revoked.has(&certificate)) {
             return Err(rustls::CertificateError::Revoked.into());
         }
         if !self.servers_only {

@@ -35,7 +35,7 @@ pub struct ObservedCluster {
     /// UUID of the cluster to which this server belongs.
     pub cluster_id: String,
     /// Server id of the server that reports this information about the cluster.
-    pub this: u64,
+    pub own_id: u64,
     /// The current Raft term. It grows with every election.
     pub term: u64,
     /// Server id of the leader, if one is known. Also `None` on a leader without a majority, and on
@@ -55,7 +55,7 @@ impl ObservedCluster {
 
     /// The cluster member with this name.
     #[must_use]
-    pub fn named(&self, name: &str) -> Option<&ClusterMember> {
+    pub fn member_named(&self, name: &str) -> Option<&ClusterMember> {
         self.servers
             .iter()
             .find(|member| member.server.name == name)
@@ -80,7 +80,7 @@ impl ObservedCluster {
             .collect();
         Self {
             cluster_id: cluster_id.to_owned(),
-            this: metrics.id,
+            own_id: metrics.id,
             term: metrics.vote.leader_id.term,
             leader: metrics.current_leader,
             servers,
@@ -90,12 +90,14 @@ impl ObservedCluster {
     /// Returns true if this server leads and a majority answers it.
     #[must_use]
     pub fn leads(&self) -> bool {
-        self.leader == Some(self.this)
+        self.leader == Some(self.own_id)
     }
 
     /// The members except this server.
     pub(crate) fn others(&self) -> impl Iterator<Item = &ClusterMember> {
-        self.servers.iter().filter(|member| member.id != self.this)
+        self.servers
+            .iter()
+            .filter(|member| member.id != self.own_id)
     }
 
     /// Returns true if this server is the only voter of the cluster.
@@ -240,7 +242,7 @@ fn log_role_change(
                 "regained contact with the majority: this server is still the leader in term \
                  {term}"
             ),
-            (_, Some(leader)) if leader == after.this => {
+            (_, Some(leader)) if leader == after.own_id => {
                 info!(event = "elected", term, "elected leader in term {term}");
             }
             (_, Some(leader)) => {
@@ -250,7 +252,7 @@ fn log_role_change(
                     term, leader, "following leader {leader} in term {term}"
                 );
             }
-            (Some(old), None) if old != after.this && handed_over() => {
+            (Some(old), None) if old != after.own_id && handed_over() => {
                 let old = before.name_of(old);
                 info!(
                     event = "handed_over",
@@ -259,7 +261,7 @@ fn log_role_change(
                     "leader {old} is transferring leadership"
                 );
             }
-            (Some(lost), None) if lost != after.this => {
+            (Some(lost), None) if lost != after.own_id => {
                 let lost = before.name_of(lost);
                 info!(
                     event = "leader_lost",

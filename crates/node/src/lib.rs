@@ -68,7 +68,7 @@ pub use self::{
     config::{ClusterNodeConfig, RaftTimingPreset, Timing},
     forwarding::{
         leader_channel::{
-            AttemptOutcome, ForwardedRequestCounts, PasswordAttemptAtFollower, ThrottleDecision,
+            AttemptOutcome, ForwardedRequestCounts, PasswordAttempt, ThrottleDecision,
         },
         leader_operations::IfNotLeader,
     },
@@ -79,7 +79,7 @@ pub use self::{
     peer::{
         peer_port,
         peer_service::{PeerCertificateName, PeerService},
-        peer_status::{ServerStatusCallback, ServerStatusForPeers},
+        peer_status::{PeerStatus, ServerStatusCallback},
         wire::proto::{
             PeerLogin, PeerLoginHour, PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse,
         },
@@ -87,7 +87,7 @@ pub use self::{
     reads::read_lease::Freshness,
     replication::{
         applied_log::{AppliedEntries, Epoch, HistoryChecksum},
-        disk_space::{FreeDiskSpaceStatus, VotersShortOfDiskSpace},
+        disk_space::{DiskShortage, DiskSpace},
         readiness::NotReady,
     },
     snapshot::backup::{BackupError, BackupMetadata, StateBackupReader},
@@ -195,10 +195,10 @@ pub struct ServerStatus {
     /// Whether this server holds a read lease, and so answers reads without contacting others.
     pub holds_read_lease: bool,
     /// Free space on the disk of the data directory.
-    pub disk: FreeDiskSpaceStatus,
+    pub disk: DiskSpace,
     /// Reason why the cluster refuses commands that make the directory larger: too few disks have
     /// free space. `None` while it accepts them.
-    pub shortage: Option<Arc<VotersShortOfDiskSpace>>,
+    pub shortage: Option<Arc<DiskShortage>>,
     /// The feature level of the directory, after the last applied log entry.
     pub level: FeatureLevel,
     /// The highest feature level that this server supports.
@@ -251,7 +251,7 @@ impl NodeParts {
 struct NodeInner {
     parts: Arc<NodeParts>,
     is_stalled: AtomicBool,
-    shortage: watch::Receiver<Option<Arc<VotersShortOfDiskSpace>>>,
+    shortage: watch::Receiver<Option<Arc<DiskShortage>>>,
     /// Grows after slow writes. With a fixed timeout, a retry would append its command again and
     /// time out as well.
     write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
@@ -287,7 +287,7 @@ impl RaftNode {
             Some(TwoStageTraceSpan {
                 first: "commit",
                 second: "apply",
-                turn: applied.began,
+                boundary: applied.began,
             })
         };
         let applied = traces::split("propose", self.write(command), stages).await?;
@@ -385,7 +385,7 @@ impl RaftNode {
     /// Reason why the cluster refuses commands that make the directory larger: too few disks have
     /// free space. `None` while it accepts them.
     #[must_use]
-    pub fn shortage(&self) -> Option<Arc<VotersShortOfDiskSpace>> {
+    pub fn shortage(&self) -> Option<Arc<DiskShortage>> {
         self.inner.shortage.borrow().clone()
     }
 
@@ -626,7 +626,7 @@ impl RaftNode {
         // leader is still the best hint for the client.
         let leader = leader
             .or(state.leader)
-            .filter(|leader| *leader != state.this);
+            .filter(|leader| *leader != state.own_id);
         ServerUnavailable::NotLeader {
             leader: leader.and_then(|id| state.member(id).cloned()),
             term: state.term,

@@ -55,7 +55,7 @@ impl SnapshotReceiver {
         supports: FeatureLevel,
         head: proto::SnapshotHead,
     ) -> Result<Self, Status> {
-        if !ROW_FORMATS.read(head.format_version) {
+        if !ROW_FORMATS.supports(head.format_version) {
             return Err(Status::failed_precondition(format!(
                 "the snapshot has format version {}, but this server reads {ROW_FORMATS}",
                 head.format_version

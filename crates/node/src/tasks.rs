@@ -220,7 +220,7 @@ pub(super) async fn scrub(parts: Arc<NodeParts>) {
     loop {
         timer.tick().await;
         let state = Arc::clone(store);
-        let read = move || scrub.read_on(&state, SCRUB_BYTES).map(|done| (done, scrub));
+        let read = move || scrub.advance(&state, SCRUB_BYTES).map(|done| (done, scrub));
         let Ok(Ok((done, rest))) = parts.threads.run_in_pool(read).await else {
             return;
         };

@@ -150,7 +150,7 @@ pub struct SamlLogin {
 impl AuthorizationRequest {
     /// A login by SAML whose response is posted to a registered consumer, together with the relay
     /// state.
-    pub fn of_saml(
+    pub fn for_saml(
         client_id: String,
         consumer: String,
         relay_state: Option<String>,
@@ -283,7 +283,7 @@ impl OauthAuthorizationRequest {
     pub fn parse<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, NonRedirectableError> {
-        let mut request = Self::of_client(String::new(), pairs);
+        let mut request = Self::for_client(String::new(), pairs);
         let client_id = request
             .parameters
             .text("client_id")
@@ -292,7 +292,7 @@ impl OauthAuthorizationRequest {
         Ok(request)
     }
 
-    pub(crate) fn of_client<'a>(
+    pub(crate) fn for_client<'a>(
         client_id: String,
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Self {

@@ -40,7 +40,7 @@ impl PushedSubmission {
         let credentials = OauthRequestParameters::read(form.iter().cloned(), &CLIENT_PARAMETERS);
         let client = OauthClientCredentials::parse(authorization_header, &credentials)?;
         let request =
-            OauthAuthorizationRequest::of_client(client.client_id.clone(), form.into_iter());
+            OauthAuthorizationRequest::for_client(client.client_id.clone(), form.into_iter());
         Ok(Self { client, request })
     }
 }

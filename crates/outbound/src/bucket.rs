@@ -72,10 +72,10 @@ pub enum Error {
     },
     /// The response is not a valid S3 response.
     #[error("its response is not a valid S3 response")]
-    Foreign,
+    InvalidResponse,
     /// An object read back after an upload differs from what was written.
     #[error("it does not return the data that was uploaded")]
-    Differs,
+    Mismatch,
     /// The role with this name gave no credentials.
     #[error("cannot get credentials for the {0} role: {1}")]
     Role(&'static str, Box<Self>),
@@ -174,7 +174,7 @@ impl Client {
         if is_same && is_listed {
             Ok(())
         } else {
-            Err(Error::Differs)
+            Err(Error::Mismatch)
         }
     }
 
@@ -197,7 +197,8 @@ impl Client {
                 query.push(("start-after", start.as_str()));
             }
             let response = self.send(Call::new(Method::Get, "").query(&query)).await?;
-            let Page { objects, next } = parse_listing(&text(response)?).ok_or(Error::Foreign)?;
+            let Page { objects, next } =
+                parse_listing(&text(response)?).ok_or(Error::InvalidResponse)?;
             listing.extend(objects.into_iter().filter_map(|(key, bytes)| {
                 Some((key.strip_prefix(&self.folder)?.to_owned(), bytes))
             }));
@@ -216,7 +217,7 @@ impl Client {
         if !self.sends_checksums.load(Ordering::Relaxed) {
             for (range, offset) in content.chunks(RANGE_BYTES).zip((0..).step_by(RANGE_BYTES)) {
                 if self.range(name, offset).await? != range {
-                    return Err(Error::Differs);
+                    return Err(Error::Mismatch);
                 }
             }
         }
@@ -420,7 +421,7 @@ impl Error {
             Self::Role(_, error) => {
                 error.is_transient() && !matches!(**error, Self::Http(TimedOut(_)))
             }
-            Self::Address | Self::Foreign | Self::Differs | Self::Environment(_) => false,
+            Self::Address | Self::InvalidResponse | Self::Mismatch | Self::Environment(_) => false,
         }
     }
 }

@@ -82,7 +82,7 @@ pub enum EmailError {
     Token(oauth::Error),
     /// The SMTP server does not support an extension that the settings need.
     #[error("the mail server does not offer {0}")]
-    Lacks(&'static str),
+    Unsupported(&'static str),
     /// The recipient's address needs an extension that the SMTP server does not support.
     #[error(
         "the email address has non-ASCII characters, and the mail server does not offer SMTPUTF8"
@@ -107,10 +107,10 @@ impl EmailError {
     /// Returns true if sending the same email later may succeed, because the SMTP server is busy or
     /// unreachable.
     #[must_use]
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         match self {
             Self::Server { status, .. } => status.is_none_or(|status| status < 500),
-            Self::Token(error) => error.may_pass(),
+            Self::Token(error) => error.is_transient(),
             Self::Timeout(..) => true,
             Self::File { .. }
             | Self::Pem(_)
@@ -118,7 +118,7 @@ impl EmailError {
             | Self::Message(_)
             | Self::Layout(_)
             | Self::Tls(_)
-            | Self::Lacks(_)
+            | Self::Unsupported(_)
             | Self::InternationalAddress => false,
         }
     }
@@ -132,7 +132,7 @@ impl EmailError {
                 step: Step::Login,
                 ..
             } | Self::Token(_)
-        ) && !self.may_pass()
+        ) && !self.is_transient()
     }
 
     /// The code of the SMTP server's refusal.
@@ -182,7 +182,7 @@ impl EmailClient {
 
     /// Reserves a slot for sending one email. Returns none if too many emails are being sent. The
     /// caller keeps the slot until the email is sent.
-    pub fn place(&self) -> Option<SemaphorePermit<'_>> {
+    pub fn try_reserve(&self) -> Option<SemaphorePermit<'_>> {
         self.slots.try_acquire().ok()
     }
 

@@ -155,7 +155,7 @@ impl BackchannelLogoutSender {
                 };
                 let old = failed
                     .iter()
-                    .filter(|notice| notice.since.after(GIVEN_UP_AFTER_MS) < service.time());
+                    .filter(|notice| notice.ended_at.after(GIVEN_UP_AFTER_MS) < service.time());
                 let given_up: Vec<_> = old
                     .map(key)
                     .filter(|notice| !done.contains(notice))
@@ -292,7 +292,7 @@ mod tests {
             session: TokenId::from_bytes(session.to_be_bytes()),
             app,
             account: ObjectId::from_bytes([3; 16]),
-            since: Time(0),
+            ended_at: Time(0),
         };
         let mut stored: Vec<_> = (0..25_000).map(|session| notice(session, dead)).collect();
         stored.push(notice(30_000, alive));

@@ -76,7 +76,7 @@ enum ErrorKind {
 impl Error {
     /// Whether a later attempt may succeed although nobody changes a setting.
     #[must_use]
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         self.kind == ErrorKind::Unavailable
     }
 }

@@ -165,7 +165,7 @@ impl Dispatcher {
             seen,
             changes,
             urgent,
-            asked,
+            last_query,
         } = deliveries.outlook(term.as_ref().map(|term| term.seen))?;
         term.take_if(|term| term.number != number);
         let term = term.get_or_insert_with(|| Term {
@@ -185,7 +185,7 @@ impl Dispatcher {
         let mut news = *term.news.borrow();
         news.changes += changes;
         news.is_burst = term.load.add(changes);
-        news.last_status_request = asked;
+        news.last_status_request = last_query;
         for (revision, record) in urgent {
             let record = Arc::new(record);
             news.last_urgent = revision;
@@ -253,7 +253,7 @@ pub struct Findings {
     /// manage.
     pub namesakes: Vec<String>,
     /// Whether the test has read all users, so that there are no further namesakes.
-    pub is_whole: bool,
+    pub is_complete: bool,
     /// The options that the target appears to need, each with the command that sets it.
     pub advice: Vec<String>,
 }

@@ -37,7 +37,7 @@ pub use self::{
     queue::PasswordHashPriority,
     scheme::{
         BCRYPT_COST_MAX, PBKDF2_ITERATIONS_MAX, SCRYPT_BYTES_MAX, SHA512_CRYPT_ROUNDS_MAX,
-        UnsupportedHash, given_hash, has_hash_scheme, is_bare_digest, is_hash,
+        UnsupportedHash, has_hash_scheme, import_hash, is_bare_digest, is_hash,
     },
 };
 
@@ -273,7 +273,7 @@ impl HashPool {
 
     /// Returns true if the settings list the client address as one that many users share.
     #[must_use]
-    pub fn shares(&self, source: SourceAddress) -> bool {
+    pub fn is_shared(&self, source: SourceAddress) -> bool {
         self.shared_networks
             .iter()
             .any(|network| network.has(source))

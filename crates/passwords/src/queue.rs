@@ -123,7 +123,7 @@ impl PasswordHashQueue {
 impl PasswordHashPriority {
     /// Returns the priority for hashing a new password, by the address of the client's connection.
     #[must_use]
-    pub fn at(connection: &ClientAddress) -> Self {
+    pub fn for_new_password(connection: &ClientAddress) -> Self {
         Self::Unknown {
             from: SourceAddress::parse(connection.as_str()),
             failures: 0,

@@ -96,7 +96,7 @@ pub enum UnsupportedHash {
 
 /// Checks a password hash that another program created, and converts it for storage. Removes a
 /// redundant prefix, as in `{CRYPT}$6$...`.
-pub fn given_hash(text: &str) -> Result<StoredHash, UnsupportedHash> {
+pub fn import_hash(text: &str) -> Result<StoredHash, UnsupportedHash> {
     let mut text = text.trim();
     for wrapping in ["{CRYPT}", "{ARGON2}", "{BCRYPT}"] {
         if let Some(rest) = without_prefix(text, wrapping).filter(|rest| rest.starts_with('$')) {

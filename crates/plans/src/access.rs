@@ -59,7 +59,7 @@ const CHANGE_COLUMNS: &Columns = &[
 
 /// The request for a report.
 #[derive(Debug, Clone)]
-pub enum Question {
+pub enum Query {
     /// The access at one time.
     Entries(ListAccessRequest),
     /// The gains and losses in a period.
@@ -81,10 +81,10 @@ pub struct Table {
 
 impl Table {
     /// Reads pages until there are no more, or the table has `rows_max` rows.
-    pub async fn read(client: &Client, question: Question, rows_max: usize) -> Result<Self> {
+    pub async fn read(client: &Client, question: Query, rows_max: usize) -> Result<Self> {
         let mut pages = Vec::new();
         let (columns, rows) = match question {
-            Question::Entries(request) => {
+            Query::Entries(request) => {
                 let mut rows = Vec::new();
                 let mut responses = pin!(client.access(request));
                 while rows.len() < rows_max
@@ -102,7 +102,7 @@ impl Table {
                 rows.sort();
                 (ENTRY_COLUMNS, rows)
             }
-            Question::Changes(request) => {
+            Query::Changes(request) => {
                 let mut changes = Vec::new();
                 let mut responses = pin!(client.access_changes(request));
                 while changes.len() < rows_max
@@ -127,7 +127,7 @@ impl Table {
     }
 
     /// Headings and rows for display, without the columns that are empty.
-    pub fn shown(&self) -> (Vec<&'static str>, Vec<Vec<&str>>) {
+    pub fn display_rows(&self) -> (Vec<&'static str>, Vec<Vec<&str>>) {
         let mut headings = Vec::new();
         let mut rows = vec![Vec::new(); self.rows.len()];
         for (index, (_, heading)) in self.columns.iter().enumerate() {

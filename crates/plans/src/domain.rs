@@ -6,7 +6,7 @@ use quorid_api::{
     Account, AccountName, Client, Code, INVITATIONS_MAX, PasswordChange, Read, UpdateAccount,
     proto::{AccountInvitation, InvitationResult, SecondFactor},
 };
-use quorid_directory::{AccountBar, MAIL, SECOND_FACTORS, SecondFactorKind};
+use quorid_directory::{LoginBlock, MAIL, SECOND_FACTORS, SecondFactorKind};
 use quorid_oidc::OidcIssuerUrl;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 
@@ -21,7 +21,7 @@ const RESEND: bool = true;
 
 /// Users who have no passkey that works on a host. Excludes users who cannot log in anyway.
 #[derive(Debug, Default)]
-pub struct Stranded {
+pub struct StrandedUsers {
     /// Users with neither an authenticator app nor recovery codes. They cannot log in.
     pub locked_out: Vec<LockedOutUser>,
     /// Number of users who have an authenticator app or recovery codes.
@@ -43,9 +43,9 @@ pub struct LockedOutUser {
     has_email: bool,
 }
 
-impl Stranded {
+impl StrandedUsers {
     /// Finds the stranded users for the current issuer or a future one.
-    pub async fn at(issuer: &str, client: &Client) -> Result<Self> {
+    pub async fn find(issuer: &str, client: &Client) -> Result<Self> {
         let issuer =
             OidcIssuerUrl::normalize(issuer).map_err(|why| Error::invalid(why.to_string()))?;
         let is_usable = |factor: &SecondFactor| factor.host == issuer.host();
@@ -71,7 +71,7 @@ impl Stranded {
                 values.first().map_or("", String::as_str)
             };
             let mut passkeys = mfa.factors.iter().filter(|factor| factor.kind == passkey);
-            if AccountBar::evaluate(text, now).is_some() || passkeys.any(is_usable) {
+            if LoginBlock::evaluate(text, now).is_some() || passkeys.any(is_usable) {
                 continue;
             }
             if mfa.recovery_codes_left > 0

@@ -86,7 +86,7 @@ impl Error {
 
     /// Prefixes the message with context, such as the location or the work that was already done.
     #[must_use]
-    pub fn after(mut self, context: &str) -> Self {
+    pub fn context(mut self, context: &str) -> Self {
         self.message = format!("{context}: {}", self.message);
         self
     }

@@ -32,8 +32,8 @@ use self::{
     accounts::{AccountImporter, LineOutcome},
     memberships::Memberships,
     references::DeferredReferences,
-    report::{Effect, Imported, Recorder, Rejection, Report},
-    turns::Turns,
+    report::{Effect, ImportResult, Recorder, Rejection, Report},
+    turns::UsernameLocks,
 };
 use crate::{Error, ErrorKind, Result};
 
@@ -103,7 +103,7 @@ impl Import {
         report: &mut Recorder<R>,
     ) -> Result<HashSet<FilePosition>, R::Error> {
         let importer = Arc::new(importer);
-        let turns = Turns::new();
+        let turns = UsernameLocks::new();
         let outcomes = tasks
             .map(|task| process(&turns, Arc::clone(&importer), task))
             .buffered(self.in_flight);
@@ -114,12 +114,12 @@ impl Import {
                 .add_primary_groups(
                     &self.client,
                     remainder.primary_groups,
-                    &mut remainder.passed_over,
+                    &mut remainder.ignored,
                 )
                 .await?;
             importer.leave_out_namesakes(&mut remainder.groups);
             report.begin_groups();
-            report.pass_over(remainder.passed_over);
+            report.pass_over(remainder.ignored);
             self.run_groups(remainder.groups, report).await?;
         }
         let rejected = take(&mut memberships.rejected);
@@ -174,7 +174,7 @@ async fn report_lines<R: Report>(
         let mut unreported = None;
         if references.is_empty() || object.effect == Effect::Created {
             for reference in &references {
-                object.adds(&reference.name);
+                object.add_field(&reference.name);
             }
             report.record(position, object)?;
         } else {
@@ -194,7 +194,7 @@ async fn report_lines<R: Report>(
 }
 
 async fn process(
-    turns: &Turns,
+    turns: &UsernameLocks,
     importer: Arc<AccountImporter>,
     task: Result<Task, ImportReadError>,
 ) -> (FilePosition, LineOutcome) {
@@ -230,7 +230,7 @@ async fn process(
         return (position, LineOutcome::Rejected(rejection));
     }
     if let Some(effect) = known_effect {
-        let object = Imported::new(effect, line.login_name.clone(), Vec::new());
+        let object = ImportResult::new(effect, line.login_name.clone(), Vec::new());
         let outcome = LineOutcome::Done(object, Box::new(line), Vec::new());
         return (position, outcome);
     }

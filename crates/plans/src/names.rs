@@ -34,7 +34,7 @@ impl Names {
 
     /// Like [`actual`](Self::actual), by the attribute's number.
     pub fn by_number(&self, number: AttributeNumber) -> &str {
-        self.actual(usual_name(number))
+        self.actual(default_name(number))
     }
 
     /// Values of a built-in attribute in a response.
@@ -63,7 +63,7 @@ impl Names {
 }
 
 /// The name that a built-in attribute has unless a custom one has taken it.
-pub fn usual_name(number: AttributeNumber) -> &'static str {
+pub fn default_name(number: AttributeNumber) -> &'static str {
     &builtin_row(Schema::builtin(), number).name
 }
 

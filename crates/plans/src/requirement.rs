@@ -16,7 +16,7 @@ use serde::Serialize;
 
 use crate::{
     Result,
-    names::{Names, usual_name},
+    names::{Names, default_name},
 };
 
 /// Maximum number of usernames in one warning.
@@ -162,13 +162,14 @@ pub struct Warnings(pub Vec<String>);
 impl Warnings {
     /// Prepares the warnings for edits of a group or an app. There are none unless an edit sets a
     /// requirement.
-    pub async fn of_edits(client: &Client, edits: &[AttributeEdit], scope: Scope) -> Self {
+    pub async fn for_edits(client: &Client, edits: &[AttributeEdit], scope: Scope) -> Self {
         let enables = |text: &String| {
             let value = AttributeSyntax::Flag.parse(text);
             value.is_ok_and(|value| value.as_text().is_some_and(is_true))
         };
         // Most edits concern no requirement, and need no request for the names.
-        let suffixes = LoginRequirement::ALL.map(|requirement| usual_name(requirement.attribute()));
+        let suffixes =
+            LoginRequirement::ALL.map(|requirement| default_name(requirement.attribute()));
         let is_requirement =
             |edit: &AttributeEdit| suffixes.iter().any(|name| edit.attribute.ends_with(name));
         if !edits.iter().any(is_requirement) {
@@ -190,7 +191,7 @@ impl Warnings {
 
     /// Prepares the warnings for changes of the directory's settings. There are none unless a
     /// change sets a requirement.
-    pub async fn of_settings(client: &Client, changes: &[SettingChange]) -> Self {
+    pub async fn for_settings(client: &Client, changes: &[SettingChange]) -> Self {
         let is_set = |setting: DirectorySetting| {
             let last = changes
                 .iter()

@@ -119,7 +119,7 @@ impl Plan {
         change_members(client, &self.group_id, members)
             .await
             .map_err(|error| {
-                Error::from(error).after(
+                Error::from(error).context(
                     "the rule is saved and the servers apply it, but updating the members failed",
                 )
             })

@@ -121,7 +121,7 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
         let last = schema.rows().last().map(|row| row.number);
         // Skip attributes whose definition only a newer version understands.
         if let Ok(definition) = definition(row)
-            && number.is_site_attribute()
+            && number.is_custom()
             && last < Some(number)
         {
             schema = schema.with(definition.numbered(number));

@@ -41,9 +41,9 @@ fn milliseconds(text: &str) -> Option<u64> {
 }
 
 /// Formats the value of a setting with its unit.
-pub fn shown(setting: &Setting, value: u64) -> String {
+pub fn format_value(setting: &Setting, value: u64) -> String {
     match setting.unit.as_str() {
-        "ms" => span(value),
+        "ms" => format_duration(value),
         "categories" => VisibleAttributes(value).to_string(),
         _ => value.to_string(),
     }
@@ -51,7 +51,7 @@ pub fn shown(setting: &Setting, value: u64) -> String {
 
 /// Formats a duration, in days if it is a whole number of days. `humantime` would print months and
 /// years, whose lengths vary.
-pub fn span(ms: u64) -> String {
+pub fn format_duration(ms: u64) -> String {
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
     match (ms / DAY_MS, ms % DAY_MS) {
         (days @ 1.., 0) => format!("{days}d"),

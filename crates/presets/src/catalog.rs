@@ -370,7 +370,7 @@ impl SsoAppPreset {
     /// Returns the presets whose redirect URIs an app has: the `wanted` one, or the one with the
     /// app's name, or all.
     #[must_use]
-    pub fn fitting(
+    pub fn matching(
         name: &str,
         url: &str,
         redirect_uris: &[String],
@@ -391,7 +391,7 @@ impl SsoAppPreset {
     /// Normalizes an app's URL to what the application will send. Browsers send the host to a proxy
     /// in lower case; other applications send their redirect URI as it was typed.
     #[must_use]
-    pub fn spell(&self, url: &str) -> String {
+    pub fn normalize_url(&self, url: &str) -> String {
         let (origin, path) = split_path(url);
         if self.is_proxy() {
             origin.to_ascii_lowercase() + path

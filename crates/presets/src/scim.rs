@@ -8,7 +8,7 @@ pub struct ScimPreset {
     /// Display name of the app.
     pub title: &'static str,
     /// Whether the app needs the email address as `userName`.
-    pub needs_address: bool,
+    pub needs_email: bool,
     /// Values of `scim_lacks`: requests that the app rejects, ignores or misreads.
     pub lacks: &'static [&'static str],
 }
@@ -56,14 +56,14 @@ const fn preset(
     ScimPreset {
         name,
         title,
-        needs_address: false,
+        needs_email: false,
         lacks,
     }
 }
 
 impl ScimPreset {
     const fn with_email_usernames(mut self) -> Self {
-        self.needs_address = true;
+        self.needs_email = true;
         self
     }
 }

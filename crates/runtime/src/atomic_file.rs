@@ -188,7 +188,7 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
 /// Returns the path of the partial file that is used while `path` is written. Returns none for
 /// devices and pipes, which have no partial file.
 #[must_use]
-pub fn written_at(path: &Path) -> Option<PathBuf> {
+pub fn partial_path(path: &Path) -> Option<PathBuf> {
     let target = resolve_links(path).ok().flatten()?;
     Some(partial_of(&target))
 }

@@ -12,7 +12,7 @@ pub struct Issuance {
     /// Server or admin that owns the certificate.
     pub holder: HolderName,
     /// Time at which the certificate was issued, rounded to seconds.
-    pub at: Time,
+    pub issued_at: Time,
     /// For a renewal, the time at which it was signed. `at` is then that of its original.
     pub renewed: Option<Time>,
     /// End of the certificate's validity.
@@ -53,13 +53,13 @@ fn covers(all: &BTreeMap<HolderName, Time>, certificate: &Issuance) -> bool {
     if all.is_empty() {
         return false;
     }
-    if is_revoked(&certificate.holder, certificate.at) {
+    if is_revoked(&certificate.holder, certificate.issued_at) {
         return true;
     }
     let HolderName::Server(name) = &certificate.holder else {
         return false;
     };
     let renewed = certificate.renewed;
-    is_revoked(&HolderName::all_servers(), certificate.at)
+    is_revoked(&HolderName::all_servers(), certificate.issued_at)
         || renewed.is_some_and(|signed| is_revoked(&HolderName::renewals_of(name), signed))
 }

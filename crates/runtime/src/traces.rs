@@ -230,7 +230,7 @@ pub fn split<F: Future>(
         let ended = Instant::now();
         let span = trace.add(name, trace.span, began, ended);
         if let Some(stages) = stages(&done) {
-            let boundary = stages.turn.clamp(began, ended);
+            let boundary = stages.boundary.clamp(began, ended);
             trace.add(stages.first, span, began, boundary);
             trace.add(stages.second, span, boundary, ended);
         }
@@ -246,7 +246,7 @@ pub struct TwoStageTraceSpan {
     /// Name of the trace span for the second stage, such as `apply`.
     pub second: &'static str,
     /// Time at which the first stage of the request's part ended and the second one started.
-    pub turn: Instant,
+    pub boundary: Instant,
 }
 
 fn random<const N: usize>(entropy: &dyn RandomByteSource) -> [u8; N] {

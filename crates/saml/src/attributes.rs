@@ -43,7 +43,7 @@ const VALUES: [(&str, &str); 10] = [
 
 /// The value of a well-known attribute, with its claim in braces. `None` if the attribute is
 /// unknown, or needs a scope and `scope` is empty.
-pub fn usual_value(name: &str, scope: &str) -> Option<String> {
+pub fn default_value(name: &str, scope: &str) -> Option<String> {
     let short = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
     let is_named = |known: &str| known.eq_ignore_ascii_case(short.unwrap_or(name));
     let (value, _) = VALUES

@@ -20,16 +20,16 @@ mod response;
 mod writer;
 
 pub use self::{
-    attributes::{SCOPED_ATTRIBUTES, usual_value},
+    attributes::{SCOPED_ATTRIBUTES, default_value},
     certificate::Certificate,
     context::{Comparison, authn_context},
     logout::{
         Binding, Content, LogoutMessage, LogoutRequest, LogoutStatus, QuerySignature,
-        SignatureAlgorithm, Signed, reports_logout,
+        SignatureAlgorithm, SignedMessage, reports_logout,
     },
     metadata::{LogoutEndpoint, RequestedAttribute, ServiceProvider, identity_provider},
     reader::Error,
-    registration::{Demands, Registration, UnknownIndex, Unmet},
+    registration::{LoginDemands, Registration, UnknownIndex, UnmetRequest},
     request::AuthnRequest,
     response::{Assertion, NameFormat, Refusal, Status, UnsignedResponse},
     writer::ForbiddenCharacter,

@@ -225,7 +225,7 @@ pub enum LogoutStatus {
 
 /// A signed message, ready for the browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Signed {
+pub enum SignedMessage {
     /// A URL to open.
     Url(String),
     /// The action and the fields of a form to post.
@@ -238,7 +238,7 @@ impl LogoutMessage {
         self,
         certificate: &Certificate,
         sign: impl Fn(&[u8]) -> Vec<u8>,
-    ) -> Result<Signed, ForbiddenCharacter> {
+    ) -> Result<SignedMessage, ForbiddenCharacter> {
         let id = format!("_l{}", self.id);
         let element = self.element(&id);
         let (parameter, relay_state) = match self.content {
@@ -256,7 +256,7 @@ impl LogoutMessage {
         let mut fields = vec![(parameter, BASE64_STANDARD.encode(encoded))];
         fields.extend((!relay_state.is_empty()).then_some(("RelayState", relay_state)));
         if self.binding == Binding::Post {
-            return Ok(Signed::Form(self.destination, fields));
+            return Ok(SignedMessage::Form(self.destination, fields));
         }
         fields.push(("SigAlg", RSA_SHA256.to_owned()));
         let query = Serializer::new(String::new()).extend_pairs(fields).finish();
@@ -269,7 +269,7 @@ impl LogoutMessage {
         } else {
             '?'
         };
-        Ok(Signed::Url(format!(
+        Ok(SignedMessage::Url(format!(
             "{}{separator}{query}",
             self.destination
         )))

@@ -33,7 +33,7 @@ pub struct Registration<'a> {
 
 /// The properties of the login that meets a request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Demands {
+pub struct LoginDemands {
     /// Acceptable authentication contexts, in the order of preference.
     pub contexts: Vec<String>,
     /// Whether the `NameID` is a random one.
@@ -44,7 +44,7 @@ pub struct Demands {
 
 /// Reason why a request cannot be met.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Unmet {
+pub enum UnmetRequest {
     /// The app is set up for another format.
     #[error("the app asks for a NameID in the format {asked}, but its subject setting produces the \
         format {}", given.uri())]
@@ -62,7 +62,7 @@ pub enum Unmet {
     Context(String),
 }
 
-impl Unmet {
+impl UnmetRequest {
     /// The status for the app.
     pub fn status(&self) -> Status {
         match self {
@@ -100,7 +100,7 @@ impl<'a> Registration<'a> {
     ///
     /// Anybody can forge a request, so it cannot select a permanent `NameID` other than the app's
     /// configured subject.
-    pub fn meet(&self, request: &AuthnRequest) -> Result<Demands, Unmet> {
+    pub fn meet(&self, request: &AuthnRequest) -> Result<LoginDemands, UnmetRequest> {
         let comparison = if self.is_strict {
             request.comparison
         } else {
@@ -108,20 +108,20 @@ impl<'a> Registration<'a> {
         };
         let contexts = context::possible(&request.contexts, comparison, &self.levels);
         if !self.is_strict {
-            return Ok(Demands {
+            return Ok(LoginDemands {
                 contexts,
-                ..Demands::default()
+                ..LoginDemands::default()
             });
         }
         if contexts.is_empty() && !request.contexts.is_empty() {
-            return Err(Unmet::Context(quoted(&request.contexts.join(", "))));
+            return Err(UnmetRequest::Context(quoted(&request.contexts.join(", "))));
         }
         // Some libraries send a word such as `Issuer`, which is not an entity id.
         if let Some(other) = &request.name_qualifier
             && other.contains(':')
             && other != self.entity_id
         {
-            return Err(Unmet::NameQualifier(quoted(other)));
+            return Err(UnmetRequest::NameQualifier(quoted(other)));
         }
         let requested = request.name_format.as_deref().unwrap_or(self.format.uri());
         // Several libraries write the version 2.0 into the formats of SAML 1.1.
@@ -132,12 +132,12 @@ impl<'a> Registration<'a> {
             && !is_requested(NameFormat::Unspecified)
             && !is_requested(NameFormat::Transient)
         {
-            return Err(Unmet::NameFormat {
+            return Err(UnmetRequest::NameFormat {
                 asked: quoted(requested),
                 given: self.format,
             });
         }
-        Ok(Demands {
+        Ok(LoginDemands {
             contexts,
             is_transient: is_requested(NameFormat::Transient) && !self.has_subject,
             subject: request.subject.clone(),
@@ -224,7 +224,7 @@ mod tests {
                 is_transient,
                 "{format}"
             );
-            assert_eq!(app(false, &[]).meet(&request), Ok(Demands::default()));
+            assert_eq!(app(false, &[]).meet(&request), Ok(LoginDemands::default()));
         }
     }
 

@@ -317,7 +317,7 @@ fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
     let parsed = row
         .syntax
         .parse(&operand)
-        .or_else(|error| error.unless_searched(&operand));
+        .or_else(|error| error.or_search_value(&operand));
     // The SCIM operators `gt` and `lt` accept a bound that is not itself a valid value of the
     // attribute.
     let bound = || match (&parsed, row.syntax) {

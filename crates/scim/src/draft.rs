@@ -303,7 +303,7 @@ impl<'a> ScimResourceDraft<'a> {
         let stored = self.stored_values(row.number);
         row.syntax
             .parse(text)
-            .or_else(|error| error.unless_among(stored, text))
+            .or_else(|error| error.or_stored_value(stored, text))
     }
 
     fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {

@@ -43,7 +43,7 @@ use quorid_frontend::{
     metrics,
     route_table::{HttpRouteError, HttpRouteTable},
 };
-use quorid_net::ports::{Remote, until_taken};
+use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
 use quorid_service::{Caller, Fault, Interface, ReadConsistency, Reader, ServiceError};
 use serde::Serialize;
@@ -198,7 +198,7 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
     };
     let code = |response: &Response| code(response.status());
     let (response, permit) = envelope.run(answer, on_envelope_error, code).await;
-    response.map(|body| until_taken(body, permit))
+    response.map(|body| hold_until_sent(body, permit))
 }
 
 /// Segments of a SCIM request's path after `/scim/v2`, percent-decoded.
@@ -364,7 +364,7 @@ impl ScimRequest {
 
     async fn reading(&self, consistency: ReadConsistency) -> Result<Reader, ScimError> {
         let service = &self.frontend.service;
-        Ok(service.objects().reading(&self.caller, consistency).await?)
+        Ok(service.objects().reader(&self.caller, consistency).await?)
     }
 
     /// Name under which the external ids of this SCIM client are stored. Each client has its own
@@ -373,7 +373,7 @@ impl ScimRequest {
         if let Some(admin) = &self.caller.admin {
             return Ok(admin.as_str().to_owned());
         }
-        Ok(reader.reader()?.unwrap_or_else(|| "scim".to_owned()))
+        Ok(reader.own_username()?.unwrap_or_else(|| "scim".to_owned()))
     }
 
     async fn search(
@@ -391,7 +391,7 @@ impl ScimRequest {
         };
         // The SCIM search awaits this memory reservation only after it has checked its parameters,
         // and only if it will hold many ids.
-        let room = self.remote.room(&self.frontend.long_answers);
+        let room = self.remote.reserve_response(&self.frontend.large_responses);
         let found = search(&builder, parameters, room).await?;
         let page = async { Ok(with_body(StatusCode::OK, found.into_body(&builder).await?)) };
         Ok(self.long_response(page).await)
@@ -469,8 +469,8 @@ impl ScimRequest {
                 .await
                 .unwrap_or_else(ScimError::into_response)
         };
-        let all = &self.frontend.long_answers;
-        self.remote.answer_at_length(all, build_response).await
+        let all = &self.frontend.large_responses;
+        self.remote.large_response(all, build_response).await
     }
 
     /// Reads the JSON object in the body of a SCIM request.
@@ -503,7 +503,10 @@ impl ScimRequest {
             self.caller.admin.is_some() || login.await.is_ok()
         };
         let (max, _room) = if allows_large_body {
-            let room = self.remote.room(&self.frontend.long_answers).await;
+            let room = self
+                .remote
+                .reserve_response(&self.frontend.large_responses)
+                .await;
             (BODY_BYTES_MAX, Some(room))
         } else {
             (UNAUTHENTICATED_BYTES_MAX, None)

@@ -84,7 +84,7 @@ pub enum ClusterRecoveryError {
     Directory(#[from] DataDirError),
     /// The server never was a member of a cluster.
     #[error("data directory {0} has no state: its server was never a member of a cluster")]
-    Nobody(String),
+    NoMember(String),
     /// The data directory does not have the addresses of its own server.
     #[error("data directory {0} does not contain the addresses of its server")]
     NoAddress(String),
@@ -111,7 +111,7 @@ impl ClusterRecoveryError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Directory(error) => Some(error.hint()),
-            Self::Nobody(_) | Self::NoAddress(_) => Some(
+            Self::NoMember(_) | Self::NoAddress(_) => Some(
                 "use another surviving server's data directory, or restore a backup: quorid \
                     restore",
             ),
@@ -129,7 +129,7 @@ impl ClusterRecoveryError {
 }
 
 /// Reads the data directory of a stopped server without changing it.
-pub fn look(
+pub fn inspect(
     path: &Path,
     accept_loss: bool,
 ) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
@@ -295,5 +295,5 @@ fn identify(
     if tail.last().is_some() {
         return Err(no_address());
     }
-    Err(ClusterRecoveryError::Nobody(path.display().to_string()))
+    Err(ClusterRecoveryError::NoMember(path.display().to_string()))
 }

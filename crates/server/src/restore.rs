@@ -74,7 +74,7 @@ pub struct BackupRestoreSummary {
     pub replaced: Option<PathBuf>,
     /// Restored accounts that cannot be found by username, because the current version normalizes
     /// these names differently.
-    pub unreachable: Vec<NonCanonicalAccount>,
+    pub noncanonical: Vec<NonCanonicalAccount>,
     /// Whether single sign-on is set up in the restored directory.
     pub has_sso: bool,
     /// Whether single sign-on needs a cluster secret that neither the backup nor the data directory
@@ -126,7 +126,7 @@ pub enum BackupRestoreError {
         "data directory {path} belongs to server {server_id}, {name}, of cluster {cluster_id}; a backup can only be \
          restored into an empty one"
     )]
-    Taken {
+    InUse {
         /// Path of the data directory that was chosen for the restore, although it belongs to a
         /// server.
         path: String,
@@ -142,7 +142,7 @@ pub enum BackupRestoreError {
     Directory(#[from] DataDirError),
     /// The disk has too little free space for the restored state.
     #[error("the restore needs {needed} bytes, but the disk that holds {path} has room for {free}")]
-    Room {
+    NoSpace {
         /// Path of the data directory on the full disk.
         path: String,
         /// Size of the rows in the backup, in bytes.
@@ -161,12 +161,12 @@ impl BackupRestoreError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Backup { error, .. } => error.hint(),
-            Self::Taken { .. } => Some(
+            Self::InUse { .. } => Some(
                 "use another --data-dir; or move this data directory elsewhere if its server is no \
                  longer needed",
             ),
             Self::Directory(error) => Some(error.hint()),
-            Self::Room { .. } => Some("use another disk, or free up space on this one"),
+            Self::NoSpace { .. } => Some("use another disk, or free up space on this one"),
             Self::Server(_) | Self::File { .. } | Self::Fault(_) => None,
         }
     }
@@ -321,7 +321,7 @@ fn create_cluster(
         identity,
         revision,
         replaced,
-        unreachable: Vec::new(),
+        noncanonical: Vec::new(),
         has_sso: secret.is_some(),
         lacks_secret: secret
             .is_some_and(|secret| secrets::find(secret_candidates(directory), secret).is_none()),
@@ -373,7 +373,7 @@ fn check_no_server(
 }
 
 fn taken_error(directory: &Path, identity: ServerIdentity) -> BackupRestoreError {
-    BackupRestoreError::Taken {
+    BackupRestoreError::InUse {
         path: directory.display().to_string(),
         server_id: identity.server_id,
         name: identity.name,
@@ -388,7 +388,7 @@ fn check_free_space(directory: &Path, needed: u64) -> Result<(), BackupRestoreEr
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     if needed > free {
         let path = directory.display().to_string();
-        return Err(BackupRestoreError::Room { path, needed, free });
+        return Err(BackupRestoreError::NoSpace { path, needed, free });
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use http::{StatusCode, Uri, header};
 use quorid_frontend::Frontend;
 use quorid_grpc::{errors, is_grpc};
 use quorid_net::{
-    ports::{Remote, ShutdownPhase, until_taken},
+    ports::{Remote, ShutdownPhase, hold_until_sent},
     tls::Holder,
 };
 use quorid_runtime::source::IpNetwork;
@@ -78,7 +78,7 @@ async fn challenge_or_redirect(State(frontend): State<Arc<Frontend>>, uri: Uri) 
     // The target's host never comes from the request.
     let path = uri.path_and_query().map(|path| path.as_str());
     let path = path.filter(|path| path.starts_with('/')).unwrap_or("/");
-    let location = [(header::LOCATION, current.issuer.url(path).into_bytes())];
+    let location = [(header::LOCATION, current.url.url(path).into_bytes())];
     (StatusCode::PERMANENT_REDIRECT, location).into_response()
 }
 
@@ -248,7 +248,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         "text/plain; version=0.0.4; charset=utf-8",
     )];
     let response = (content_type, text).into_response();
-    response.map(|body| until_taken(body, in_flight))
+    response.map(|body| hold_until_sent(body, in_flight))
 }
 
 /// Updates the metrics that are read from the state, and formats all metrics for Prometheus.

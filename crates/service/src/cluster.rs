@@ -13,7 +13,7 @@ use quorid_directory::{
 };
 use quorid_net::named_server::NamedServer;
 use quorid_node::{
-    ObservedCluster, ServerStatus, ServerStatusCallback, ServerStatusForPeers, StateBackupReader,
+    ObservedCluster, PeerStatus, ServerStatus, ServerStatusCallback, StateBackupReader,
 };
 use quorid_runtime::audit::AuditLine;
 use quorid_state::ReadView;
@@ -98,14 +98,14 @@ impl Cluster<'_> {
     }
 
     /// Sets the function that answers status requests from other servers.
-    pub fn described_by(self, describe: ServerStatusCallback) {
+    pub fn set_status_provider(self, describe: ServerStatusCallback) {
         self.service.node.set_status_provider(describe);
     }
 
     /// Asks all other servers of the cluster for their status. Returns the status or an error for
     /// each server id.
-    pub async fn ask_others(self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
-        self.service.node.ask_others().await
+    pub async fn ask_others(self) -> Vec<(u64, Result<PeerStatus, String>)> {
+        self.service.node.peer_statuses().await
     }
 
     /// Returns the last revision that this server has applied, without reading the state.
@@ -114,7 +114,7 @@ impl Cluster<'_> {
     }
 
     /// Returns the reason why the cluster refuses to grow, if it does.
-    pub fn shortage(self) -> Option<Arc<crate::VotersShortOfDiskSpace>> {
+    pub fn shortage(self) -> Option<Arc<crate::DiskShortage>> {
         self.service.node.shortage()
     }
 
@@ -202,10 +202,10 @@ impl Cluster<'_> {
         let start_backup = async { Ok(node.backup(self.service.clock.now(), with_secret).await?) };
         let line = audit.cluster_line(caller, &principal, "backup", "");
         let describe = |backup: &StateBackupReader, line: &mut AuditLine| {
-            line.revision = backup.about.revision.0
+            line.revision = backup.metadata.revision.0
         };
         let backup = audit.execute(line, start_backup, describe).await?;
-        let revision = backup.about.revision;
+        let revision = backup.metadata.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
     }
@@ -280,7 +280,7 @@ impl Cluster<'_> {
     ) -> Result<(), ServiceError> {
         let now = self.service.clock.now();
         let until = keep_from.map_or(now, |issued| Time(issued.0.saturating_sub(1)));
-        let holder = HolderName::Server(CommonName::of_certificate(name));
+        let holder = HolderName::Server(CommonName::from_certificate(name));
         self.revoke_certificates(caller, holder, Some(until), None)
             .await?;
         Ok(())

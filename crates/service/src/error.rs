@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorid_directory::{Rejection, Revision};
-use quorid_node::{BackupError, MembershipError, ServerUnavailable, VotersShortOfDiskSpace};
+use quorid_node::{BackupError, DiskShortage, MembershipError, ServerUnavailable};
 use quorid_passwords::PasswordHashingError;
 use quorid_runtime::{access::AccessDenied, admission::Overloaded};
 use quorid_storage::Fault;
@@ -74,7 +74,7 @@ pub enum ServiceError {
         /// Whether the client may see which servers lack disk space, with paths and sizes.
         in_detail: bool,
         /// Servers without enough free disk space.
-        shortage: Arc<VotersShortOfDiskSpace>,
+        shortage: Arc<DiskShortage>,
     },
     /// No change was made at the requested revision.
     #[error("nothing was changed at revision {revision}")]

@@ -214,7 +214,7 @@ impl Groups<'_> {
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<GroupMember, (ObjectKind, ObjectId)>>, ServiceError> {
-        let reader = self.service.objects().reading(caller, consistency).await?;
+        let reader = self.service.objects().reader(caller, consistency).await?;
         let view = &reader.view;
         let group = find_existing(view, &reader.visibility, group)?;
         let after = after.map(|(kind, member)| GroupMembership {

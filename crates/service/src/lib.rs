@@ -44,7 +44,7 @@ pub use self::{
             ActiveGrant, AppIconChange, AuthenticatedClient, CurrentIssuer, ForwardAuth,
             GrantError, GrantRefusal, InvalidLoginPageAppearance, Issuer, LoginApi,
             LoginPageAppearanceChange, LoginRefusal, PendingDeviceLogin, Preview, PreviewRequest,
-            Redeemed, SamlError, SamlLogout, SignedBackchannelLogout, SiteUpdate, Sso, SsoApp,
+            Redemption, SamlError, SamlLogout, SignedBackchannelLogout, SiteUpdate, Sso, SsoApp,
             SsoAppListItem, SsoAvailability, SsoConfigurationOverview, SsoUpdate, SsoUpdateError,
             VerifiedCode,
         },
@@ -86,8 +86,8 @@ pub use self::{
     history::{
         History,
         changes::{
-            ChangePageLimits, ChangeSearch, ChangeSubscription, ChangeSubscriptionStart,
-            DirectoryChangesPage, FoundChanges, ObjectChangesPage, ObjectHistoryCursor,
+            ChangePageLimits, ChangeSearch, ChangeSearchPage, ChangeSubscription,
+            ChangeSubscriptionStart, DirectoryChangesPage, ObjectChangesPage, ObjectHistoryCursor,
             VisibleChange,
         },
         deleted::{ReservedUsername, VisibleTombstone},
@@ -109,9 +109,9 @@ pub use self::{
 use quorid_directory::Time;
 use quorid_node::RaftNode;
 pub use quorid_node::{
-    ClusterMember, Freshness, IfNotLeader, MembershipError, NotReady, ObservedCluster, RaftRole,
-    ServerStatus, ServerStatusForPeers, ServerUnavailable, StateBackupReader, Timing,
-    VotersShortOfDiskSpace,
+    ClusterMember, DiskShortage, Freshness, IfNotLeader, MembershipError, NotReady,
+    ObservedCluster, PeerStatus, RaftRole, ServerStatus, ServerUnavailable, StateBackupReader,
+    Timing,
 };
 use quorid_passwords::HashPool;
 use quorid_runtime::{

@@ -30,8 +30,8 @@ use quorid_storage::Fault;
 pub(crate) use self::remote::Remote;
 pub use self::{
     links::ShownLink,
-    login::{Attempt, Departure, Intent, Outcome},
-    settings::{State, Status, check_settings, why_not_fetched},
+    login::{Attempt, Intent, Outcome, ProviderRedirect},
+    settings::{State, Status, check_settings, untestable_reason},
 };
 use crate::{Caller, DirectoryService, Issuer, SecondFactorError, ServiceError};
 
@@ -220,7 +220,7 @@ impl Providers<'_> {
 
     /// The URI that the provider with this name must have as Quorid's redirect URI.
     pub fn redirect_uri(self, name: &str) -> Result<String, Error> {
-        Ok(redirect_uri(self.issuer()?.issuer.as_str(), name))
+        Ok(redirect_uri(self.issuer()?.url.as_str(), name))
     }
 
     fn issuer(self) -> Result<Arc<Issuer>, Error> {

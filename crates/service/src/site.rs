@@ -163,7 +163,7 @@ impl<'a> ClusterCertificates<'a> {
     /// Adds the admin certificates that this server has seen and that have not expired.
     pub fn add_seen_admins(self, certificates: &mut Certificates) {
         for admin in self.service.site.0.read().values() {
-            certificates.note_admin(admin.clone());
+            certificates.track_admin(admin.clone());
         }
         certificates.forget_expired(self.service.time());
     }
@@ -177,11 +177,11 @@ impl<'a> ClusterCertificates<'a> {
         let is_known = seen
             .read()
             .get(name)
-            .is_some_and(|known| known.issued >= certificate.at);
+            .is_some_and(|known| known.issued >= certificate.issued_at);
         if !is_known {
             let admin = AdminCertificate {
                 name: name.clone(),
-                issued: certificate.at,
+                issued: certificate.issued_at,
                 expires: certificate.expires,
             };
             seen.write().insert(name.clone(), admin);
@@ -193,7 +193,7 @@ impl AcmeKeys<'_> {
     /// The host name of the public URL.
     #[must_use]
     pub fn host(&self) -> &str {
-        self.issuer.issuer.host()
+        self.issuer.url.host()
     }
 
     /// Fingerprint of the current cluster secret.

@@ -196,7 +196,7 @@ stored! {
     ObjectId as Vec<u8>: |id| id.as_bytes().to_vec(), |field| object_id(&field);
     RequestId as Vec<u8>: |id| id.as_bytes().to_vec(), |field| request_id(&field);
 
-    CommonName as String: |name| name.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
+    CommonName as String: |name| name.as_str().to_owned(), |field| Ok(Self::from_certificate(&field));
     Username as String:
         |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored username");
     GroupName as String:

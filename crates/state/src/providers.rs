@@ -44,13 +44,13 @@ stored_oneof! {
 
 stored_oneof! {
     Refusal as provider_refusal::Reason, required as "rejection.provider" {
-        ProviderOff => ProviderOff(proto::Nothing {}),
+        ProviderInactive => ProviderOff(proto::Nothing {}),
         NotLinked => NotLinked(proto::Nothing {}),
-        AccountOff => AccountOff(proto::Nothing {}),
-        LinkedOtherwise => LinkedOtherwise(proto::Nothing {}),
+        AccountInactive => AccountOff(proto::Nothing {}),
+        AlreadyLinked => LinkedOtherwise(proto::Nothing {}),
         NotAllowed => NotAllowed(proto::Nothing {}),
         Privileged => Privileged(proto::Nothing {}),
-        LastWayIn => LastWayIn(proto::Nothing {}),
+        LastLoginMethod => LastWayIn(proto::Nothing {}),
         Bound => Bound(proto::Nothing {}),
         UnconfirmedName => UnconfirmedName(proto::Nothing {}),
     }

@@ -13,7 +13,7 @@ use quorid_directory::{
     ObjectId, Revision, Time,
     provisioning::{
         Control, ControlRequest, CopyChange, CopyState, Features, Item, Pause, Progress, Protocol,
-        ProvisioningTarget, Question, RemoteCopy, Report, SentNames, TargetId,
+        ProvisioningTarget, Recheck, RemoteCopy, Report, SentNames, TargetId,
     },
 };
 use quorid_storage::{
@@ -136,14 +136,14 @@ pub(super) fn set_copy(
 ) -> Result<(), Fault> {
     let key = copy_key(since, None, item);
     let old = batch.get(&COPIES, &key, decode_copy)?;
-    if let Some(due) = old.and_then(|copy| copy.due) {
+    if let Some(due) = old.and_then(|copy| copy.retry_at) {
         batch.remove(&DUE, &copy_key(since, Some(due), item))?;
     }
     let Some(copy) = copy else {
         return batch.remove(&COPIES, &key);
     };
-    if copy.due.is_some() {
-        batch.insert(&DUE, &copy_key(since, copy.due, item), &[])?;
+    if copy.retry_at.is_some() {
+        batch.insert(&DUE, &copy_key(since, copy.retry_at, item), &[])?;
     }
     batch.insert(&COPIES, &key, &encode_as::<proto::RemoteCopy>(copy))
 }
@@ -179,7 +179,7 @@ fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode_item(key, 16)?;
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
-    let due = copy.and_then(|copy| copy.due);
+    let due = copy.and_then(|copy| copy.retry_at);
     let is_valid = due.is_some_and(|due| due.0.to_be_bytes() == key[8..16]) && value.is_empty();
     let why = "a provisioned object is indexed under the wrong retry time";
     ensure_valid(is_valid, why)
@@ -190,7 +190,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let indexed = view.count(&DUE)?;
     let mut due = 0;
     view.scan(&COPIES, None, |_, value| {
-        due += u64::from(decode_copy(value)?.due.is_some());
+        due += u64::from(decode_copy(value)?.retry_at.is_some());
         Ok(true)
     })?;
     if due != indexed {
@@ -222,29 +222,37 @@ stored_enum! {
 stored_struct! { TargetId as ReceiverId, required as "receiver.id" { app, protocol } }
 stored_struct! {
     ProvisioningTarget as Receiver {
-        id, since, version, revision, pause, secrets, secret_set as secret_set_ms, progress, accounts, failed,
-        namesakes, header, asked,
+        id, added_revision as since, admin_revision as version, revision, pause, secrets,
+        secret_time as secret_set_ms, progress, active_users as accounts, failed_copies as failed,
+        namesakes, header, recheck_revision as asked,
     }
 }
 stored_struct! {
     Progress as DeliveryProgress, required as "receiver.progress" {
-        cursor, lost_after, lost_until, is_comparing, read as read_ms, held, allowed,
-        failing_since as failing_since_ms, error, error_time as error_ms,
-        lacks, is_synchronized, held_creations, allowed_creations, restored,
-        shows_by_id, shows_in_lists,
+        cursor, lost_after, lost_until, is_comparing, last_listing as read_ms,
+        pending_deactivations as held, approved_deactivations as allowed,
+        failing_since as failing_since_ms, error, error_time as error_ms, missing_features as lacks,
+        is_synchronized, pending_creations as held_creations,
+        approved_creations as allowed_creations, restore_revision as restored, shows_by_id,
+        shows_in_lists,
     }
 }
 stored_struct! { Item as DeliveredItem, required as "copy.item" { object, group } }
 stored_struct! {
     RemoteCopy as RemoteCopy {
-        is_group, id, group, state, due as due_ms, failures, error, checked, namesake, has_conflict, claim, unowned,
-        others, conflicts, sent,
+        is_group, id, group, state, retry_at as due_ms, failures, error, check_revision as checked,
+        namesake, has_conflict, claimed_name as claim, unmanaged_bits as unowned,
+        other_ids as others, conflicts, sent_digests as sent,
     }
 }
 stored_struct! { SentNames as SentNames { user_name, mail } }
-stored_struct! { Question as Question { account, apps } }
+stored_struct! { Recheck as Question { account, apps } }
 stored_struct! { CopyChange as CopyChange { item, copy } }
-stored_struct! { Report as DeliveryReport { receiver, after, progress, is_gone, copies } }
+stored_struct! {
+    Report as DeliveryReport {
+        target as receiver, base_revision as after, progress, is_gone, copies,
+    }
+}
 stored_struct! { ControlRequest as ControlReceiver { app, protocol, control } }
 
 stored! {

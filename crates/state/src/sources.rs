@@ -28,7 +28,7 @@ row_bytes! { SyncSource: |source| encode_as::<proto::SyncSource>(source); }
 
 stored_struct! {
     SyncSource as SyncSource {
-        settings, since as since_ms, last_success as last_success_ms, last_run, preview, request,
+        settings, active_since as since_ms, last_success as last_success_ms, last_run, preview, request,
     }
 }
 stored_struct! {

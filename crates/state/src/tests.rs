@@ -49,7 +49,7 @@ fn username(number: u8) -> Username {
 }
 
 fn admin() -> Principal {
-    Principal::Admin(CommonName::of_certificate("olga"))
+    Principal::Admin(CommonName::from_certificate("olga"))
 }
 
 fn command(number: u64, operation: Operation) -> Command {
@@ -226,7 +226,7 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
                 Operation::Configure(vec![SettingChange::new(which, Some(ms)).expect("taken")])
             }),
             1 => (0_u64..9).prop_map(|until| Operation::Revoke(HolderRevocation {
-                holder: HolderName::Server(CommonName::of_certificate("n1")),
+                holder: HolderName::Server(CommonName::from_certificate("n1")),
                 issued_until: Time(until),
             })),
             1 => (0_u8..6, 0_u64..9).prop_map(|(id, seconds)| Operation::Lock {
@@ -518,7 +518,7 @@ fn a_search_for_a_prefix_reads_few_objects_and_finds_the_same_as_a_search_of_all
 fn a_read_transaction_has_the_schema_of_its_revision() {
     let folder = TempDir::new().expect("folder");
     let names = |schema: &Schema| -> Vec<String> {
-        let rows = schema.site_attributes().iter();
+        let rows = schema.custom_attributes().iter();
         rows.map(|row| row.name.to_string()).collect()
     };
     let run = |store: &DirectoryStore, index: u64, operation| {

@@ -451,7 +451,7 @@ pub(super) fn lock_directory(path: &Path, lock: &File) -> Result<(), DataDirErro
 pub(super) fn check_identity(directory: &Path) -> Result<(), DataDirError> {
     let shown = directory.display().to_string();
     match read_identity(directory) {
-        Ok(Some(identity)) if !DIRECTORY_FORMATS.read(identity.format_version) => {
+        Ok(Some(identity)) if !DIRECTORY_FORMATS.supports(identity.format_version) => {
             Err(DataDirError::Format {
                 path: shown,
                 found: identity.format_version,
@@ -486,7 +486,7 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
     };
     // The caller refuses an unsupported format version. Its checksum matters only if it shows that
     // the version is damaged.
-    let is_damaged = if DIRECTORY_FORMATS.read(identity.format_version) {
+    let is_damaged = if DIRECTORY_FORMATS.supports(identity.format_version) {
         !was_written_as(identity.format_version)
     } else {
         (DIRECTORY_FORMATS.oldest..=DIRECTORY_FORMATS.newest).any(was_written_as)

@@ -32,7 +32,7 @@ pub const ROW_FORMATS: FormatVersionRange = FormatVersionRange {
 impl FormatVersionRange {
     /// Whether this program reads data of this format version.
     #[must_use]
-    pub const fn read(&self, version: u32) -> bool {
+    pub const fn supports(&self, version: u32) -> bool {
         self.oldest <= version && version <= self.newest
     }
 }
@@ -59,7 +59,7 @@ mod tests {
             oldest: 9,
             newest: 11,
         };
-        let read = (1..=13).filter(|version| formats.read(*version));
+        let read = (1..=13).filter(|version| formats.supports(*version));
         assert_eq!(read.collect::<Vec<_>>(), [9, 10, 11]);
         assert_eq!(formats.to_string(), "versions 9 to 11");
     }
@@ -67,7 +67,7 @@ mod tests {
     #[test]
     fn data_of_released_versions_is_read() {
         for formats in [DIRECTORY_FORMATS, ROW_FORMATS] {
-            assert!(formats.read(9), "{formats:?}");
+            assert!(formats.supports(9), "{formats:?}");
         }
     }
 }

@@ -24,7 +24,7 @@ impl StateScrubProgress {
 
     /// Reads about `bytes` more bytes of rows, and returns whether it reached the end of the state.
     /// Fails if it finds damage, which [`StateStore::damaged`] reports too.
-    pub fn read_on(&mut self, store: &StateStore, bytes: usize) -> Result<bool, Fault> {
+    pub fn advance(&mut self, store: &StateStore, bytes: usize) -> Result<bool, Fault> {
         // Each step of the scrub uses a new read view, because an open view prevents the reuse of
         // old pages.
         let view = store.uncounted_view()?;

@@ -41,7 +41,7 @@ use quorid_frontend::{
     http_status, metrics,
 };
 use quorid_languages::Language;
-use quorid_net::ports::{Remote, until_taken};
+use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_runtime::traces;
 use quorid_service::{Caller, Fault, Freshness, ServiceError};
 use tonic::Code;
@@ -254,7 +254,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
             headers.insert(name, HeaderValue::from_static(value));
         }
     }
-    response.map(|body| until_taken(body, permit))
+    response.map(|body| hold_until_sent(body, permit))
 }
 
 fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response {
@@ -389,7 +389,7 @@ async fn authenticate(
     let Some((token, text)) = session::token(&parts.headers) else {
         return Ok((caller, None));
     };
-    let visitor = web.service.sessions().visitor(&caller, token).await?;
+    let visitor = web.service.sessions().authenticate(&caller, token).await?;
     let visit = visitor.map(|(authenticated, visitor)| {
         Visit::new(
             web,

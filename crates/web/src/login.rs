@@ -187,7 +187,7 @@ impl<'a> LoginForms<'a> {
             .field(code)
             .hidden("verified", verified);
         form.passkey = prompt.passkey.map(|passkey| (action, passkey));
-        if browser.stays {
+        if browser.stays_logged_in {
             form = form.hidden(STAY, "yes");
         }
         if prompt.remembered_ms > 0 && !self.ignores_devices {
@@ -234,7 +234,7 @@ impl<'a> LoginForms<'a> {
         let verified = form.get("verified");
         let browser = BrowserStateAtLogin {
             remembers_device: form.find("remember").is_some(),
-            stays: form.find(STAY).is_some(),
+            stays_logged_in: form.find(STAY).is_some(),
             ..self.browser(headers)
         };
         let outcome = if verified.is_empty() && form.get("passkey").is_empty() {
@@ -245,7 +245,7 @@ impl<'a> LoginForms<'a> {
         };
         outcome.unwrap_or_else(|error| {
             let second = self.second_page(verified, &browser);
-            let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays));
+            let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays_logged_in));
             // The usual advice about the app's clock does not help a user who has entered a
             // recovery code.
             let is_wrong_recovery_code =
@@ -269,7 +269,7 @@ impl<'a> LoginForms<'a> {
             },
             receipt: session::receipt(headers).to_owned(),
             remembers_device: false,
-            stays: false,
+            stays_logged_in: false,
         }
     }
 
@@ -320,7 +320,7 @@ impl<'a> LoginForms<'a> {
             .authenticator()
             .resolve_username(caller, name.trim())
             .await?;
-        let parsed = parsed.zip(ClearTextPassword::presented(password).ok());
+        let parsed = parsed.zip(ClearTextPassword::parse_login(password).ok());
         let (username, password) = parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
         let by_password = caller
             .clone()

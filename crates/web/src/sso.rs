@@ -43,7 +43,7 @@ use quorid_frontend::{
     route_table::{HttpRouteError, HttpRouteTable},
 };
 use quorid_languages::Language;
-use quorid_net::ports::{Remote, until_taken};
+use quorid_net::ports::{Remote, hold_until_sent};
 use quorid_oidc::{PendingAuthorization, discovery, extend_discovery, key_set};
 use quorid_runtime::traces;
 use quorid_service::{
@@ -432,7 +432,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         header::X_CONTENT_TYPE_OPTIONS,
         HeaderValue::from_static("nosniff"),
     );
-    response.map(|body| until_taken(body, permit))
+    response.map(|body| hold_until_sent(body, permit))
 }
 
 /// Answers a CORS preflight request, allowing the HTTP methods in `allowed` from any origin.
@@ -520,9 +520,9 @@ async fn respond(
     // and wipe their memory.
     let page = match endpoint {
         SsoEndpoint::Discovery => {
-            let mut document = discovery(&request.sso.issuer, &request.sso.public_keys);
+            let mut document = discovery(&request.sso.url, &request.sso.public_keys);
             document["ui_locales_supported"] = Language::all().map(Language::tag).collect();
-            extend_discovery(&mut document, &request.sso.issuer);
+            extend_discovery(&mut document, &request.sso.url);
             return cacheable_response(document);
         }
         SsoEndpoint::Keys => return Box::pin(public_keys(&request)).await,

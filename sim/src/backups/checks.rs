@@ -12,7 +12,7 @@ use quorid_server::{
         BackupDecryptionKeys,
         archive::{Archive, Lineage},
     },
-    restore::rebuild::{Rebuild, RebuildError, Until},
+    restore::rebuild::{Rebuild, RebuildError, RebuildTarget},
 };
 use quorid_state::DirectoryStore;
 use quorid_storage::{RaftLogPosition, StateStoreOptions};
@@ -101,7 +101,8 @@ impl Checker {
         let copy = BucketCopy::read(bucket, now_ms)?;
         // A backup that is newer than the report may have displaced the one that it rests on.
         let newest = copy.current()?.backups.last();
-        let until = Until::Revision(claim.revision.max(newest.map_or(0, |made| made.revision)));
+        let until =
+            RebuildTarget::Revision(claim.revision.max(newest.map_or(0, |made| made.revision)));
         if let Err(error) = self.restore(&copy, until)? {
             let why = format!("{until} is reported as recoverable, but is not: {error}");
             self.observer.saw_violation(why);
@@ -121,7 +122,7 @@ impl Checker {
         let time = Time(self.chance.in_range(first_ms..=last_ms));
         let before = acknowledged.iter().rfind(|(at_ms, _)| *at_ms < time.0);
         let wanted = before.map_or(0, |(_, revision)| *revision);
-        match self.restore(&copy, Until::Time(time))? {
+        match self.restore(&copy, RebuildTarget::Time(time))? {
             Ok(revision) if revision >= wanted => self.observer.count(TO_TIME),
             Ok(revision) => self.observer.saw_violation(format!(
                 "a restore to {time} ends at revision {revision}, but {wanted} was acknowledged earlier"
@@ -166,7 +167,7 @@ impl Checker {
     fn restore(
         &self,
         copy: &BucketCopy,
-        until: Until,
+        until: RebuildTarget,
     ) -> anyhow::Result<Result<u64, RebuildError>> {
         let rebuild = Rebuild {
             archive: &copy.archive,

@@ -48,7 +48,7 @@ impl RandomSsoCommandGenerator {
         index: Revision,
         chance: &mut SeededRandomGenerator,
     ) -> (Principal, Operation) {
-        let admin = Principal::Admin(CommonName::of_certificate("olga"));
+        let admin = Principal::Admin(CommonName::from_certificate("olga"));
         let in_session = |session| Principal::Token {
             id: session,
             account: USER,

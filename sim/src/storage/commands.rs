@@ -91,7 +91,7 @@ impl RandomRaftLogEntryGenerator {
             }
             return retry;
         }
-        let admin = Principal::Admin(CommonName::of_certificate("olga"));
+        let admin = Principal::Admin(CommonName::from_certificate("olga"));
         let (principal, operation) = match self.chance.in_range(0..=99) {
             0..20 if !self.made.is_empty() => self.app_logins.next(index, &mut self.chance),
             20..35 if !self.made.is_empty() => self.second_factors.next(index, &mut self.chance),
@@ -173,7 +173,7 @@ impl RandomRaftLogEntryGenerator {
                 name: self.username(),
             },
             23 => Operation::Revoke(HolderRevocation {
-                holder: HolderName::Admin(CommonName::of_certificate("olga")),
+                holder: HolderName::Admin(CommonName::from_certificate("olga")),
                 issued_until: Time(self.chance.in_range(0..=99)),
             }),
             17 | 18 => Operation::Revert {
@@ -338,7 +338,7 @@ impl RandomRaftLogEntryGenerator {
     /// Edits a random attribute of an account or group, with one of a few values.
     fn edit(&mut self) -> AttributeEdit {
         if self.chance.percent(10) {
-            let number = AttributeNumber::FIRST_SITE_NUMBER.0;
+            let number = AttributeNumber::FIRST_CUSTOM.0;
             let number = u64::from(number) + self.chance.in_range(0..=SITE_ATTRIBUTES - 1);
             let number = AttributeNumber(u32::try_from(number).expect("small"));
             let value = format!("value {}", self.chance.in_range(1..=NAMES));

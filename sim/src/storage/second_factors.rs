@@ -203,5 +203,5 @@ fn browser_token(purpose: TokenPurpose, chance: &mut SeededRandomGenerator) -> N
 }
 
 fn admin() -> Principal {
-    Principal::Admin(CommonName::of_certificate("olga"))
+    Principal::Admin(CommonName::from_certificate("olga"))
 }

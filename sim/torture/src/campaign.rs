@@ -17,7 +17,7 @@ use quorid_history::{
     shown,
     witness::{self, CommittedRaftLog},
 };
-use quorid_lab::testbed::{ParsedServerLogLine, Testbed, TestbedBuilder};
+use quorid_lab::testbed::{LogEvent, Testbed, TestbedBuilder};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep, timeout},
@@ -367,7 +367,7 @@ pub(crate) fn committed_log(
 /// Returns the log indexes of the checkpoints that were ahead of a server's Raft log when the
 /// server restarted after `kill -9`. Restarts after an orderly stop are not included, because the
 /// log must be complete then.
-fn checkpoints_ahead<'a>(events: impl Iterator<Item = &'a ParsedServerLogLine>) -> Vec<u64> {
+fn checkpoints_ahead<'a>(events: impl Iterator<Item = &'a LogEvent>) -> Vec<u64> {
     let mut ahead = Vec::new();
     let mut stopped = false;
     for event in events {

@@ -147,7 +147,7 @@ mod tests {
             request: RequestId::new(Revision(0), chance.next()),
             time: Time(NOW_MS),
             client: ClientAddress::parse("127.0.0.1:1").unwrap(),
-            principal: Principal::Admin(CommonName::of_certificate("olga")),
+            principal: Principal::Admin(CommonName::from_certificate("olga")),
             operation: Change::Create {
                 id: ObjectId::from_bytes([number; 16]),
                 kind: ObjectKind::User,

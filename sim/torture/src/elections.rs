@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, time::SystemTime};
 
-use quorid_lab::testbed::{Testbed, TestbedError, TestbedServerLogReader};
+use quorid_lab::testbed::{LogReader, Testbed, TestbedError};
 
 use crate::record::unix_ms;
 
 /// The elections of leaders in one cluster so far.
 pub(crate) struct TortureTestElectionHistory {
-    tail: TestbedServerLogReader,
+    tail: LogReader,
     /// Time at which the cluster was created. Older lines in the log files belong to another
     /// cluster.
     since: SystemTime,

@@ -10,7 +10,7 @@ use quorid_api::{
     proto::{AccessPage, AccessQuery, ListAccessChangesRequest, ListAccessRequest},
 };
 use quorid_lab::table::TextTable;
-use quorid_plans::access::{Question, Table, gaps};
+use quorid_plans::access::{Query, Table, gaps};
 use serde::Serialize;
 
 use crate::shared::{
@@ -88,7 +88,7 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
         }
         return destination.finish().map(drop);
     }
-    let (headings, rows) = table.shown();
+    let (headings, rows) = table.display_rows();
     if !rows.is_empty() {
         let headings: Vec<_> = headings.iter().map(|text| text.to_lowercase()).collect();
         let mut text = TextTable::new(&headings.iter().map(String::as_str).collect::<Vec<_>>());
@@ -103,7 +103,7 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
 }
 
 impl AccessArgs {
-    fn question(&self, user: String) -> Question {
+    fn question(&self, user: String) -> Query {
         let account = |name: &String| AccountName::meant_by(name).to_string();
         let group = |name: &String| GroupName::meant_by(name).to_string();
         let group = self.group.as_ref().map(group);
@@ -114,7 +114,7 @@ impl AccessArgs {
             ..AccessQuery::default()
         });
         if self.since.is_some() {
-            return Question::Changes(ListAccessChangesRequest {
+            return Query::Changes(ListAccessChangesRequest {
                 query,
                 since: self.since,
                 with_renewals: self.renewals,
@@ -123,7 +123,7 @@ impl AccessArgs {
         }
         let is_unfiltered = self.account.is_none() && self.app.is_none() && self.group.is_none();
         let is_current = self.at.is_none() && self.unused.is_none();
-        Question::Entries(ListAccessRequest {
+        Query::Entries(ListAccessRequest {
             with_certificates: self.privileged && is_unfiltered && is_current,
             query,
             with_refused: self.refused,
@@ -134,15 +134,15 @@ impl AccessArgs {
 }
 
 /// Prints each row as a line of JSON, when its page arrives.
-async fn stream(question: Question, context: &Context) -> CommandResult {
+async fn stream(question: Query, context: &Context) -> CommandResult {
     match question {
-        Question::Entries(request) => {
+        Query::Entries(request) => {
             let mut responses = pin!(context.client.access(request));
             while let Some(response) = responses.try_next().await? {
                 print_page(&response.entries, response.page.as_ref(), context)?;
             }
         }
-        Question::Changes(request) => {
+        Query::Changes(request) => {
             let mut responses = pin!(context.client.access_changes(request));
             while let Some(response) = responses.try_next().await? {
                 print_page(&response.changes, response.page.as_ref(), context)?;

@@ -207,7 +207,9 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     }
     let apps = services.iter().filter(|service| stored::is_client(service));
     for app in apps.clone() {
-        context.out.warn_all(warnings::of_stored(app, &services));
+        context
+            .out
+            .warn_all(warnings::for_stored_app(app, &services));
     }
     let level = feature_level(&context.client).await;
     let apps = apps.map(|app| AppRecord::new(app.clone(), &access, &services, level));
@@ -216,7 +218,9 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
 
 async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
     let account = find(&args.name, Read::Linearizable, &context.client).await?;
-    context.out.warn_all(warnings::of_stored(&account, &[]));
+    context
+        .out
+        .warn_all(warnings::for_stored_app(&account, &[]));
     let client = context.client(args.dry_run);
     let removal = DeleteAccount::of(stored::account_name(&account));
     client.delete_account(removal).await?;

@@ -197,7 +197,7 @@ async fn compare(
             value_name(&args.kind)
         )));
     }
-    let count = args.count.unwrap_or_else(|| pair.usual_requests());
+    let count = args.count.unwrap_or_else(|| pair.default_requests());
     if count > ROUND_REQUESTS_MAX {
         return Err(CommandFailure::usage(format!(
             "--count {count} exceeds the limit of {ROUND_REQUESTS_MAX} requests per round; lower it, and raise --rounds"

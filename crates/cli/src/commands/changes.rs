@@ -15,7 +15,7 @@ use quorid_api::{
     },
 };
 use quorid_directory::{DirectorySetting, SettingValueUnit, VisibleAttributes};
-use quorid_plans::settings::span;
+use quorid_plans::settings::format_duration;
 use serde::Serialize;
 use start::Start;
 
@@ -412,7 +412,7 @@ fn with_units(change: &AttributeChange) -> AttributeChange {
     let setting = DirectorySetting::parse(&change.attribute);
     let unit = setting.map(DirectorySetting::unit);
     let display = |value: &String| match (value.parse(), &unit) {
-        (Ok(ms), Ok(SettingValueUnit::Milliseconds)) => span(ms),
+        (Ok(ms), Ok(SettingValueUnit::Milliseconds)) => format_duration(ms),
         (Ok(bits), Ok(SettingValueUnit::Categories)) => VisibleAttributes(bits).to_string(),
         _ => value.clone(),
     };

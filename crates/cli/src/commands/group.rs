@@ -316,7 +316,7 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
     };
     let edits: Vec<_> = edits.collect();
     let scope = Scope::Group(None, members);
-    let warnings = Warnings::of_edits(&context.client, &edits, scope).await;
+    let warnings = Warnings::for_edits(&context.client, &edits, scope).await;
     let client = context.client(args.dry_run);
     let group = client.create_group_with_members(new, initial).await?;
     context.out.warn_all(warnings.0);
@@ -340,7 +340,7 @@ async fn update(
         request_id: None,
     };
     let scope = Scope::Group(Some(change.group.clone()), members.clone());
-    let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
+    let warnings = Warnings::for_edits(&context.client, &change.edits, scope).await;
     let client = context.client(options.dry_run);
     let changed = client.update_group_with_members(change, members).await?;
     context.out.warn_all(warnings.0);

@@ -258,7 +258,7 @@ pub(crate) async fn import_lines(
 ) -> CommandResult {
     let in_flight = usize::from(import_options.in_flight);
     let rejected = import_options.open_rejected().await?;
-    if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
+    if let Some((line, text)) = lines.remainder.as_ref().and_then(|others| others.warning) {
         context.out.warn(&format!("line {line}: {text}"));
     }
     context.out.warn_all(columns.warnings());
@@ -278,7 +278,7 @@ pub(crate) async fn import_lines(
         if let Some(source) = sync.source() {
             return sync::run(source, &sync, lines, &import, &mut report, out).await;
         }
-        let others = lines.others.take();
+        let others = lines.remainder.take();
 
         // A thread reads the import file. If the import stops early, the thread ends when it sends
         // its next line, or when the process exits.

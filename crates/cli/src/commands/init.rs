@@ -188,7 +188,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let install = args.install(url, uses_acme);
     let hosts = args.hosts();
     if let Some(base) = &args.ldap {
-        LdapTreeLayout::below(base)
+        LdapTreeLayout::new(base)
             .or_failure(CommandFailure::usage, "--ldap takes a distinguished name")?;
     }
     let applicant = certs::NewCertificateSubject::Server {

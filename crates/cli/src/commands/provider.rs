@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use quorid_api::{AccountName, DeleteAccount, Read};
 use quorid_plans::provider::find;
-use quorid_service::providers::{Preset, why_not_fetched};
+use quorid_service::providers::{Preset, untestable_reason};
 use serde_json::json;
 
 use crate::shared::{
@@ -135,7 +135,7 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     let tested = context.client.test_provider(&name).await?;
     tested.map_err(|why| CommandFailure::check_failed(Cause::ProviderFailed, why))?;
     let preset = Preset::parse(&settings.preset).unwrap_or_default();
-    let skipped = why_not_fetched(preset, &settings.keys);
+    let skipped = untestable_reason(preset, &settings.keys);
     let result = match skipped {
         Some(why) => format!("its settings are valid, but nothing was fetched: {why}"),
         None => "the leader fetched its endpoints and keys".to_owned(),

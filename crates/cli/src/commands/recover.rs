@@ -12,7 +12,7 @@ use quorid_net::named_server::NamedServer;
 use quorid_node::addresses::set_addresses;
 use quorid_runtime::seams::{Clock as _, SystemClock};
 use quorid_server::recover::{
-    ClusterRecoveryError, ClusterRecoverySummary, SurvivingServerSummary, look, recover,
+    ClusterRecoveryError, ClusterRecoverySummary, SurvivingServerSummary, inspect, recover,
 };
 use serde_json::json;
 
@@ -68,7 +68,7 @@ pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
     }
     let failure =
         |error: ClusterRecoveryError| CommandFailure::usage(error.to_string()).hints(error.hint());
-    let survivor = look(&args.directory, args.accept_loss).map_err(failure)?;
+    let survivor = inspect(&args.directory, args.accept_loss).map_err(failure)?;
     for line in warning(&survivor).lines() {
         out.note(line);
     }

@@ -154,14 +154,14 @@ pub(crate) fn restore_as(
         identity,
         revision,
         replaced,
-        unreachable,
+        noncanonical,
         lacks_secret,
         ..
     } = restored;
     for NonCanonicalAccount {
         id,
         login_name: username,
-    } in unreachable
+    } in noncanonical
     {
         out.warn(&format!(
             "account {id} cannot be found by its username, {username}, because usernames are now normalized \

@@ -10,7 +10,7 @@ use quorid_api::proto::{
 };
 use quorid_corpus::seed;
 use quorid_net::certs::{
-    self, CA_DAYS, CertPaths, CertificatePurpose, NewCertificateSubject, facts,
+    self, CA_DAYS, CertPaths, CertificatePurpose, NewCertificateSubject, parse_details,
 };
 use quorid_server::config::{self, ValidatedServerConfig};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
@@ -106,7 +106,7 @@ fn certificate(request: &InvitedRequest) {
         Err(error) => return assert_ne!(error.to_string(), ""),
     };
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).expect("a certificate");
-    let facts = facts(&der).expect("a certificate");
+    let facts = parse_details(&der).expect("a certificate");
     assert_eq!(
         (facts.name.as_str(), facts.purpose),
         (NAME, CertificatePurpose::Server)

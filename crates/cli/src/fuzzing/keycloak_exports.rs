@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, ops::ControlFlow, sync::Arc};
 use quorid_directory::{Schema, Username};
 use quorid_formats::{
     columns::ImportColumnRules,
-    entries::normal_name,
+    entries::stored_username,
     keycloak::{self, Realm, Record, Site, Survey, User, UserRules},
 };
 use serde_json::{Value, json};
@@ -39,7 +39,7 @@ fn survey(data: &[u8]) -> Survey {
 /// the servers take.
 fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
     let humans = users.iter().filter(|user| user.is_user());
-    let mut names: BTreeSet<_> = humans.map(|user| normal_name(&user.username)).collect();
+    let mut names: BTreeSet<_> = humans.map(|user| stored_username(&user.username)).collect();
     let columns = ImportColumnRules::new(Schema::builtin(), Vec::new(), Vec::new(), true)
         .expect("there are no options");
     let site = Site::new(realm, survey, &columns);

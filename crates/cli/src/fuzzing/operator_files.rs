@@ -7,7 +7,7 @@ use quorid_api::{Endpoint, fuzzing::assert_endpoint};
 use quorid_directory::AttributeSyntax;
 use quorid_formats::text::read_text;
 use quorid_net::{
-    certs::{self, CertOptions, CertificatePurpose, facts},
+    certs::{self, CertOptions, CertificatePurpose, parse_details},
     named_server::NamedServer,
     tls::{Holder, holder_of},
 };
@@ -181,7 +181,7 @@ fn pem(bytes: &[u8]) {
 /// Checks that the two certificate parsers, `facts` and `holder_of`, find the same name and role.
 fn certificate(der: &[u8]) {
     let holder = holder_of(&CertificateDer::from(der));
-    match (facts(der), holder) {
+    match (parse_details(der), holder) {
         (Err(_), holder) => assert_eq!(holder, Holder::Other),
         (Ok(facts), Holder::Server(name)) => {
             assert!(matches!(

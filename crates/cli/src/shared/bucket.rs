@@ -34,7 +34,7 @@ pub(crate) struct BucketOptions {
     /// Use the temporary credentials of an IAM role instead of an access key
     #[arg(long, conflicts_with_all = ["access_key", "secret_file"], hide_possible_values = false,
         value_parser = PossibleValuesParser::new(BucketRole::ALL.map(BucketRole::as_str))
-            .map(|name| BucketRole::named(&name).expect("clap has checked the name")))]
+            .map(|name| BucketRole::from_name(&name).expect("clap has checked the name")))]
     pub(crate) role: Option<BucketRole>,
     /// Use virtual-hosted-style URLs, where the hostname includes the bucket; detected
     /// automatically for Amazon S3

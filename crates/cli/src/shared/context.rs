@@ -16,7 +16,7 @@ use quorid_api::{
     tls::{self, ClientTls, ClientTlsFiles},
 };
 use quorid_directory::PresentedToken;
-use quorid_formats::entries::normal_name;
+use quorid_formats::entries::stored_username;
 use serde::Serialize;
 use serde_json::json;
 
@@ -59,7 +59,7 @@ impl Context {
             return Ok(None);
         };
         let Some(token) = PresentedToken::parse(credentials.password.reveal()) else {
-            return Ok(Some(normal_name(&credentials.login_name)));
+            return Ok(Some(stored_username(&credentials.login_name)));
         };
         let tokens = self.client.tokens(None, Read::Linearizable);
         let tokens: Vec<_> = tokens.try_collect().await?;

@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorid_formats::with_text_mark;
-use quorid_runtime::atomic_file::{AtomicFileError, AtomicFileWriter, written_at};
+use quorid_runtime::atomic_file::{AtomicFileError, AtomicFileWriter, partial_path};
 use serde::Serialize;
 use tokio::task::spawn_blocking;
 
@@ -121,7 +121,7 @@ impl Write for CliOutputDestination {
 /// the output's option, for the error message.
 pub(crate) fn check_not_overwritten(input: &Path, output: &Path, option: &str) -> CommandResult {
     let input_id = file_id(input, io::stdin());
-    let temp_id = written_at(output).and_then(|temp_id| file_id(&temp_id, io::stdout()));
+    let temp_id = partial_path(output).and_then(|temp_id| file_id(&temp_id, io::stdout()));
     if input_id.is_none() || (input_id != file_id(output, io::stdout()) && input_id != temp_id) {
         return Ok(());
     }

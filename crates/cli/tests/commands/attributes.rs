@@ -121,7 +121,7 @@ fn of_accounts(schema: &Schema) -> impl Iterator<Item = &SchemaAttribute> {
 /// schema.
 fn with_attributes_of_site(directory: &CliTestCluster) -> Schema {
     let mut schema = Schema::default();
-    for (number, syntax) in (1000..).zip(AttributeSyntax::for_site_attributes()) {
+    for (number, syntax) in (1000..).zip(AttributeSyntax::for_custom_attributes()) {
         let name = format!("site_{}", syntax.name());
         let values_max = if syntax.name() == "text" { 1 } else { 2 };
         directory.succeed(&[
@@ -166,7 +166,7 @@ async fn every_attribute_of_the_schema_works_in_every_interface() {
     let directory = CliTestCluster::start().await;
     let schema = with_attributes_of_site(&directory);
     let of_accounts = || of_accounts(&schema);
-    assert!(of_accounts().any(|row| row.number.is_site_attribute()));
+    assert!(of_accounts().any(|row| row.number.is_custom()));
     let bosses = TestAccountIdsByUsername::made(&directory);
     directory.succeed(&["create", "ana", "Ana Lima"]);
     for attribute in of_accounts() {
@@ -358,12 +358,7 @@ async fn export_and_import_service(omitted: &[&str]) {
 async fn groups_have_attributes_of_the_site_and_files_of_groups_too() {
     let directory = CliTestCluster::start().await;
     let schema = with_attributes_of_site(&directory);
-    let of_site = || {
-        schema
-            .rows()
-            .iter()
-            .filter(|row| row.number.is_site_attribute())
-    };
+    let of_site = || schema.rows().iter().filter(|row| row.number.is_custom());
     let bosses = TestAccountIdsByUsername::made(&directory);
     directory.succeed(&["group", "create", "staff"]);
     for attribute in of_site() {

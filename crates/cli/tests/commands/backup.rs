@@ -499,7 +499,7 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
     directory.cluster.wait_ready(PATIENCE).await.expect("ready");
     directory.has_ana_as_in(&ana);
     let digests = directory.cluster.digests(PATIENCE).await.expect("digests");
-    assert!(digests.equal() && digests.of.len() == 3, "{digests:?}");
+    assert!(digests.equal() && digests.digests.len() == 3, "{digests:?}");
 }
 
 /// Paths of all backup files in a folder.

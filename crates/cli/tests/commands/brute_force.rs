@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use quorid_api::{AccountName, Client, Error, Read};
-use quorid_lab::testbed::ParsedServerLogLine;
+use quorid_lab::testbed::LogEvent;
 
 use crate::directory::CliTestCluster;
 
@@ -41,15 +41,13 @@ async fn an_account_is_locked_at_all_servers_until_an_admin_lifts_that() {
         assert_eq!(answer, "TOO_MANY_FAILURES", "{username}");
     }
 
-    let failed = |line: &ParsedServerLogLine| {
-        line.is("login_failed") && line.text("login_name") == Some("nobody")
-    };
+    let failed =
+        |line: &LogEvent| line.is("login_failed") && line.text("login_name") == Some("nobody");
     let failed = directory.cluster.wait_event(since, PATIENCE, failed).await;
     let failed = failed.expect("a line for each failure");
     assert_eq!(failed.text("address"), Some("127.0.0.1"));
-    let locked = |line: &ParsedServerLogLine| {
-        line.is("account_locked") && line.text("login_name") == Some("ana")
-    };
+    let locked =
+        |line: &LogEvent| line.is("account_locked") && line.text("login_name") == Some("ana");
     let locked = directory.cluster.wait_event(since, PATIENCE, locked).await;
     locked.expect("the lock is replicated");
     assert!(directory.lookup("ana")["attributes"]["locked_until"].is_array());

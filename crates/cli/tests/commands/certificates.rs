@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorid_api::{AccountName, Client, ClientConfig, ClientTlsFiles, NewAccount, Read};
-use quorid_lab::testbed::{ParsedServerLogLine, Testbed};
+use quorid_lab::testbed::{LogEvent, Testbed};
 use quorid_net::certs::CertPaths;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -69,8 +69,8 @@ impl CliTestCluster {
         kill_process(id.expect("an id"), signal).expect("sent");
     }
 
-    async fn told(&self, since: SystemTime, server: usize, event: &str) -> ParsedServerLogLine {
-        let wanted = |line: &ParsedServerLogLine| line.server == server && line.is(event);
+    async fn told(&self, since: SystemTime, server: usize, event: &str) -> LogEvent {
+        let wanted = |line: &LogEvent| line.server == server && line.is(event);
         let told = self.cluster.wait_event(since, PATIENCE, wanted);
         told.await.expect(event)
     }
@@ -199,9 +199,9 @@ async fn a_replacement_revokes_the_older_certificate_and_keeps_the_new_one() {
     let stolen = [&files.certificate, &files.key].map(|path| (path, fs::read(path).expect("read")));
     let issued = || {
         let chain = quorid_api::pem::certificates("a certificate", &files.certificate);
-        quorid_net::tls::issued(&chain.expect("read")[0])
+        quorid_net::tls::issuance_of(&chain.expect("read")[0])
             .expect("of a server")
-            .at
+            .issued_at
     };
     // Times of issue are whole seconds.
     let first = issued();

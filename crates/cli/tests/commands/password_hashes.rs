@@ -199,7 +199,7 @@ async fn a_replaced_hash_is_replicated_and_survives_the_leader() {
     let anew = directory.etag("ssha");
     let CliTestCluster { mut cluster } = directory;
     let digests = cluster.digests(patience).await.expect("digests");
-    assert!(digests.equal() && digests.of.len() == 3, "{digests:?}");
+    assert!(digests.equal() && digests.digests.len() == 3, "{digests:?}");
     cluster.kill9(leader).await.expect("killed");
     let directory = CliTestCluster { cluster };
     directory.succeed(&["check-password", "ssha", "--password-file", &right]);

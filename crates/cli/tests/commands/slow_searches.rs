@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use quorid_lab::testbed::ParsedServerLogLine;
+use quorid_lab::testbed::LogEvent;
 use quorid_test_support::{browser::between, http::Server};
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ async fn a_slow_search_is_logged_without_its_values() {
         assert!(!metrics.contains("\nquorid_search_index_bytes 0\n"));
     }
 
-    let is_slow = |line: &ParsedServerLogLine| line.is("slow_search");
+    let is_slow = |line: &LogEvent| line.is("slow_search");
     let line = directory.cluster.wait_event(since, TIMEOUT, is_slow).await;
     let line = line.expect("a log line");
     assert_eq!(line.text("account"), Some("wiki"));

@@ -227,7 +227,7 @@ pub enum InvitationStep {
         /// The accounts to invite.
         accounts: Vec<ObjectSelector>,
         /// Whether accounts that were sent an email get another one.
-        again: bool,
+        resend: bool,
     },
     /// Removes invitations that have not been accepted, and revokes their links.
     Cancel(Vec<ObjectSelector>),

@@ -70,7 +70,7 @@ impl Hold {
     }
 
     /// Whether its writer adds this hold again at its next run, after an admin has lifted it.
-    pub fn comes_back(&self) -> bool {
+    pub fn is_reapplied(&self) -> bool {
         match self {
             Self::Manual | Self::Inactivity => false,
             Self::Scim(_) => true,
@@ -262,7 +262,7 @@ fn disabling_writer<O: ObjectView>(
     // A restore record lists all attributes, so it does not show who disabled the account.
     let is_by_migration = source.starts_with(KEYCLOAK_SOURCE)
         && state.is_some()
-        && record.done != ObjectChangeKind::Restored;
+        && record.change_kind != ObjectChangeKind::Restored;
     if is_by_sync || is_by_migration {
         return Ok(Some(Hold::Source(source.to_owned())));
     }

@@ -37,18 +37,18 @@ pub enum InactivityState {
     /// The account is in use, is exempt, or cannot log in anyway.
     Unaffected,
     /// The account is inactive and needs a warning.
-    Unwarned,
+    NeedsWarning,
     /// The account was warned, and its deadline has not passed.
     Warned,
     /// The deadline has passed, so the account is to be disabled.
     Due,
     /// The account has a warning that no longer applies.
-    Reprieved,
+    StaleWarning,
 }
 
 impl InactivityState {
     /// Determines the state of an account. `after_ms` is the value of `dormant_after`.
-    pub fn judge<V: StateView>(
+    pub fn evaluate<V: StateView>(
         view: &V,
         account: &DirectoryObject,
         after_ms: u64,
@@ -60,14 +60,14 @@ impl InactivityState {
                 || has_permanent_admin(view, now, is_active)?);
         let deadline = match account.inactivity_deadline() {
             Some(deadline) => deadline,
-            None if is_inactive => return Ok(Self::Unwarned),
+            None if is_inactive => return Ok(Self::NeedsWarning),
             None => return Ok(Self::Unaffected),
         };
         // A login since the warning cancels it. This needs its own check: with a short
         // `dormant_after`, the user can be inactive again before the deadline.
         let warned_at = Time(deadline.0.saturating_sub(GRACE_MS));
         if !is_inactive || view.last_login(&account.id)? >= Some(warned_at.day()) {
-            Ok(Self::Reprieved)
+            Ok(Self::StaleWarning)
         } else if now < deadline {
             Ok(Self::Warned)
         } else {
@@ -118,12 +118,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             attribute: DORMANCY_DEADLINE,
             action: EditAction::Clear,
         };
-        let inactivity = InactivityState::judge(view, &account, after_ms, now)?;
+        let inactivity = InactivityState::evaluate(view, &account, after_ms, now)?;
         let edits = match inactivity {
             InactivityState::Unaffected | InactivityState::Warned => {
                 return Ok(Execution::unchanged(account));
             }
-            InactivityState::Unwarned => {
+            InactivityState::NeedsWarning => {
                 // Round down to seconds, so that the day of the warning can be derived from the
                 // deadline.
                 let deadline = Time(now.0 - now.0 % 1_000).after(GRACE_MS);
@@ -136,7 +136,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 clear_warning,
                 AttributeEdit::set(DISABLED, AttributeValue::Text("true".to_owned())),
             ],
-            InactivityState::Reprieved => vec![clear_warning],
+            InactivityState::StaleWarning => vec![clear_warning],
         };
         let mut execution = self.change(account, &ObjectEdits::attributes(&edits))?;
         if inactivity == InactivityState::Due

@@ -46,10 +46,10 @@ pub fn is_unused_invitation<V: StateView>(
         && view.last_login(&account.id)?.is_none()
         && view
             .change(account.version)?
-            .is_none_or(|change| change.done != ObjectChangeKind::Restored)
+            .is_none_or(|change| change.change_kind != ObjectChangeKind::Restored)
         && view
             .change(password_version)?
-            .is_some_and(|change| change.done == ObjectChangeKind::Created))
+            .is_some_and(|change| change.change_kind == ObjectChangeKind::Created))
 }
 
 /// Whether an account still has the names with which it was created for a new admin.

@@ -54,7 +54,7 @@ pub(crate) fn check_username<O: ObjectView>(
                 value: AttributeValue::Text(spelling),
                 kind: holder.kind,
                 holder: holder.id,
-                held: OwnershipReason::Current,
+                ownership: OwnershipReason::Current,
             });
         }
     }

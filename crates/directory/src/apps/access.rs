@@ -31,7 +31,7 @@ use crate::{
     model::{
         Time,
         id::ObjectId,
-        object::{AccountBar, DirectoryObject, ObjectKind},
+        object::{DirectoryObject, LoginBlock, ObjectKind},
         schema::API_SCOPE,
     },
 };
@@ -105,7 +105,7 @@ pub enum Refusal {
     /// The account may not log in anywhere. For provisioning, this also means that all other checks
     /// have passed.
     #[error("the account is disabled, has expired or is not valid yet")]
-    Barred(AccountBar),
+    Blocked(LoginBlock),
     /// The app, or the client of the API, is disabled.
     #[error("the app is disabled, has expired or is not valid yet")]
     ClientDisabled,
@@ -239,8 +239,8 @@ impl Facts<'_> {
     }
 
     fn check_account(&self) -> Result<(), Refusal> {
-        let bar = self.applicant.account.bar(self.now);
-        bar.map_or(Ok(()), |bar| Err(Refusal::Barred(bar)))
+        let bar = self.applicant.account.login_block(self.now);
+        bar.map_or(Ok(()), |bar| Err(Refusal::Blocked(bar)))
     }
 
     /// Checks that the client may act for the account at all.

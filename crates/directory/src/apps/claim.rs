@@ -112,7 +112,7 @@ pub(crate) fn check_former_subject<O: ObjectView>(
         let Some(id) = holder.or(referenced(value)).filter(|id| *id != account.id) else {
             return Ok(());
         };
-        let (kind, held) = match (view.object(&id)?, view.tombstone(&id)?) {
+        let (kind, ownership) = match (view.object(&id)?, view.tombstone(&id)?) {
             (Some(holder), _) => (holder.kind, OwnershipReason::Current),
             (None, Some(tombstone)) => (tombstone.object.kind, OwnershipReason::Deleted),
             (None, None) => return Ok(()),
@@ -122,7 +122,7 @@ pub(crate) fn check_former_subject<O: ObjectView>(
             value: value.clone(),
             kind,
             holder: id,
-            held,
+            ownership,
         });
     }
     Ok(())

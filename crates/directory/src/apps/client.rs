@@ -72,7 +72,7 @@ impl Flow {
     ];
 
     /// The flows of an app that does not list any.
-    pub const OF_BROWSER: [Self; 2] = [Self::AuthorizationCode, Self::RefreshToken];
+    pub const BROWSER_FLOWS: [Self; 2] = [Self::AuthorizationCode, Self::RefreshToken];
 
     /// Name of the flow in `client_flow`.
     pub fn as_str(self) -> &'static str {
@@ -143,7 +143,7 @@ impl Flow {
         if level < FeatureLevel::SAFE_DEFAULTS {
             return self != Self::ClientCredentials || !is_agent(client);
         }
-        !is_app(client) || Self::OF_BROWSER.contains(&self)
+        !is_app(client) || Self::BROWSER_FLOWS.contains(&self)
     }
 }
 
@@ -197,7 +197,7 @@ pub fn awaits_address(client: &DirectoryObject) -> bool {
 }
 
 /// The client id by which a service knows itself: its first alias, or its username.
-pub fn usual_id(client: &DirectoryObject) -> &str {
+pub fn primary_id(client: &DirectoryObject) -> &str {
     client
         .texts(CLIENT_ALIAS)
         .next()

@@ -29,7 +29,7 @@ use crate::{
 
 pub(crate) use logins::Logins;
 pub use logins::has_stale_logins;
-pub use sweep::{Concerned, SweepCursor, concerned_by};
+pub use sweep::{AffectedAccounts, SweepCursor, affected_accounts};
 pub use validity::{InvalidGrant, ValidGrant, check_grant, is_grant_valid};
 
 /// Time in which an app may repeat a request whose secret is used up, in ms. It may have lost the
@@ -78,11 +78,11 @@ pub struct OauthAppGrant {
     pub logged_in: Time,
     /// Digest of the app's previous refresh token. The app presents that token again if the
     /// response with the current token was lost.
-    pub previous: Option<TokenSecretDigest>,
+    pub previous_digest: Option<TokenSecretDigest>,
     /// State of the grant.
     pub state: GrantState,
     /// Time of the last change of state or rotation; `None` if there was none.
-    pub changed: Option<Time>,
+    pub changed_at: Option<Time>,
     /// Id of the pending login of a device, which the grant uses up.
     pub device: Option<TokenId>,
     /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not
@@ -90,7 +90,7 @@ pub struct OauthAppGrant {
     pub subject: Option<String>,
     /// The APIs of the login in addition to that of the token. The login stays valid without access
     /// to them.
-    pub further_apis: Vec<ApiAccess>,
+    pub additional_apis: Vec<ApiAccess>,
     /// Name of the level that the app has requested and received; empty for none.
     pub acr: String,
     /// Whether a SAML app has got a transient `NameID`.
@@ -116,12 +116,12 @@ impl OauthAppGrant {
             session,
             scopes,
             logged_in,
-            previous: None,
+            previous_digest: None,
             state: GrantState::Redeemed,
-            changed: None,
+            changed_at: None,
             device: None,
             subject: None,
-            further_apis: Vec::new(),
+            additional_apis: Vec::new(),
             acr: String::new(),
             is_transient: false,
             indexes_session: false,
@@ -142,7 +142,7 @@ impl OauthAppGrant {
     fn enter(&mut self, state: GrantState, now: Time) {
         if !self.state.is_final() {
             self.state = state;
-            self.changed = Some(now);
+            self.changed_at = Some(now);
         }
     }
 
@@ -160,7 +160,7 @@ impl AccountToken {
 
     /// The APIs of a login, the usual one first.
     pub fn apis(&self) -> impl Iterator<Item = &ApiAccess> + Clone {
-        let further = self.grant.iter().flat_map(|grant| &grant.further_apis);
+        let further = self.grant.iter().flat_map(|grant| &grant.additional_apis);
         self.api.iter().chain(further)
     }
 
@@ -175,7 +175,7 @@ impl AccountToken {
     /// request which led there.
     pub fn allows_retry(&self, state: GrantState, now: Time) -> bool {
         self.grant.as_ref().is_some_and(|grant| {
-            let since = grant.changed.unwrap_or(self.created.time);
+            let since = grant.changed_at.unwrap_or(self.created.time);
             grant.state == state && now <= since.after(RETRY_MS)
         })
     }

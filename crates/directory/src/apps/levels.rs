@@ -59,7 +59,7 @@ pub struct Level<'a> {
 
 impl Strength {
     /// The strength of a login with these values of the claim `amr`.
-    pub fn of_methods(amr: &[&str]) -> Self {
+    pub fn from_amr(amr: &[&str]) -> Self {
         match (amr.contains(&"mfa"), amr.contains(&"hwk")) {
             (true, true) => Self::Passkey,
             (true, false) => Self::Mfa,

@@ -16,7 +16,7 @@ use crate::{
 pub const DEFAULT_ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
 
 /// Lifetime of an access token in ms. `services` are its client and its API.
-pub fn of_access_token<O: ObjectView>(
+pub fn access_token_ms<O: ObjectView>(
     view: &O,
     services: &[&DirectoryObject],
 ) -> Result<u64, O::Error> {
@@ -32,7 +32,7 @@ pub fn of_access_token<O: ObjectView>(
 /// Time after a login for which its tokens can be refreshed, in ms; `None` if there is no limit.
 /// `services` are the app and the APIs of the login. `is_offline` says that the login outlives its
 /// session.
-pub fn of_refresh_token<O: ObjectView>(
+pub fn refresh_token_ms<O: ObjectView>(
     view: &O,
     services: &[&DirectoryObject],
     is_offline: bool,

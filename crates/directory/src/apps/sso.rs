@@ -122,7 +122,7 @@ pub struct BackchannelLogout {
     /// Id of the account whose session has ended.
     pub account: ObjectId,
     /// Time at which the single sign-on session ended.
-    pub since: Time,
+    pub ended_at: Time,
     /// The user, as the app knows them.
     pub subject: NoticeSubject,
 }
@@ -345,7 +345,7 @@ pub(crate) fn backchannel_logouts<V: StateView>(
             session: grant.session,
             app: grant.app,
             account: *account,
-            since: now,
+            ended_at: now,
             subject: NoticeSubject::Unrecorded,
         };
         let key = (grant.session, grant.app);

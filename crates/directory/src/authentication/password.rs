@@ -49,7 +49,7 @@ impl ClearTextPassword {
 
     /// Parses the password of a login, and keeps it as it was typed: other servers hash that text.
     /// It may have characters that no new password has, such as the variation selector of an emoji.
-    pub fn presented(text: &str) -> Result<Self, MalformedPasswordReason> {
+    pub fn parse_login(text: &str) -> Result<Self, MalformedPasswordReason> {
         let typed = Zeroizing::new(text.to_owned());
         let is_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
         match Self::parse(text) {

@@ -22,12 +22,12 @@ impl HolderName {
         if name.len() > CommonName::CHARS_MAX {
             name = format!("+{server}");
         }
-        Self::Server(CommonName::of_certificate(&name))
+        Self::Server(CommonName::from_certificate(&name))
     }
 
     /// The pseudo-holder whose revocation covers the certificates of all servers.
     pub fn all_servers() -> Self {
-        Self::Server(CommonName::of_certificate("(before the restore)"))
+        Self::Server(CommonName::from_certificate("(before the restore)"))
     }
 
     /// The server's name, unless this is an admin or a pseudo-holder.

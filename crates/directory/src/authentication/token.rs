@@ -217,7 +217,7 @@ pub struct AccountToken {
     pub expires: Option<Time>,
     /// Time of the token's last use; `None` if it was never used. The time is rounded down to the
     /// day (UTC), for a web console session to five minutes.
-    pub used: Option<Time>,
+    pub used_at: Option<Time>,
     /// Idle time-out of a browser session, in ms. `None` for other tokens, and for sessions that
     /// began before feature level 8.
     pub idle_max_ms: Option<u64>,
@@ -267,7 +267,7 @@ impl AccountToken {
             digest,
             created,
             expires: None,
-            used: None,
+            used_at: None,
             idle_max_ms: None,
             grant: None,
             api: None,
@@ -313,15 +313,15 @@ impl AccountToken {
 
     /// Whether the token is the login of a device that waits for a user's answer.
     pub fn is_pending_login(&self, now: Time) -> bool {
-        self.purpose == TokenPurpose::DeviceLogin && self.used.is_none() && !self.is_expired(now)
+        self.purpose == TokenPurpose::DeviceLogin && self.used_at.is_none() && !self.is_expired(now)
     }
 
     /// Time of the last stored use or rotation, or of the creation.
     pub(crate) fn last_use(&self) -> Time {
-        let last_use = self.created.time.max(self.used.unwrap_or_default());
+        let last_use = self.created.time.max(self.used_at.unwrap_or_default());
         match &self.grant {
             Some(grant) if grant.state == GrantState::Rotated => {
-                last_use.max(grant.changed.unwrap_or_default())
+                last_use.max(grant.changed_at.unwrap_or_default())
             }
             Some(_) | None => last_use,
         }
@@ -357,7 +357,7 @@ impl AccountToken {
     /// Whether a use of the token at this time must be stored. That is so if the rounded time is
     /// later than the stored time of last use.
     pub fn should_store_use(&self, now: Time) -> bool {
-        self.used < Some(self.rounded_use_time(now))
+        self.used_at < Some(self.rounded_use_time(now))
     }
 
     /// Whether to propose a command that stores this use. The creation of a session already counts

@@ -21,7 +21,7 @@ use crate::{
         delegation,
         origins::SourceMembers,
         staged::{StagedChangeCommit, StagedChangeId, StagedChangeStep},
-        timed_members::{Joining, TimedMembers},
+        timed_members::{TemporaryJoin, TimedMembers},
     },
     history::deleted::Tombstone,
     model::{
@@ -36,7 +36,7 @@ use crate::{
         syntax::AttributeSyntax,
     },
     providers,
-    provisioning::{ControlRequest, Question, Report, Tick},
+    provisioning::{ControlRequest, DoneMark, Recheck, Report},
     site::{certificates::Certificates, settings::SettingChange},
 };
 
@@ -96,7 +96,7 @@ pub enum Operation {
     /// Adds members to a group for a source, and removes those that only this source has added.
     ChangeSourceMembers(SourceMembers),
     /// Adds the client to a group for a while, or ends that early.
-    Join(Joining),
+    Join(TemporaryJoin),
     /// Makes or closes a request for membership.
     Delegation(delegation::Step),
     /// Does the task of the first deadline, if it is due. Only servers propose this operation;
@@ -109,9 +109,9 @@ pub enum Operation {
     ReportDeliveries(Box<Report>),
     /// Lets the leader ask apps whether a user has been deprovisioned. Only servers propose this
     /// operation; clients cannot.
-    AskTargets(Question),
+    AskTargets(Recheck),
     /// Marks an offboarded user as deprovisioned in an app, or undoes that.
-    MarkDone(Tick),
+    MarkDone(DoneMark),
     /// Stores accounts that a group will get and lose when their staged change is committed.
     StageMembers {
         /// The staged change that gets the members. Its first step begins it.
@@ -308,7 +308,7 @@ pub struct GroupMemberEdits {
 /// changed alone, so such a change still has its own form in the log, in fingerprints and in the
 /// audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct GroupMemberEditOperation<'a> {
+pub struct MembersOnlyChange<'a> {
     /// The group to change.
     pub group: &'a ObjectSelector,
     /// Reject the change unless the group has this version; `None` accepts any version.
@@ -342,7 +342,7 @@ impl Operation {
     }
 
     /// Returns the change of members if the operation changes nothing but the members of a group.
-    pub fn as_members_only(&self) -> Option<GroupMemberEditOperation<'_>> {
+    pub fn as_members_only(&self) -> Option<MembersOnlyChange<'_>> {
         let Self::Change {
             target: group,
             expected_version,
@@ -353,7 +353,7 @@ impl Operation {
         else {
             return None;
         };
-        edits.is_empty().then_some(GroupMemberEditOperation {
+        edits.is_empty().then_some(MembersOnlyChange {
             group,
             expected_version: *expected_version,
             members,

@@ -214,11 +214,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             DueTask::ExpireRequest(key) => events.extend(delegation::expire(view, key)?),
             DueTask::RemindOwners(group) => events.extend(delegation::remind(view, now, group)?),
             DueTask::ApplyRule(pass) => return self.apply_rule(pass, events),
-            DueTask::ForgetCopies(since) => {
-                let items = view.first_copies(since, STEP_ROWS)?;
+            DueTask::ForgetCopies(target_revision) => {
+                let items = view.first_copies(target_revision, STEP_ROWS)?;
                 events.extend((items.len() == STEP_ROWS).then(|| requeue(first.task)));
                 let forget = |item| StateChangeEvent::CopySet {
-                    since,
+                    target_revision,
                     item,
                     copy: None,
                 };

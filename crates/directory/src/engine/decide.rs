@@ -230,7 +230,10 @@ fn reject_for_level<V: StateView>(
         // it.
         fingerprint: RequestFingerprint::from_bytes([0; 16]),
         revision,
-        result: Err(Rejection::FeatureLevel { needed, is: level }),
+        result: Err(Rejection::FeatureLevel {
+            needed,
+            current: level,
+        }),
     };
     Ok(Decision::without_execution(outcome, events))
 }

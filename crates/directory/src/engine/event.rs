@@ -133,7 +133,7 @@ pub enum StateChangeEvent {
     /// Stores a group membership that ended because the group or the member was deleted.
     FormerMembershipStored {
         /// Id of the deleted object: the group or the member.
-        gone: ObjectId,
+        deleted_id: ObjectId,
         /// The group membership that ended with the deletion.
         membership: GroupMembership,
     },
@@ -141,7 +141,7 @@ pub enum StateChangeEvent {
     /// restored.
     FormerMembershipRemoved {
         /// Id of the object whose deletion ended the membership: the group or the member.
-        gone: ObjectId,
+        deleted_id: ObjectId,
         /// The former group membership to remove.
         membership: GroupMembership,
     },
@@ -193,7 +193,7 @@ pub enum StateChangeEvent {
     /// Reserves a username for the account that had it last.
     NameReserved {
         /// The username to reserve, and its last owner.
-        reserved: UsernameReservation,
+        reservation: UsernameReservation,
         /// Time at which the reservation of the username ends.
         until: Time,
     },
@@ -201,7 +201,7 @@ pub enum StateChangeEvent {
     /// again.
     ReservationEnded {
         /// The username that is no longer reserved, and its last owner.
-        reserved: UsernameReservation,
+        reservation: UsernameReservation,
     },
     /// Assigns a unique value to an object.
     UniqueValueAssigned {
@@ -290,7 +290,7 @@ pub enum StateChangeEvent {
     /// Stores or removes what is known of an item at a SCIM target.
     CopySet {
         /// Revision that added the target.
-        since: Revision,
+        target_revision: Revision,
         /// The user, group or membership.
         item: Item,
         /// `None` removes the stored copy, if there is one.

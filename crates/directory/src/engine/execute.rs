@@ -44,7 +44,7 @@ use crate::{
         deleted::{
             Ownership, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
         },
-        recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
+        recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord, SettingDiff},
         retention::Retention,
     },
     model::{
@@ -130,7 +130,7 @@ impl Execution {
         events: Vec<StateChangeEvent>,
     ) -> Self {
         Self {
-            object: Some((record.done, object)),
+            object: Some((record.change_kind, object)),
             record: Some(Box::new(HistoryRecord::Object(record))),
             events,
         }
@@ -387,7 +387,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if tombstone.is_some() {
             for &membership in &memberships {
                 events.push(StateChangeEvent::FormerMembershipStored {
-                    gone: id,
+                    deleted_id: id,
                     membership,
                 });
             }
@@ -453,7 +453,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let schema = self.view.schema();
         // Servers of older versions reject the names of the built-in attributes that they know.
         let level = self.view.level()?;
-        let builtin = schema.by_usual_name(definition.name());
+        let builtin = schema.by_builtin_name(definition.name());
         let reserved_builtin =
             builtin.filter(|row| row.level <= level && level < FeatureLevel::YIELDED_NAMES);
         if let Some(row) = schema.name_holder(definition.name()).or(reserved_builtin) {
@@ -462,7 +462,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         check_limit(
             DirectoryLimit::SiteAttributes,
-            schema.site_attributes().len() + 1,
+            schema.custom_attributes().len() + 1,
         )?;
         let row = definition.clone().numbered(schema.next_custom_number());
         let change = DirectoryWideChange::AttributeDefined(AttributeLabel {
@@ -490,7 +490,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
         let before = self.view.level()?;
         if to < before {
-            return reject(Rejection::LevelTooLow { to, is: before });
+            return reject(Rejection::LevelTooLow {
+                to,
+                current: before,
+            });
         }
         let mut change = None;
         let mut events = Vec::new();
@@ -551,7 +554,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events: Vec<StateChangeEvent>,
     ) -> Execution {
         let stamp = self.stamp;
-        let record = change.map(|change| DirectoryWideHistoryRecord { stamp, change });
+        let record = change.map(|change| DirectoryRecord { stamp, change });
         Execution {
             object: None,
             record: record.map(|record| Box::new(HistoryRecord::Directory(record))),
@@ -823,13 +826,17 @@ pub(crate) fn unique_value_events<V: StateView>(
             match ownership? {
                 Ownership::Nobody | Ownership::Same => {}
                 Ownership::Ended(events) => assignments.extend(events),
-                Ownership::Other { id, kind, held } => {
+                Ownership::Other {
+                    id,
+                    kind,
+                    ownership: held,
+                } => {
                     return reject(Rejection::ValueTaken {
                         attribute: schema.name(key.attribute),
                         value: value.clone(),
                         kind,
                         holder: id,
-                        held,
+                        ownership: held,
                     });
                 }
             }

@@ -121,7 +121,7 @@ fn is_unusable<V: StateView>(view: &V, now: Time, token: &AccountToken) -> Resul
 
 /// Whether the tokens differ only in the time of last use and the replay protection counters.
 fn differs_only_in_usage(mut before: AccountToken, after: &AccountToken) -> bool {
-    before.used = after.used;
+    before.used_at = after.used_at;
     if let (Some(before), Some(after)) = (&mut before.credential, &after.credential) {
         before.next_step = after.next_step;
         before.sign_count = after.sign_count;

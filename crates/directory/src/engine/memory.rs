@@ -177,9 +177,11 @@ impl MemoryState {
                 drop(self.targets.insert(target.id, (**target).clone()))
             }
             StateChangeEvent::TargetRemoved(id) => drop(self.targets.remove(id)),
-            StateChangeEvent::CopySet { since, item, copy } => {
-                set_or_remove(&mut self.copies, (*since, *item), copy.clone())
-            }
+            StateChangeEvent::CopySet {
+                target_revision,
+                item,
+                copy,
+            } => set_or_remove(&mut self.copies, (*target_revision, *item), copy.clone()),
             StateChangeEvent::MembershipRequestStored(request) => {
                 insert_new(&mut self.membership_requests, request.key, request.clone());
             }
@@ -204,13 +206,19 @@ impl MemoryState {
                 let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
                 self.remove_expiry(tombstone.until, ExpiringItem::Tombstone(*id));
             }
-            StateChangeEvent::FormerMembershipStored { gone, membership } => {
-                let is_new = self.former_memberships.insert((*gone, *membership));
+            StateChangeEvent::FormerMembershipStored {
+                deleted_id,
+                membership,
+            } => {
+                let is_new = self.former_memberships.insert((*deleted_id, *membership));
                 assert!(is_new, "{membership:?} ended before");
             }
-            StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
-                let existed = self.former_memberships.remove(&(*gone, *membership));
-                assert!(existed, "no {membership:?} that ended with {gone}");
+            StateChangeEvent::FormerMembershipRemoved {
+                deleted_id,
+                membership,
+            } => {
+                let existed = self.former_memberships.remove(&(*deleted_id, *membership));
+                assert!(existed, "no {membership:?} that ended with {deleted_id}");
             }
             StateChangeEvent::MembershipsSuspended { group } => {
                 let is_new = self.suspended.insert(*group);
@@ -241,14 +249,14 @@ impl MemoryState {
             StateChangeEvent::RedactionEnded { object } => {
                 remove_existing(&mut self.deferred_redactions, object)
             }
-            StateChangeEvent::NameReserved { reserved, until } => {
-                insert_new(&mut self.reserved, reserved.clone(), *until);
-                self.add_expiry(*until, ExpiringItem::Reservation(reserved.clone()));
+            StateChangeEvent::NameReserved { reservation, until } => {
+                insert_new(&mut self.reserved, reservation.clone(), *until);
+                self.add_expiry(*until, ExpiringItem::Reservation(reservation.clone()));
             }
-            StateChangeEvent::ReservationEnded { reserved } => {
-                let until = self.reserved.remove(reserved);
+            StateChangeEvent::ReservationEnded { reservation } => {
+                let until = self.reserved.remove(reservation);
                 let time = until.expect("a reservation to end");
-                self.remove_expiry(time, ExpiringItem::Reservation(reserved.clone()));
+                self.remove_expiry(time, ExpiringItem::Reservation(reservation.clone()));
             }
             StateChangeEvent::AttributeDefined(row) => self.schema = self.schema.with(row.clone()),
             StateChangeEvent::ChangeRecorded { revision, record } => self.record(*revision, record),
@@ -459,7 +467,7 @@ impl MemoryState {
 
     /// Group memberships that ended with the deletion of an object, each with the id of that
     /// object.
-    pub fn all_former(&self) -> &BTreeSet<(ObjectId, GroupMembership)> {
+    pub fn all_former_memberships(&self) -> &BTreeSet<(ObjectId, GroupMembership)> {
         &self.former_memberships
     }
 
@@ -469,7 +477,7 @@ impl MemoryState {
     }
 
     /// Tombstones and username reservations, in the order in which they expire.
-    pub fn all_due(&self) -> &BTreeSet<Expiry> {
+    pub fn expiries(&self) -> &BTreeSet<Expiry> {
         &self.expiries
     }
 

@@ -24,12 +24,12 @@ pub enum Rejection {
     /// Another object has or reserves the requested value of a unique attribute.
     #[error(
         "{attribute} `{value}` {} {kind} {holder}{}; choose another one",
-        match held {
+        match ownership {
             OwnershipReason::Current => "already belongs to",
             OwnershipReason::Deleted => "belongs to",
             OwnershipReason::Reserved(_) => "is reserved for",
         },
-        match held {
+        match ownership {
             OwnershipReason::Current => "",
             OwnershipReason::Deleted => ", which is deleted and can be restored",
             OwnershipReason::Reserved(_) => ", which last used it",
@@ -45,7 +45,7 @@ pub enum Rejection {
         /// Id of the object that has the requested unique value.
         holder: ObjectId,
         /// Whether the value's owner exists, was deleted, or only has the value reserved.
-        held: OwnershipReason,
+        ownership: OwnershipReason,
     },
     /// The schema does not allow the requested change.
     #[error("{}", violation.describe(attribute))]
@@ -301,22 +301,22 @@ pub enum Rejection {
     Delegation(delegation::Refusal),
     /// The command needs a higher feature level than the directory has.
     #[error(
-        "this needs feature level {needed}, but the directory is at level {is}; an admin can raise the level once \
+        "this needs feature level {needed}, but the directory is at level {current}; an admin can raise the level once \
          all servers support it"
     )]
     FeatureLevel {
         /// The feature level that the command needs.
         needed: FeatureLevel,
         /// The current feature level of the directory.
-        is: FeatureLevel,
+        current: FeatureLevel,
     },
     /// The requested feature level is below the current one.
-    #[error("the directory is at feature level {is}, which cannot be lowered to {to}")]
+    #[error("the directory is at feature level {current}, which cannot be lowered to {to}")]
     LevelTooLow {
         /// The feature level that the request asks for.
         to: FeatureLevel,
         /// The current feature level of the directory.
-        is: FeatureLevel,
+        current: FeatureLevel,
     },
     /// The request is so old that its outcome may have been removed, so the server cannot tell
     /// whether it was executed.

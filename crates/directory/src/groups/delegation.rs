@@ -21,7 +21,8 @@ pub use self::owners::{Authority, authority, is_owner, owned_groups, owners};
 pub(crate) use self::owners::{Term, check_cycle};
 pub(crate) use self::requests::expire;
 pub use self::requests::{
-    Request, RequestKey, RequestState, may_ask, offered_apps, requestable_groups, takes_requests,
+    Request, RequestKey, RequestState, may_request, offered_apps, requestable_groups,
+    takes_requests,
 };
 pub use self::review::Review;
 pub(crate) use self::review::remind;

@@ -22,7 +22,7 @@ use crate::{
         suspended::suspended_memberships,
         timed_members::EndChange,
     },
-    history::change_record::{GroupMemberChange, GroupWithChangedMembers},
+    history::change_record::{ChangedGroup, GroupMemberChange},
     model::{
         ChangeMetadata, Revision, Time,
         filter::MemberRule,
@@ -317,7 +317,7 @@ pub(crate) struct EndedMemberships {
     /// version.
     pub(crate) events: Vec<StateChangeEvent>,
     /// The groups that lose the deleted object as a member, for the history record.
-    pub(crate) groups: Vec<GroupWithChangedMembers>,
+    pub(crate) groups: Vec<ChangedGroup>,
 }
 
 /// Rejects the deletion of a group with more than `groups_max` groups as direct members. Unlike the
@@ -378,8 +378,8 @@ pub(crate) fn touch_group(
     revision: Revision,
     stamp: &ChangeMetadata,
     events: &mut Vec<StateChangeEvent>,
-) -> GroupWithChangedMembers {
-    let change = GroupWithChangedMembers {
+) -> ChangedGroup {
+    let change = ChangedGroup {
         group: group.id,
         previous: group.version,
         joined_by_rule: false,

@@ -136,7 +136,7 @@ fn follow_group<V: StateView>(
     }
     // A restore does not count as setting the rule: while the group was deleted, a user manager
     // could have edited a user to match it.
-    let is_rule_set = change.is_some() && record.done != ObjectChangeKind::Restored;
+    let is_rule_set = change.is_some() && record.change_kind != ObjectChangeKind::Restored;
     let kind = if is_rule_set && is_admin(view, principal)? {
         RulePassKind::Promoting
     } else {
@@ -155,7 +155,7 @@ fn follow_user<V: StateView>(
 ) -> RuleResult<V, ()> {
     let schema = view.schema();
     let mut before = None;
-    if record.done == ObjectChangeKind::Changed {
+    if record.change_kind == ObjectChangeKind::Changed {
         let mut changed = record
             .attributes
             .keys()
@@ -180,7 +180,7 @@ fn follow_user<V: StateView>(
         if matches && !is_admin(view, principal)? && is_privileged(view, &id)? {
             return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
-        if record.done != ObjectChangeKind::Created {
+        if record.change_kind != ObjectChangeKind::Created {
             let current = CurrentGroupMembers::read(view, &id)?;
             if matches == current.contains(&membership)? {
                 continue;
@@ -204,7 +204,7 @@ fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> RuleResul
         return Ok(());
     }
     let mut groups = Vec::new();
-    if record.done != ObjectChangeKind::Created {
+    if record.change_kind != ObjectChangeKind::Created {
         groups = all_groups_of(&record.id, |id| view.groups_of(id))?;
     }
     let rules = view.rules()?;

@@ -60,7 +60,7 @@ pub struct TimedMembers {
 
 /// A user's request to be a member of a group for a while.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Joining {
+pub struct TemporaryJoin {
     /// A group whose `may_join` names one of the user's groups.
     pub group: ObjectId,
     /// Time from the command until expiry, in ms. It is capped by [`latest_end`]. With 0, the user
@@ -206,7 +206,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// Adds the client to a group. A permanent membership stays permanent, and a longer one keeps
     /// its expiry.
-    pub(crate) fn join(self, joining: &Joining) -> RuleResult<V> {
+    pub(crate) fn join(self, joining: &TemporaryJoin) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
         let Principal::Token { id, account } = self.principal else {
@@ -266,12 +266,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 members.remove.push(ObjectSelector::from_id(kind, member));
             } else if former_of_group.contains(&membership) {
                 events.push(StateChangeEvent::FormerMembershipRemoved {
-                    gone: group,
+                    deleted_id: group,
                     membership,
                 });
             } else if view.former_memberships(&member)?.contains(&membership) {
                 events.push(StateChangeEvent::FormerMembershipRemoved {
-                    gone: member,
+                    deleted_id: member,
                     membership,
                 });
             } else if view.is_member(&membership)? {

@@ -38,7 +38,7 @@ pub struct ChangeRecord {
     /// Time, author and client address of the recorded change.
     pub stamp: ChangeMetadata,
     /// How the object changed: created, changed, deleted, restored or purged.
-    pub done: ObjectChangeKind,
+    pub change_kind: ObjectChangeKind,
     /// Id of the changed object.
     pub id: ObjectId,
     /// Whether the changed object is a user, a service or a group.
@@ -63,7 +63,7 @@ pub struct ChangeRecord {
     /// empty.
     pub reason: String,
     /// Groups that this object left or joined: by its deletion, its restoration, or their rules.
-    pub groups: Vec<GroupWithChangedMembers>,
+    pub groups: Vec<ChangedGroup>,
     /// Services that got `open_to=groups`, because the changed group was assigned to them or
     /// unassigned from them.
     pub closed_apps: Vec<ClosedApp>,
@@ -122,7 +122,7 @@ pub struct GroupMemberChange {
 /// A group whose members changed because one of them was deleted or restored, or started or stopped
 /// matching its rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct GroupWithChangedMembers {
+pub struct ChangedGroup {
     /// Id of the group whose members changed.
     pub group: ObjectId,
     /// Version of the group before it lost or regained the member. Such a change gives the group a
@@ -154,10 +154,14 @@ pub struct ObjectStamps {
 
 impl ChangeRecord {
     /// Record of a change of an object, without names, values or other details.
-    fn bare(stamp: ChangeMetadata, done: ObjectChangeKind, object: &DirectoryObject) -> Self {
+    fn bare(
+        stamp: ChangeMetadata,
+        change_kind: ObjectChangeKind,
+        object: &DirectoryObject,
+    ) -> Self {
         Self {
             stamp,
-            done,
+            change_kind,
             id: object.id,
             kind: object.kind,
             name: String::new(),
@@ -203,7 +207,7 @@ impl ChangeRecord {
     pub(crate) fn for_deletion(
         stamp: ChangeMetadata,
         object: &DirectoryObject,
-        groups: Vec<GroupWithChangedMembers>,
+        groups: Vec<ChangedGroup>,
     ) -> Self {
         Self {
             name: object.name().to_owned(),
@@ -237,7 +241,7 @@ impl ChangeRecord {
 
     /// Version that the object with this id had before the recorded change; `None` if the change
     /// created the object or did not concern it.
-    pub fn previous_of(&self, id: &ObjectId) -> Option<Revision> {
+    pub fn previous_version(&self, id: &ObjectId) -> Option<Revision> {
         if *id == self.id {
             return self.previous;
         }
@@ -251,7 +255,7 @@ impl ChangeRecord {
     /// The groups that the changed object joined (`true`) or left (`false`) because it was deleted
     /// or restored, or because of their rules.
     pub fn own_memberships(&self) -> impl Iterator<Item = (ObjectId, bool)> {
-        let is_restored = self.done == ObjectChangeKind::Restored;
+        let is_restored = self.change_kind == ObjectChangeKind::Restored;
         self.groups
             .iter()
             .map(move |change| (change.group, is_restored || change.joined_by_rule))
@@ -264,7 +268,7 @@ impl ChangeRecord {
     /// Whether the recorded change gave the object with this id a new version. It also gives one to
     /// groups that lost or regained the object as a member, and to apps that it closed.
     pub fn changed(&self, id: &ObjectId) -> bool {
-        *id == self.id || self.previous_of(id).is_some()
+        *id == self.id || self.previous_version(id).is_some()
     }
 
     /// Objects whose history lists this change although it gave them no new version: members that
@@ -272,16 +276,16 @@ impl ChangeRecord {
     pub fn mentions(&self) -> impl Iterator<Item = ObjectId> {
         let members = self.members.iter().map(|change| change.member);
         let is_removal = matches!(
-            self.done,
+            self.change_kind,
             ObjectChangeKind::Deleted | ObjectChangeKind::Purged
         );
         members
-            .chain(self.with_other_end())
+            .chain(self.members_with_new_end())
             .chain(is_removal.then_some(self.id))
     }
 
     /// Members that were neither added nor removed, but whose expiry changed.
-    pub fn with_other_end(&self) -> BTreeSet<ObjectId> {
+    pub fn members_with_new_end(&self) -> BTreeSet<ObjectId> {
         let mut members: BTreeSet<_> = self.ends.iter().map(|end| end.member).collect();
         for change in &self.members {
             members.remove(&change.member);

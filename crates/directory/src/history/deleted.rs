@@ -24,7 +24,7 @@ use crate::{
         suspended::rejoin_large_group,
     },
     history::{
-        change_record::{ChangeRecord, GroupWithChangedMembers},
+        change_record::{ChangeRecord, ChangedGroup},
         recorded::DirectoryWideChange,
         redaction::begin_redaction,
         versions::{last_record_of_deleted, placeholder_object},
@@ -52,7 +52,7 @@ pub struct Tombstone {
     /// MFA methods of the deleted user, from feature level 16.
     pub factors: Vec<AccountToken>,
     /// Time, author and client address of the deletion.
-    pub deleted: ChangeMetadata,
+    pub deletion: ChangeMetadata,
     /// Revision of the command that deleted the object.
     pub revision: Revision,
     /// Time until which the deleted object can be restored.
@@ -113,7 +113,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             object: object.clone(),
             verifier,
             factors,
-            deleted: self.stamp.clone(),
+            deletion: self.stamp.clone(),
             revision: self.revision,
             until: self.stamp.time.after(kept_ms),
         }))
@@ -137,7 +137,7 @@ pub(crate) fn free_unique_values<V: StateView>(
         let reserved_until = reserved_until(view, &key, deleted)?.filter(|until| *until > now);
         events.push(match reserved_until {
             Some(until) => StateChangeEvent::NameReserved {
-                reserved: UsernameReservation {
+                reservation: UsernameReservation {
                     owner: object.id,
                     key,
                 },
@@ -177,13 +177,13 @@ pub(crate) fn free_or_reserve<V: StateView>(
         return Ok(StateChangeEvent::UniqueValueFreed { key });
     };
     let owner = object.id;
-    let reserved = view.reserved_of(&owner)?.len();
+    let reservation = view.reserved_of(&owner)?.len();
     check_limit(
         DirectoryLimit::ReservedNames,
-        (reserved + 1).saturating_sub(reclaimed),
+        (reservation + 1).saturating_sub(reclaimed),
     )?;
-    let reserved = UsernameReservation { owner, key };
-    Ok(StateChangeEvent::NameReserved { reserved, until })
+    let reservation = UsernameReservation { owner, key };
+    Ok(StateChangeEvent::NameReserved { reservation, until })
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
@@ -220,7 +220,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let record = ChangeRecord {
             previous: Some(tombstone.revision),
-            done: ObjectChangeKind::Restored,
+            change_kind: ObjectChangeKind::Restored,
             groups,
             ..ChangeRecord::between(None, &object)
         };
@@ -280,10 +280,13 @@ fn erase_tombstone<V: StateView>(
     object: &DirectoryObject,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let schema = view.schema();
-    let gone = object.id;
-    let mut events = vec![StateChangeEvent::TombstoneRemoved { id: gone }];
-    for membership in view.former_memberships(&gone)? {
-        events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
+    let deleted_id = object.id;
+    let mut events = vec![StateChangeEvent::TombstoneRemoved { id: deleted_id }];
+    for membership in view.former_memberships(&deleted_id)? {
+        events.push(StateChangeEvent::FormerMembershipRemoved {
+            deleted_id,
+            membership,
+        });
     }
     let keys = object.unique_keys(schema).map(|(key, _)| key);
     let freed = keys.filter(|key| !key.is_never_reused(schema));
@@ -326,7 +329,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         &self,
         restored_id: &ObjectId,
         events: &mut Vec<StateChangeEvent>,
-    ) -> RuleResult<V, Vec<GroupWithChangedMembers>> {
+    ) -> RuleResult<V, Vec<ChangedGroup>> {
         let view = self.view;
         let mut groups = Vec::new();
         let mut restored = Vec::new();
@@ -338,7 +341,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 membership.group
             };
             events.push(StateChangeEvent::FormerMembershipRemoved {
-                gone: *restored_id,
+                deleted_id: *restored_id,
                 membership,
             });
             if let Some(other) = view.object(&other)? {
@@ -360,7 +363,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 };
                 events.extend(suspended.unwrap_or_else(|| {
                     vec![StateChangeEvent::FormerMembershipStored {
-                        gone: other,
+                        deleted_id: other,
                         membership,
                     }]
                 }));
@@ -377,10 +380,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-pub(crate) fn end_reservation(reserved: UsernameReservation) -> [StateChangeEvent; 2] {
-    let key = reserved.key.clone();
+pub(crate) fn end_reservation(reservation: UsernameReservation) -> [StateChangeEvent; 2] {
+    let key = reservation.key.clone();
     [
-        StateChangeEvent::ReservationEnded { reserved },
+        StateChangeEvent::ReservationEnded { reservation },
         StateChangeEvent::UniqueValueFreed { key },
     ]
 }
@@ -421,10 +424,13 @@ pub(crate) fn remove_expired<V: StateView>(
                 // The command itself may already have removed expired memberships.
                 events.retain(|event| !removes_former_membership(event, &id));
                 for membership in view.former_memberships(&id)? {
-                    let gone = id;
-                    events.push(StateChangeEvent::FormerMembershipRemoved { gone, membership });
+                    let deleted_id = id;
+                    events.push(StateChangeEvent::FormerMembershipRemoved {
+                        deleted_id,
+                        membership,
+                    });
                 }
-                let deleted = tombstone.deleted.time;
+                let deleted = tombstone.deletion.time;
                 events.extend(free_unique_values(view, now, deleted, &tombstone.object)?);
             }
         }
@@ -437,9 +443,10 @@ fn removes_item(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
         (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(expiring)) => {
             id == expiring
         }
-        (StateChangeEvent::ReservationEnded { reserved }, ExpiringItem::Reservation(expiring)) => {
-            reserved == expiring
-        }
+        (
+            StateChangeEvent::ReservationEnded { reservation },
+            ExpiringItem::Reservation(expiring),
+        ) => reservation == expiring,
         _ => false,
     }
 }
@@ -458,11 +465,11 @@ fn sets_checklist(event: &StateChangeEvent, id: &ObjectId) -> bool {
 }
 
 fn stores_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
-    matches!(event, StateChangeEvent::FormerMembershipStored { gone, .. } if gone == id)
+    matches!(event, StateChangeEvent::FormerMembershipStored { deleted_id, .. } if deleted_id == id)
 }
 
 fn removes_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {
-    matches!(event, StateChangeEvent::FormerMembershipRemoved { gone, .. } if gone == id)
+    matches!(event, StateChangeEvent::FormerMembershipRemoved { deleted_id, .. } if deleted_id == id)
 }
 
 /// Current owner of a unique value that a command wants to assign to an object.
@@ -482,7 +489,7 @@ pub(crate) enum Ownership {
         /// Whether the object that has the unique value is a user, a service or a group.
         kind: ObjectKind,
         /// Whether the value's owner exists, was deleted, or only has the value reserved.
-        held: OwnershipReason,
+        ownership: OwnershipReason,
     },
 }
 
@@ -513,7 +520,11 @@ pub(crate) fn find_owner<V: StateView>(
     }
     let schema = view.schema();
     let has_key = |holder: &DirectoryObject| holder.unique_keys(schema).any(|(own, _)| own == *key);
-    let owned_by_other = |kind, held| Ownership::Other { id, kind, held };
+    let owned_by_other = |kind, ownership| Ownership::Other {
+        id,
+        kind,
+        ownership,
+    };
     let free = || {
         Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
             key: key.clone(),
@@ -553,10 +564,10 @@ pub(crate) fn end_own_reservation<V: StateView>(
     object: &DirectoryObject,
     key: &UniqueValueKey,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    let reserved = UsernameReservation {
+    let reservation = UsernameReservation {
         owner: object.id,
         key: key.clone(),
     };
-    let until = view.reserved_until(&reserved)?;
-    Ok(until.map(|_| StateChangeEvent::ReservationEnded { reserved }))
+    let until = view.reserved_until(&reservation)?;
+    Ok(until.map(|_| StateChangeEvent::ReservationEnded { reservation }))
 }

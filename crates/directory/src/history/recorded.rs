@@ -20,12 +20,12 @@ pub enum HistoryRecord {
     /// Record of a change of an account or a group.
     Object(ChangeRecord),
     /// Record of a change of the directory as a whole.
-    Directory(DirectoryWideHistoryRecord),
+    Directory(DirectoryRecord),
 }
 
 /// Record of a change that concerns the directory as a whole, such as a change of its settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DirectoryWideHistoryRecord {
+pub struct DirectoryRecord {
     /// Time, author and client address of the change.
     pub stamp: ChangeMetadata,
     /// The change of settings, schema, feature level, reserved names or revoked certificates.

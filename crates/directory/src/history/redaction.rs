@@ -68,7 +68,7 @@ fn redact<V: StateView>(
             return Ok(None);
         };
         bytes += record.bytes();
-        next = record.previous_of(&object);
+        next = record.previous_version(&object);
         if record.id == object && !record.is_redacted() {
             events.push(StateChangeEvent::ChangeRedacted {
                 revision,

@@ -1,7 +1,7 @@
 //! Restores of the directory from a backup, and the periods that they lost.
 
 use crate::{
-    history::recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord},
+    history::recorded::{DirectoryRecord, DirectoryWideChange, HistoryRecord},
     model::{ChangeAuthor, ChangeMetadata, ClientAddress, Revision, Time},
 };
 
@@ -27,7 +27,7 @@ impl Restore {
 
     /// The restore as the history shows it.
     pub fn record(self) -> HistoryRecord {
-        HistoryRecord::Directory(DirectoryWideHistoryRecord {
+        HistoryRecord::Directory(DirectoryRecord {
             stamp: ChangeMetadata {
                 time: self.time,
                 actor: ChangeAuthor::Unauthenticated,

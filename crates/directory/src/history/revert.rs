@@ -77,7 +77,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 return reject(Rejection::NoChange { revision: target });
             }
         };
-        if record.done == ObjectChangeKind::Deleted
+        if record.change_kind == ObjectChangeKind::Deleted
             && let Some(tombstone) = view.tombstone(&record.id)?
             && tombstone.revision == target
         {
@@ -90,7 +90,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             self.check_permissions(Action::ReadHistory(None))?;
             return Err(deleted_object_error(view, target, &record)?);
         };
-        let execution = match record.done {
+        let execution = match record.change_kind {
             ObjectChangeKind::Created | ObjectChangeKind::Restored => {
                 self.check_permissions(Action::Delete(&object))?;
                 check_untouched(view, target, &object, &record)?;
@@ -127,7 +127,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 if members.is_some() {
                     self.check_permissions(Action::ChangeMembers(&object))?;
                     let nothing_to_revert = members_to_revert.is_empty() && edits.is_empty();
-                    if nothing_to_revert || !record.with_other_end().is_empty() {
+                    if nothing_to_revert || !record.members_with_new_end().is_empty() {
                         return Err(irreversible(target, Irreversible::Timed));
                     }
                     check_members(view, target, &object, &record, &members_to_revert)?;
@@ -166,7 +166,7 @@ fn irreversible<E>(revision: Revision, why: Irreversible) -> ExecutionError<E> {
 impl ChangeRecord {
     /// Whether this change can be undone, unless something has happened since that prevents it.
     pub fn may_be_reverted(&self) -> bool {
-        match self.done {
+        match self.change_kind {
             ObjectChangeKind::Changed => self.irreversible_reason().is_none(),
             ObjectChangeKind::Created | ObjectChangeKind::Restored | ObjectChangeKind::Deleted => {
                 !self.is_redacted()
@@ -201,7 +201,7 @@ fn deleted_object_error<V: StateView>(
     if record.is_redacted() {
         return Ok(irreversible(target, Irreversible::Erased));
     }
-    if record.done == ObjectChangeKind::Deleted
+    if record.change_kind == ObjectChangeKind::Deleted
         && last_revision.is_none_or(|last_revision| last_revision == target)
     {
         return Ok(irreversible(target, Irreversible::Deletion));

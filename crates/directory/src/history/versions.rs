@@ -88,7 +88,7 @@ pub fn object_at_version<H: DirectoryHistoryReader>(
         let Some(record) = history.change(object.version)? else {
             return Ok(None);
         };
-        let Some(previous) = record.previous_of(&object.id) else {
+        let Some(previous) = record.previous_version(&object.id) else {
             return Ok(None);
         };
         let Some(before) = history.change(previous)? else {
@@ -123,13 +123,14 @@ pub(crate) fn object_before(
     after: Option<DirectoryObject>,
     record: &ChangeRecord,
 ) -> Option<DirectoryObject> {
-    if record.id != *id || record.done == ObjectChangeKind::Changed {
+    if record.id != *id || record.change_kind == ObjectChangeKind::Changed {
         let mut object = after?;
         undo(&mut object, record);
         return Some(object);
     }
     let purged = || placeholder_object(record.id, record.kind, Revision(0));
-    (record.done == ObjectChangeKind::Deleted).then(|| record.last_state().unwrap_or_else(purged))
+    (record.change_kind == ObjectChangeKind::Deleted)
+        .then(|| record.last_state().unwrap_or_else(purged))
 }
 
 /// Resets the attributes and the password version of an object to those before the recorded change.
@@ -217,7 +218,7 @@ pub(crate) fn last_change_where<H: DirectoryHistoryReader>(
         if matches(&record) {
             return Ok(Some((revision, record)));
         }
-        version = record.previous_of(&object.id);
+        version = record.previous_version(&object.id);
     }
     Ok(None)
 }

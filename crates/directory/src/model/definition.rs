@@ -57,7 +57,7 @@ impl Definition {
             let name = truncate(&properties.name, Self::NAME_BYTES_MAX);
             return Err(InvalidAttributeDefinition::Name { name });
         }
-        let syntax = AttributeSyntax::for_site_attributes()
+        let syntax = AttributeSyntax::for_custom_attributes()
             .find(|syntax| syntax.name() == properties.syntax);
         let syntax = syntax.ok_or_else(|| InvalidAttributeDefinition::Syntax {
             syntax: truncate(&properties.syntax, Self::NAME_BYTES_MAX),
@@ -213,7 +213,7 @@ pub enum InvalidAttributeDefinition {
 }
 
 fn syntaxes() -> String {
-    let names: Vec<_> = AttributeSyntax::for_site_attributes()
+    let names: Vec<_> = AttributeSyntax::for_custom_attributes()
         .map(AttributeSyntax::name)
         .collect();
     names.join(", ")

@@ -111,7 +111,7 @@ pub enum SearchFilter {
 /// How LDAP or SCIM derives the text of one of its attributes from a stored attribute. For example,
 /// LDAP shows the last word of the full name as `sn`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DerivedAttributeTextRule {
+pub enum TextDerivation {
     /// An interface such as LDAP shows the text of the stored attribute unchanged.
     Unchanged,
     /// An interface such as LDAP shows the last word of the stored attribute's text.
@@ -123,7 +123,7 @@ pub enum DerivedAttributeTextRule {
     WithPrefix(&'static str),
 }
 
-impl DerivedAttributeTextRule {
+impl TextDerivation {
     /// Derives the text that an interface shows from the text of the stored attribute.
     pub fn apply(self, text: &str) -> Cow<'_, str> {
         match self {
@@ -341,7 +341,7 @@ impl SearchFilter {
             if let Self::Like { attribute, like } = filter {
                 let is_equality = like.is_whole
                     && like.comparison == Comparison::Ldap
-                    && like.derivation == DerivedAttributeTextRule::Unchanged;
+                    && like.derivation == TextDerivation::Unchanged;
                 let has_key =
                     like.prefix.is_ascii() && schema.by_number(*attribute)?.has_index_rows();
                 return (is_equality && has_key).then(|| SearchKey {
@@ -387,7 +387,7 @@ impl SearchFilter {
         // `i`, so a final `i` is dropped from the prefix.
         let ascii = ascii_prefix(like.indexed(&like.prefix));
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
-        let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;
+        let is_stored = like.derivation == TextDerivation::Unchanged;
         (has_text_keys(row) && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
     }
 

@@ -65,7 +65,7 @@ impl ObjectKind {
     }
 
     /// The object kind that has this code.
-    pub fn of_byte(byte: u8) -> Option<Self> {
+    pub fn from_byte(byte: u8) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.byte() == byte)
     }
 }
@@ -300,7 +300,7 @@ impl SchemaViolation {
 
 /// State of an account that prevents all its logins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AccountBar {
+pub enum LoginBlock {
     /// The attribute `disabled` is set.
     Disabled,
     /// The time in `expires` has passed.
@@ -309,7 +309,7 @@ pub enum AccountBar {
     NotYetValid,
 }
 
-impl AccountBar {
+impl LoginBlock {
     /// Returns the reason why an account cannot log in, if any. `text` returns the value of an
     /// attribute, or an empty string if it has none.
     pub fn evaluate<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
@@ -422,12 +422,12 @@ impl DirectoryObject {
     /// attributes `valid_from` and `expires`. If one of these cannot be parsed, the account may not
     /// log in.
     pub fn may_log_in(&self, now: Time) -> bool {
-        self.bar(now).is_none()
+        self.login_block(now).is_none()
     }
 
     /// The reason why the account [may not log in](Self::may_log_in) at this time, if there is one.
-    pub fn bar(&self, now: Time) -> Option<AccountBar> {
-        AccountBar::evaluate(|attribute| self.text(attribute), now)
+    pub fn login_block(&self, now: Time) -> Option<LoginBlock> {
+        LoginBlock::evaluate(|attribute| self.text(attribute), now)
     }
 
     /// The time in `expires`, or [`Time::NEVER`].

@@ -26,17 +26,17 @@ pub struct AttributeNumber(pub u32);
 
 impl AttributeNumber {
     /// Lowest number of a custom attribute. Built-in attributes have lower numbers.
-    pub const FIRST_SITE_NUMBER: Self = Self(1000);
+    pub const FIRST_CUSTOM: Self = Self(1000);
 
     /// Whether this is a custom attribute, which an admin has added. Otherwise it is built in.
-    pub fn is_site_attribute(self) -> bool {
-        self >= Self::FIRST_SITE_NUMBER
+    pub fn is_custom(self) -> bool {
+        self >= Self::FIRST_CUSTOM
     }
 
     /// Whether this is a built-in attribute that gives up its name to a custom one. All do, except
     /// those of version 0.1.0, whose names were never available for custom attributes.
     pub fn yields_name(self) -> bool {
-        self > LOCKED_UNTIL && !self.is_site_attribute()
+        self > LOCKED_UNTIL && !self.is_custom()
     }
 }
 
@@ -105,7 +105,7 @@ impl Schema {
         let found = self.rows.iter().find(|row| row.name == name);
         found.ok_or_else(|| UnknownAttributeError {
             name: truncate(name, UnknownAttributeError::SHOWN_CHARS),
-            of_site: self.site_attributes().len(),
+            of_site: self.custom_attributes().len(),
         })
     }
 
@@ -114,7 +114,7 @@ impl Schema {
     ///
     /// Stored texts, such as rules, must not use it: a new custom attribute would change their
     /// meaning.
-    pub fn by_spelling(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
+    pub fn by_name_or_alias(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
         self.by_name(name).or_else(|unknown| match name {
             "email" => self.by_name("mail"),
             "username" => self.by_name("login_name"),
@@ -125,7 +125,7 @@ impl Schema {
 
     /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is
     /// called at this site.
-    pub fn by_usual_name(&self, name: &str) -> Option<&SchemaAttribute> {
+    pub fn by_builtin_name(&self, name: &str) -> Option<&SchemaAttribute> {
         self.by_number(Self::builtin().by_name(name).ok()?.number)
     }
 
@@ -143,10 +143,8 @@ impl Schema {
     }
 
     /// The custom attributes, which admins have added, in the order of their numbers.
-    pub fn site_attributes(&self) -> &[SchemaAttribute] {
-        let builtin = self
-            .rows
-            .partition_point(|row| !row.number.is_site_attribute());
+    pub fn custom_attributes(&self) -> &[SchemaAttribute] {
+        let builtin = self.rows.partition_point(|row| !row.number.is_custom());
         &self.rows[builtin..]
     }
 
@@ -158,10 +156,10 @@ impl Schema {
     /// If the number of the new attribute is not higher than all others.
     #[must_use]
     pub fn with(&self, row: SchemaAttribute) -> Self {
-        assert!(row.number.is_site_attribute());
+        assert!(row.number.is_custom());
         assert!(self.rows.iter().all(|other| other.number < row.number));
         let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
-        let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
+        let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.custom_attributes().len());
         let is_taken = |name: &str| custom.iter().any(|row| row.name.eq_ignore_ascii_case(name));
         for row in builtin.iter_mut().filter(|row| row.number.yields_name()) {
             while is_taken(&row.name) {
@@ -177,8 +175,8 @@ impl Schema {
 
     /// Number for the next custom attribute. No attribute had it before.
     pub(crate) fn next_custom_number(&self) -> AttributeNumber {
-        let last = self.site_attributes().last();
-        last.map_or(AttributeNumber::FIRST_SITE_NUMBER, |last| {
+        let last = self.custom_attributes().last();
+        last.map_or(AttributeNumber::FIRST_CUSTOM, |last| {
             AttributeNumber(last.number.0 + 1)
         })
     }
@@ -241,7 +239,7 @@ pub struct SchemaAttribute {
 
 impl SchemaAttribute {
     /// Name of a built-in attribute at sites that have not taken it. `None` for a custom attribute.
-    pub fn usual_name(&self) -> Option<&'static str> {
+    pub fn builtin_name(&self) -> Option<&'static str> {
         Schema::builtin()
             .by_number(self.number)
             .map(|row| &*row.name)
@@ -294,7 +292,9 @@ impl SchemaAttribute {
             "manager",
         ];
         [Gecos, Language, Mail, Phone, SshKey, Zone].contains(&self.syntax)
-            || self.usual_name().is_some_and(|name| NAMES.contains(&name))
+            || self
+                .builtin_name()
+                .is_some_and(|name| NAMES.contains(&name))
     }
 
     /// Whether the index for searches has rows of this attribute. Unique values have their own

@@ -161,7 +161,7 @@ const GROUP_NAME: &str = "a name such as `Head office` that is not a UUID";
 impl AttributeSyntax {
     /// The syntaxes that custom attributes can have. The other syntaxes are for built-in attributes
     /// only, because the directory's code depends on their meaning.
-    pub fn for_site_attributes() -> impl Iterator<Item = Self> {
+    pub fn for_custom_attributes() -> impl Iterator<Item = Self> {
         [
             Self::Line { bytes_max: 256 },
             Self::Text { bytes_max: 4096 },
@@ -186,7 +186,7 @@ impl AttributeSyntax {
 
     /// Finds a syntax by its name. `bytes_max` is the maximum length of a value for `line` and
     /// `text`.
-    pub fn named(name: &str, bytes_max: usize) -> Option<Self> {
+    pub fn from_name(name: &str, bytes_max: usize) -> Option<Self> {
         let bounded = [Self::Line { bytes_max }, Self::Text { bytes_max }];
         let others = [
             Self::LoginName,
@@ -204,7 +204,7 @@ impl AttributeSyntax {
             .into_iter()
             .chain(others)
             .chain(OauthSyntax::VARIANTS.iter().copied().map(Self::Oauth))
-            .chain(Self::for_site_attributes());
+            .chain(Self::for_custom_attributes());
         all.find(|syntax| syntax.name() == name)
     }
 

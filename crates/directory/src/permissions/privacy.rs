@@ -75,7 +75,7 @@ impl VisibleAttributes {
 }
 
 fn category(attribute: &SchemaAttribute) -> Option<&'static str> {
-    let Some(name) = attribute.usual_name() else {
+    let Some(name) = attribute.builtin_name() else {
         return Some("custom");
     };
     let found = CATEGORIES.iter().find(|(_, names)| names.contains(&name));

@@ -112,7 +112,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let provider = link
             .active_provider(view, now)?
-            .ok_or(refused(Refusal::ProviderOff))?;
+            .ok_or(refused(Refusal::ProviderInactive))?;
         self.add_link(account, link, &provider)
     }
 
@@ -129,12 +129,17 @@ impl<V: StateView> OperationExecution<'_, V> {
         let owner = view
             .unique_value_owner(&key)?
             .ok_or(refused(Refusal::NotLinked))?;
-        let account = view.object(&owner)?.ok_or(refused(Refusal::AccountOff))?;
+        let account = view
+            .object(&owner)?
+            .ok_or(refused(Refusal::AccountInactive))?;
         // The index ignores case, and subjects do not.
         let is_exact = account.texts(EXTERNAL_ID).any(|id| id == external_id);
         require(is_exact, Refusal::NotLinked)?;
         require(account.kind == ObjectKind::User, Refusal::NotLinked)?;
-        require(account.may_log_in(self.stamp.time), Refusal::AccountOff)?;
+        require(
+            account.may_log_in(self.stamp.time),
+            Refusal::AccountInactive,
+        )?;
         require(!is_privileged(view, &account.id)?, Refusal::Privileged)?;
         self.add_link(account, link, &provider)
     }
@@ -150,7 +155,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         check_binding(self.view, &account, Some(provider.id))?;
         let existing = links(&account).find(|link| link.is_to(provider));
         if let Some(existing) = existing {
-            require(existing.key() == link.key(), Refusal::LinkedOtherwise)?;
+            require(existing.key() == link.key(), Refusal::AlreadyLinked)?;
             return Ok(Execution::unchanged(account));
         }
         let kept = links(&account).filter(|link| link.provider != provider.id);
@@ -238,7 +243,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 || has_usable_link(view, now, kept.clone())?;
             require(
                 has_other_method || !has_usable_link(view, now, removed.clone())?,
-                Refusal::LastWayIn,
+                Refusal::LastLoginMethod,
             )?;
         } else {
             self.check_permissions(Action::ChangeFactors(&account))?;
@@ -308,7 +313,7 @@ fn check_provider<V: ObjectView>(
     });
     match link.active_provider(view, now)? {
         Some(provider) if is_secret => Ok(provider),
-        _ => Err(refused(Refusal::ProviderOff)),
+        _ => Err(refused(Refusal::ProviderInactive)),
     }
 }
 
@@ -320,7 +325,7 @@ pub(crate) fn check_linked<V: ObjectView>(
     link: &Link,
 ) -> RuleResult<V, (DirectoryObject, DirectoryObject)> {
     let (provider, account) = find_linked(view, now, principal, link)?;
-    require(account.may_log_in(now), Refusal::AccountOff)?;
+    require(account.may_log_in(now), Refusal::AccountInactive)?;
     check_binding(view, &account, Some(provider.id))?;
     Ok((provider, account))
 }
@@ -335,7 +340,7 @@ fn find_linked<V: ObjectView>(
     let provider = check_provider(view, now, principal, link)?;
     let owner = link.owner(view)?.ok_or(refused(Refusal::NotLinked))?;
     let account = view.object(&owner)?;
-    Ok((provider, account.ok_or(refused(Refusal::AccountOff))?))
+    Ok((provider, account.ok_or(refused(Refusal::AccountInactive))?))
 }
 
 /// Rejects edits that let a privileged group follow a claim, or that rename a provider.

@@ -17,7 +17,7 @@ use crate::{
     model::{
         ChangeMetadata, Revision, Time,
         id::ObjectId,
-        object::{AccountBar, DirectoryObject, ObjectKind},
+        object::{DirectoryObject, LoginBlock, ObjectKind},
         schema::{CONFIRMED_LOGIN_NAME, LOGIN_NAME, OPENS_APP},
     },
     permissions::Action,
@@ -58,13 +58,13 @@ pub struct Line {
     /// their tokens.
     pub last_opened: Option<Time>,
     /// Author and time of marking the line as done.
-    pub tick: Option<ChangeMetadata>,
+    pub done_mark: Option<ChangeMetadata>,
 }
 
 /// A request to mark a line as done for a user who has left. It changes nothing for any other
 /// account.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tick {
+pub struct DoneMark {
     /// The user, who may be deleted.
     pub account: ObjectId,
     /// The app.
@@ -92,12 +92,12 @@ impl Checklist {
             has_login: false,
             checks_name: false,
             last_opened: None,
-            tick: None,
+            done_mark: None,
         })
     }
 
     /// Adds the apps of the user's stored logins, and those that are assigned to the user's groups.
-    pub fn add_present<V: StateView>(
+    pub fn add_current_apps<V: StateView>(
         &mut self,
         view: &V,
         user: &ObjectId,
@@ -130,8 +130,8 @@ impl Checklist {
 pub fn has_left(account: &DirectoryObject, now: Time) -> bool {
     account.kind == ObjectKind::User
         && matches!(
-            account.bar(now),
-            Some(AccountBar::Disabled | AccountBar::Expired)
+            account.login_block(now),
+            Some(LoginBlock::Disabled | LoginBlock::Expired)
         )
 }
 
@@ -184,7 +184,7 @@ pub(crate) fn follow_departure<V: StateView>(
         matches!(event, StateChangeEvent::TombstoneStored(stored)
         if stored.object.id == account.id)
     };
-    let has_departed = match record.done {
+    let has_departed = match record.change_kind {
         ObjectChangeKind::Deleted if events.iter().any(stores_tombstone) => true,
         ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),
         ObjectChangeKind::Restored => has_left(account, time),
@@ -195,10 +195,13 @@ pub(crate) fn follow_departure<V: StateView>(
     let mut checklist = before.clone();
     if !has_departed {
         checklist.departure = None;
-        checklist.lines.iter_mut().for_each(|line| line.tick = None);
+        checklist
+            .lines
+            .iter_mut()
+            .for_each(|line| line.done_mark = None);
     } else if checklist.departure.is_none() {
         checklist.departure = Some(Departure { revision, time });
-        checklist.add_present(view, &account.id, time)?;
+        checklist.add_current_apps(view, &account.id, time)?;
     }
     Ok((checklist != before).then(|| checklist.into_event(account.id)))
 }
@@ -211,7 +214,7 @@ pub(crate) fn follow_rename<V: StateView>(
     events: &[StateChangeEvent],
 ) -> Result<Option<StateChangeEvent>, V::Error> {
     let is_renamed = record.kind == ObjectKind::User
-        && record.done == ObjectChangeKind::Changed
+        && record.change_kind == ObjectChangeKind::Changed
         && [LOGIN_NAME, CONFIRMED_LOGIN_NAME]
             .iter()
             .any(|name| record.attributes.contains_key(name));
@@ -236,7 +239,7 @@ pub(crate) fn follow_rename<V: StateView>(
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Marks a line as done, or reopens it. Requires permission to delete or restore the user.
-    pub(crate) fn mark_done(self, tick: &Tick) -> RuleResult<V> {
+    pub(crate) fn mark_done(self, tick: &DoneMark) -> RuleResult<V> {
         let has_departed = match self.view.tombstone(&tick.account)? {
             Some(tombstone) => {
                 self.check_permissions(Action::Restore(&tombstone.object))?;
@@ -249,7 +252,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         };
         let mut checklist = self.view.checklist(&tick.account)?.unwrap_or_default();
-        checklist.add(tick.app).tick = tick.is_done.then(|| self.stamp.clone());
+        checklist.add(tick.app).done_mark = tick.is_done.then(|| self.stamp.clone());
         let event = has_departed.then(|| checklist.into_event(tick.account));
         Ok(self.without_record(event.into_iter().collect()))
     }

@@ -25,17 +25,17 @@ const SMALL_CHANGE_MAX: usize = 10;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Consequences {
     /// Objects that may differ now.
-    pub changed: Vec<ObjectId>,
+    pub changed_objects: Vec<ObjectId>,
     /// Users who may have gained or lost access, and bypass the threshold, because they are few or
     /// their access has expired.
-    pub exempt: Vec<ObjectId>,
+    pub exempt_users: Vec<ObjectId>,
     /// Groups whose membership has ended. The users in them, at any depth, bypass the threshold
     /// too.
     pub ended_groups: Vec<ObjectId>,
     /// Whether other objects may differ too, so that all must be compared with their copies.
     pub needs_comparison: bool,
     /// Whether members have changed, and with them the users who wait for an approval.
-    pub has_members: bool,
+    pub changes_members: bool,
 }
 
 /// Whether this many deactivations or creations need an admin's approval: more than ten, and more
@@ -60,7 +60,7 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
 
 /// Whether a change may have deleted an account, or decided whether it can log in.
 pub(super) fn may_affect_login(record: &ChangeRecord) -> bool {
-    match record.done {
+    match record.change_kind {
         ObjectChangeKind::Deleted => true,
         // A change to an account has a reason only if expiry, inactivity or a denial by an identity
         // provider caused it.
@@ -116,14 +116,14 @@ impl<V: StateView> Scope<'_, V> {
         match record.kind {
             ObjectKind::User => {
                 let email = record.attributes.get(&MAIL);
-                let is_exempt = record.done != ObjectChangeKind::Changed
+                let is_exempt = record.change_kind != ObjectChangeKind::Changed
                     || may_affect_login(record)
                     || joins_or_leaves
                     || email.is_some_and(|email| email.after.is_empty());
                 if is_exempt {
-                    consequences.exempt.push(record.id);
+                    consequences.exempt_users.push(record.id);
                 } else {
-                    consequences.changed.push(record.id);
+                    consequences.changed_objects.push(record.id);
                 }
             }
             ObjectKind::Service => {
@@ -134,7 +134,7 @@ impl<V: StateView> Scope<'_, V> {
                     && options.any(|option| record.attributes.contains_key(option));
             }
             ObjectKind::Group => {
-                consequences.changed.push(record.id);
+                consequences.changed_objects.push(record.id);
                 let app = AttributeValue::Text(self.app.id.to_string());
                 let assigned_apps = record.attributes.get(&OPENS_APP);
                 consequences.needs_comparison = record.is_redacted()
@@ -159,7 +159,7 @@ impl Consequences {
         for member in &record.members {
             let id = member.member;
             match member.kind {
-                ObjectKind::User if ended.contains(&id) => self.exempt.push(id),
+                ObjectKind::User if ended.contains(&id) => self.exempt_users.push(id),
                 ObjectKind::User if member.added => added.push(id),
                 ObjectKind::User => removed.push(id),
                 ObjectKind::Group if ended.contains(&id) => self.ended_groups.push(id),
@@ -167,7 +167,7 @@ impl Consequences {
                 ObjectKind::Service => {}
             }
         }
-        self.has_members = !record.members.is_empty();
+        self.changes_members = !record.members.is_empty();
         // Never exempt the steps of a membership rule: each may be small while their total is
         // large.
         let exempt_max = if record.is_rule_step() {
@@ -178,12 +178,12 @@ impl Consequences {
         if removed.len() > exempt_max {
             self.needs_comparison = true;
         } else {
-            self.exempt.extend(removed);
+            self.exempt_users.extend(removed);
         }
         if added.len() > exempt_max {
-            self.changed.extend(added);
+            self.changed_objects.extend(added);
         } else {
-            self.exempt.extend(added);
+            self.exempt_users.extend(added);
         }
     }
 }

@@ -34,7 +34,7 @@ pub enum Observation<'a> {
     /// It has shown that this account now belongs to another user.
     Reassigned(&'a str),
     /// It has or had this account, and does not show its state.
-    Unseen(&'a str),
+    Unlisted(&'a str),
 }
 
 /// Whether a user who must not have access to an app has been deprovisioned there.
@@ -83,25 +83,25 @@ impl RemoteCopy {
                 }
             }
             Observation::Reassigned(id) => {
-                self.others.retain(|other| other != id);
+                self.other_ids.retain(|other| other != id);
                 for known in [&mut self.id, &mut self.namesake] {
                     if known == id {
                         known.clear();
                     }
                 }
             }
-            Observation::Unseen(id) => self.remember(id),
+            Observation::Unlisted(id) => self.remember(id),
         }
     }
 
     /// The status of a user whose evidence must be newer than `after`. `None` accepts any age.
     pub fn deprovisioning(&self, after: Option<Revision>) -> Deprovisioning {
-        let is_stale = after.is_some_and(|after| self.checked <= after);
+        let is_stale = after.is_some_and(|after| self.check_revision <= after);
         if is_stale || self.state != CopyState::Inactive || !self.namesake.is_empty() {
             Deprovisioning::Pending
         } else if self.has_conflict {
             Deprovisioning::Hidden
-        } else if self.id.is_empty() && self.others.is_empty() {
+        } else if self.id.is_empty() && self.other_ids.is_empty() {
             Deprovisioning::NoAccountFound
         } else {
             Deprovisioning::Confirmed
@@ -110,7 +110,7 @@ impl RemoteCopy {
 
     /// The ids of the known accounts other than the managed one.
     pub fn other_accounts(&self) -> Vec<String> {
-        let mut ids = self.others.clone();
+        let mut ids = self.other_ids.clone();
         if !self.namesake.is_empty() && !ids.contains(&self.namesake) {
             ids.push(self.namesake.clone());
         }
@@ -128,17 +128,17 @@ impl RemoteCopy {
     /// Erases all evidence but the managed account, for a user who was purged.
     pub fn forget_others(&mut self) {
         self.namesake.clear();
-        self.others.clear();
+        self.other_ids.clear();
         self.conflicts.clear();
         self.has_conflict = false;
     }
 
     fn remember(&mut self, id: &str) {
-        if id.is_empty() || id == self.id || self.others.iter().any(|other| other == id) {
+        if id.is_empty() || id == self.id || self.other_ids.iter().any(|other| other == id) {
             return;
         }
-        if self.others.len() < KNOWN_MAX {
-            self.others.push(id.to_owned());
+        if self.other_ids.len() < KNOWN_MAX {
+            self.other_ids.push(id.to_owned());
         } else {
             self.add_conflict(SentNames::default());
         }
@@ -220,7 +220,7 @@ mod tests {
     fn an_answer_from_before_the_departure_is_no_evidence() {
         let copy = RemoteCopy {
             id: "1".to_owned(),
-            checked: Revision(7),
+            check_revision: Revision(7),
             ..RemoteCopy::absent()
         };
         assert_eq!(copy.deprovisioning(Some(Revision(6))), Confirmed);

@@ -17,15 +17,15 @@ use crate::{
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Options {
     /// Whether the target's users and groups with equal names are taken over.
-    pub adopts: bool,
+    pub adopts_existing: bool,
     /// Whether purged objects are deleted at the target.
-    pub deletes: bool,
+    pub deletes_purged: bool,
     /// Whether the threshold also applies to mass creation.
     pub limits_creation: bool,
     /// The source of `userName`.
     pub user_name: UserName,
     /// Features that are never tried.
-    pub lacks: Features,
+    pub missing_features: Features,
     /// The client that exchanges the secret for access tokens. Without one, the secret is the
     /// token.
     pub oauth: Option<OauthClient>,
@@ -118,14 +118,14 @@ impl Options {
                 scope: app.texts(SCIM_SCOPE).collect::<Vec<_>>().join(" "),
             });
         Self {
-            adopts: app.is_set(SCIM_ADOPTS),
-            deletes: app.is_set(SCIM_DELETES),
+            adopts_existing: app.is_set(SCIM_ADOPTS),
+            deletes_purged: app.is_set(SCIM_DELETES),
             limits_creation: app.is_set(SCIM_BRAKES_CREATION),
             user_name: app
                 .text(SCIM_USER_NAME)
                 .parse()
                 .unwrap_or(default_user_name),
-            lacks: app.texts(SCIM_LACKS).flat_map(str::parse).collect(),
+            missing_features: app.texts(SCIM_LACKS).flat_map(str::parse).collect(),
             oauth,
         }
     }

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Control, ControlRequest, CopyState, Feature, Item, Pause, Progress, Protocol,
-    ProvisioningTarget, Question, RemoteCopy, Report, Scope, TargetId, Wanted,
+    Control, ControlRequest, CopyState, DesiredState, Feature, Item, Pause, Progress, Protocol,
+    ProvisioningTarget, Recheck, RemoteCopy, Report, Scope, TargetId,
 };
 use crate::{
     engine::{
@@ -37,7 +37,7 @@ pub(crate) fn follow_addresses<V: StateView>(
         };
         let stored = view.provisioning_target(&id)?;
         if let (Protocol::Scim, Some(stored)) = (protocol, &stored) {
-            let forget = DueTask::ForgetCopies(stored.since).at(record.stamp.time);
+            let forget = DueTask::ForgetCopies(stored.added_revision).at(record.stamp.time);
             events.push(StateChangeEvent::DeadlineStored(forget));
         }
         if address.after.is_empty() {
@@ -49,7 +49,7 @@ pub(crate) fn follow_addresses<V: StateView>(
             (_, None) => new,
             // Webhooks continue at the new URL, from the same cursor.
             (Protocol::Webhook, Some(stored)) => ProvisioningTarget {
-                version: revision,
+                admin_revision: revision,
                 revision,
                 ..stored
             },
@@ -57,7 +57,7 @@ pub(crate) fn follow_addresses<V: StateView>(
             (Protocol::Scim, Some(stored)) => ProvisioningTarget {
                 pause: stored.pause,
                 secrets: stored.secrets,
-                secret_set: stored.secret_set,
+                secret_time: stored.secret_time,
                 ..new
             },
         };
@@ -70,22 +70,22 @@ impl ProvisioningTarget {
     fn new(id: TargetId, revision: Revision) -> Self {
         Self {
             id,
-            since: revision,
-            version: revision,
+            added_revision: revision,
+            admin_revision: revision,
             revision,
             pause: None,
             secrets: Vec::new(),
-            secret_set: Time(0),
+            secret_time: Time(0),
             progress: Progress {
                 cursor: revision,
                 is_comparing: id.protocol == Protocol::Scim,
                 ..Progress::default()
             },
-            accounts: 0,
-            failed: 0,
+            active_users: 0,
+            failed_copies: 0,
             namesakes: 0,
             header: Vec::new(),
-            asked: Revision(0),
+            recheck_revision: Revision(0),
         }
     }
 
@@ -93,9 +93,9 @@ impl ProvisioningTarget {
     /// backup, which has this revision and level.
     pub fn pause_after_restore(&mut self, revision: Revision, level: FeatureLevel) {
         self.pause.get_or_insert(Pause::Restored);
-        self.progress.read = None;
+        self.progress.last_listing = None;
         if level >= FeatureLevel::EVIDENCE {
-            self.progress.restored = revision;
+            self.progress.restore_revision = revision;
         }
     }
 
@@ -110,10 +110,10 @@ impl ProvisioningTarget {
             *counter += u64::from(after.is_some_and(counts));
             *counter = counter.saturating_sub(before.is_some_and(counts).into());
         };
-        adjust(&mut self.accounts, &|copy| {
+        adjust(&mut self.active_users, &|copy| {
             item.group.is_none() && !copy.is_group && matches!(copy.state, CopyState::Active(_))
         });
-        adjust(&mut self.failed, &|copy| !copy.error.is_empty());
+        adjust(&mut self.failed_copies, &|copy| !copy.error.is_empty());
         adjust(&mut self.namesakes, &|copy| !copy.namesake.is_empty());
     }
 }
@@ -131,22 +131,23 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Pause, _) => target.pause = Some(Pause::Operator),
             (Control::Resume, _) => target.pause = None,
             (Control::Compare, Protocol::Scim) => {
-                progress.read = None;
+                progress.last_listing = None;
                 progress.is_comparing = true;
                 // Try all features again, as the app may have been upgraded. Except `MemberList`:
                 // hidden members would count as missing, and a read detects it if they become
                 // visible.
-                let lacks = progress.lacks.iter();
-                progress.lacks = lacks
+                let lacks = progress.missing_features.iter();
+                progress.missing_features = lacks
                     .filter(|feature| *feature == Feature::MemberList)
                     .collect();
             }
             (Control::Approve(count), Protocol::Scim) => {
-                progress.allowed = *count;
+                progress.approved_deactivations = *count;
                 progress.is_comparing = true;
-                if progress.held_creations > 0 {
-                    progress.allowed_creations = count.saturating_sub(progress.held);
-                    progress.allowed = progress.held.min(*count);
+                if progress.pending_creations > 0 {
+                    progress.approved_creations =
+                        count.saturating_sub(progress.pending_deactivations);
+                    progress.approved_deactivations = progress.pending_deactivations.min(*count);
                 }
             }
             (Control::Rewind(to), Protocol::Webhook) => {
@@ -163,23 +164,24 @@ impl<V: StateView> OperationExecution<'_, V> {
                 // A webhook endpoint keeps the replaced key too, for the time of a rotation.
                 let secrets_max = if protocol == Protocol::Webhook { 2 } else { 1 };
                 target.secrets.truncate(secrets_max);
-                target.secret_set = self.stamp.time;
+                target.secret_time = self.stamp.time;
             }
             (Control::SetHeader(header), Protocol::Webhook) => target.header.clone_from(header),
             (Control::Compare | Control::Approve(_), Protocol::Webhook)
             | (Control::Rewind(_) | Control::SetHeader(_), Protocol::Scim) => {}
         }
-        target.version = self.revision;
+        target.admin_revision = self.revision;
         target.revision = self.revision;
         Ok(self.without_record(vec![StateChangeEvent::TargetStored(Box::new(target))]))
     }
 
     pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
-        let stored = self.view.provisioning_target(&report.receiver)?;
-        let Some(mut target) = stored.filter(|target| target.revision == report.after) else {
+        let stored = self.view.provisioning_target(&report.target)?;
+        let Some(mut target) = stored.filter(|target| target.revision == report.base_revision)
+        else {
             return Ok(self.no_change());
         };
-        let since = target.since;
+        let target_revision = target.added_revision;
         let mut events = Vec::new();
         // The last value of each item counts.
         let mut copies = BTreeMap::new();
@@ -189,9 +191,16 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         for (item, copy) in copies {
-            let before = self.view.copies_of(since, &item.object)?.remove(&item);
+            let before = self
+                .view
+                .copies_of(target_revision, &item.object)?
+                .remove(&item);
             target.update_counters(item, before.as_ref(), copy.as_ref());
-            events.push(StateChangeEvent::CopySet { since, item, copy });
+            events.push(StateChangeEvent::CopySet {
+                target_revision,
+                item,
+                copy,
+            });
         }
         target.progress = report.progress.clone();
         target.pause = target.pause.or(report.is_gone.then_some(Pause::Gone));
@@ -202,7 +211,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// Schedules a new check of a user who must be deprovisioned, and discards the last result.
     /// The targets keep their `revision`, so their senders keep working.
-    pub(crate) fn ask_targets(self, question: &Question) -> RuleResult<V> {
+    pub(crate) fn ask_targets(self, question: &Recheck) -> RuleResult<V> {
         let now = self.stamp.time;
         let mut events = Vec::new();
         for &app in &question.apps {
@@ -217,8 +226,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             };
             let plan = Scope::read(self.view, &app, &target, now)?.plan(&question.account)?;
             let Some(step) = plan
-                .own()
-                .filter(|step| matches!(step.wanted, Wanted::Inactive { .. }))
+                .own_step()
+                .filter(|step| matches!(step.desired_state, DesiredState::Inactive { .. }))
             else {
                 continue;
             };
@@ -230,14 +239,14 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             // A retry is pending. Mark the copy as unknown, so that it is sent twice and the retry
             // is not lost.
-            if copy.due.is_some_and(|due| due > now) {
+            if copy.retry_at.is_some_and(|due| due > now) {
                 copy.state = CopyState::Unknown;
             }
-            copy.due = Some(now);
-            copy.checked = Revision(0);
-            target.asked = self.revision;
+            copy.retry_at = Some(now);
+            copy.check_revision = Revision(0);
+            target.recheck_revision = self.revision;
             events.push(StateChangeEvent::CopySet {
-                since: target.since,
+                target_revision: target.added_revision,
                 item: step.item,
                 copy: Some(copy),
             });

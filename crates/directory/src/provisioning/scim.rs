@@ -46,7 +46,7 @@ pub struct ScimUser {
 
 /// The state that an item should have at the target.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wanted {
+pub enum DesiredState {
     /// An active user.
     User(Box<ScimUser>),
     /// No active user.
@@ -65,7 +65,7 @@ pub enum Wanted {
     NoMember,
     /// The object can no longer be restored. The target deletes or deactivates it, and its copy is
     /// forgotten.
-    Gone,
+    Purged,
     /// The target gets no groups. The copy is forgotten without a request.
     Unmanaged,
 }
@@ -78,7 +78,7 @@ pub struct Step {
     /// The stored copy.
     pub copy: Option<RemoteCopy>,
     /// The state that follows from the directory.
-    pub wanted: Wanted,
+    pub desired_state: DesiredState,
 }
 
 /// All items of one object, its own first. There are none for an object that does not concern the
@@ -89,10 +89,10 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// Whether the object is a user who can log in, but has no access to this app. One wrong
     /// change can cause this for many users, so the deletion threshold applies.
-    pub is_outside: bool,
+    pub lacks_access: bool,
     /// Whether the object is a user who has left, and who was never sent to the target. Only the
     /// deprovisioning status needs the step.
-    pub is_for_receipt: bool,
+    pub is_for_checklist: bool,
     /// Revision after which the target must have shown that a user is deprovisioned; `None` if
     /// nothing has to be shown.
     pub evidence_after: Option<Revision>,
@@ -100,31 +100,32 @@ pub struct Plan {
 
 impl Plan {
     /// The step of the user or the group itself.
-    pub fn own(&self) -> Option<&Step> {
+    pub fn own_step(&self) -> Option<&Step> {
         self.steps.first().filter(|step| step.item.group.is_none())
     }
 
     /// Whether the user must be deprovisioned, and no recent enough response confirms it.
     pub fn lacks_evidence(&self) -> bool {
-        let copy = self.own().and_then(|step| step.copy.as_ref());
-        let checked = copy.map_or(Revision(0), |copy| copy.checked);
+        let copy = self.own_step().and_then(|step| step.copy.as_ref());
+        let checked = copy.map_or(Revision(0), |copy| copy.check_revision);
         self.evidence_after.is_some_and(|after| checked <= after)
     }
 
     /// Whether the target would get an additional active user.
     pub fn activates(&self) -> bool {
-        self.own().is_some_and(|step| {
+        self.own_step().is_some_and(|step| {
             let is_inactive = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
-            matches!(step.wanted, Wanted::User(_)) && step.copy.as_ref().is_none_or(is_inactive)
+            matches!(step.desired_state, DesiredState::User(_))
+                && step.copy.as_ref().is_none_or(is_inactive)
         })
     }
 }
 
-impl Wanted {
+impl DesiredState {
     /// The state of the copy once the target has confirmed this.
-    pub fn state(&self) -> CopyState {
+    pub fn copy_state(&self) -> CopyState {
         let texts = match self {
-            Self::Inactive { .. } | Self::NoMember | Self::Gone | Self::Unmanaged => {
+            Self::Inactive { .. } | Self::NoMember | Self::Purged | Self::Unmanaged => {
                 return CopyState::Inactive;
             }
             Self::Group(name) => vec![name],
@@ -153,20 +154,22 @@ impl Step {
     pub fn is_confirmed(&self) -> bool {
         self.copy
             .as_ref()
-            .is_some_and(|copy| copy.state == self.wanted.state())
+            .is_some_and(|copy| copy.state == self.desired_state.copy_state())
     }
 
     /// Whether there is something to send or to forget at this time.
     pub fn is_needed(&self, now: Time) -> bool {
-        let due = self.copy.as_ref().and_then(|copy| copy.due);
+        let due = self.copy.as_ref().and_then(|copy| copy.retry_at);
         !self.is_confirmed()
-            || self.wanted == Wanted::Unmanaged
-            || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
+            || self.desired_state == DesiredState::Unmanaged
+            || due.map_or(self.desired_state == DesiredState::Purged, |due| due <= now)
     }
 
     /// Whether the step revokes access that may still be active at the target.
     pub fn revokes(&self) -> bool {
-        self.wanted.state() == CopyState::Inactive && self.copy.is_some() && !self.is_confirmed()
+        self.desired_state.copy_state() == CopyState::Inactive
+            && self.copy.is_some()
+            && !self.is_confirmed()
     }
 
     /// Whether the step deactivates a user whom the target has confirmed as active.
@@ -188,13 +191,15 @@ impl<'v, V: StateView> Scope<'v, V> {
         now: Time,
     ) -> Result<Self, V::Error> {
         let options = Options::for_app(app);
-        let lacks = options.lacks.union(target.progress.lacks);
+        let lacks = options
+            .missing_features
+            .union(target.progress.missing_features);
         Ok(Self {
             view,
             app,
             target,
             user_name: options.user_name,
-            adopts_by_name: options.adopts && options.user_name == UserName::LoginName,
+            adopts_by_name: options.adopts_existing && options.user_name == UserName::LoginName,
             has_groups: !lacks.contains(Feature::Groups),
             now,
             assigned_groups: access::open_to(view, app)?.groups().to_vec(),
@@ -212,13 +217,13 @@ impl<'v, V: StateView> Scope<'v, V> {
 
     /// Compares an object with its copies.
     pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
-        let mut copies = self.view.copies_of(self.target.since, id)?;
+        let mut copies = self.view.copies_of(self.target.added_revision, id)?;
         let own_copy = copies.remove(&Item::from(*id));
         let mut plan = Plan::default();
         let mut groups = Vec::new();
-        let wanted = match self.view.object(id)? {
+        let desired_state = match self.view.object(id)? {
             _ if !self.has_groups && own_copy.as_ref().is_some_and(|copy| copy.is_group) => {
-                Some(Wanted::Unmanaged)
+                Some(DesiredState::Unmanaged)
             }
             Some(account) if account.kind == ObjectKind::User => {
                 let applicant = Applicant::without_grants(self.view, account, self.now)?;
@@ -236,37 +241,37 @@ impl<'v, V: StateView> Scope<'v, V> {
                         if self.has_groups {
                             groups.extend(admission.paths.iter().filter_map(|path| path.last()));
                         }
-                        Some(Wanted::User(Box::new(self.scim_user(account))))
+                        Some(DesiredState::User(Box::new(self.scim_user(account))))
                     }
                     // A user who is blocked before they are first provisioned may already have an
                     // account at the target.
-                    Err(Refusal::Barred(_)) => Some(self.inactive(account, true)),
+                    Err(Refusal::Blocked(_)) => Some(self.inactive(account, true)),
                     Err(_) if super::has_left(account, self.now) => {
-                        plan.is_for_receipt = own_copy.is_none();
+                        plan.is_for_checklist = own_copy.is_none();
                         Some(self.inactive(account, false))
                     }
                     Err(refusal) => {
-                        plan.is_outside =
+                        plan.lacks_access =
                             refusal != Refusal::Stranger && account.may_log_in(self.now);
                         was_sent.then(|| self.inactive(account, false))
                     }
                 }
             }
             Some(group) if own_copy.is_some() || self.groups().binary_search(id).is_ok() => {
-                Some(Wanted::Group(group.group_name().to_owned()))
+                Some(DesiredState::Group(group.group_name().to_owned()))
             }
             Some(_) => None,
             None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
                 Some(account) if account.kind == ObjectKind::User => {
-                    plan.is_for_receipt = own_copy.is_none();
+                    plan.is_for_checklist = own_copy.is_none();
                     Some(self.inactive(&account, false))
                 }
                 _ if own_copy.is_none() => None,
-                Some(group) => Some(Wanted::Group(group.group_name().to_owned())),
-                None => Some(Wanted::Gone),
+                Some(group) => Some(DesiredState::Group(group.group_name().to_owned())),
+                None => Some(DesiredState::Purged),
             },
         };
-        if matches!(wanted, Some(Wanted::Inactive { .. })) {
+        if matches!(desired_state, Some(DesiredState::Inactive { .. })) {
             plan.evidence_after = self.evidence_after(id)?;
         }
         let remote_user_id = own_copy
@@ -274,25 +279,25 @@ impl<'v, V: StateView> Scope<'v, V> {
             .map(|copy| copy.id.clone())
             .unwrap_or_default();
         let item = Item::from(*id);
-        plan.steps.extend(wanted.map(|wanted| Step {
+        plan.steps.extend(desired_state.map(|desired_state| Step {
             item,
             copy: own_copy,
-            wanted,
+            desired_state,
         }));
         for group in groups {
             let item = Item {
                 object: *id,
                 group: Some(group),
             };
-            let group_copies = self.view.copies_of(self.target.since, &group)?;
+            let group_copies = self.view.copies_of(self.target.added_revision, &group)?;
             let remote = group_copies.into_values().next();
             // The creation of the group causes a comparison, which adds its members.
             if let Some(remote) = remote.filter(|remote| !remote.id.is_empty()) {
-                let wanted = Wanted::Member(remote.id, remote_user_id.clone());
+                let desired_state = DesiredState::Member(remote.id, remote_user_id.clone());
                 plan.steps.push(Step {
                     item,
                     copy: copies.remove(&item),
-                    wanted,
+                    desired_state,
                 });
             }
         }
@@ -300,10 +305,10 @@ impl<'v, V: StateView> Scope<'v, V> {
         plan.steps.extend(remaining.map(|(item, copy)| Step {
             item,
             copy: Some(copy),
-            wanted: if self.has_groups {
-                Wanted::NoMember
+            desired_state: if self.has_groups {
+                DesiredState::NoMember
             } else {
-                Wanted::Unmanaged
+                DesiredState::Unmanaged
             },
         }));
         Ok(plan)
@@ -317,7 +322,7 @@ impl<'v, V: StateView> Scope<'v, V> {
         }
         let departure = self.view.checklist(user)?.and_then(|list| list.departure);
         let departed = departure.map_or(Revision(0), |departure| departure.revision);
-        Ok(Some(departed.max(self.target.progress.restored)))
+        Ok(Some(departed.max(self.target.progress.restore_revision)))
     }
 
     fn scim_user(&self, user: &DirectoryObject) -> ScimUser {
@@ -337,7 +342,7 @@ impl<'v, V: StateView> Scope<'v, V> {
         }
     }
 
-    fn inactive(&self, user: &DirectoryObject, is_admitted: bool) -> Wanted {
+    fn inactive(&self, user: &DirectoryObject, is_admitted: bool) -> DesiredState {
         let username = (self.user_name == UserName::LoginName).then(|| user.username());
         let mut names: Vec<_> = username
             .into_iter()
@@ -345,6 +350,6 @@ impl<'v, V: StateView> Scope<'v, V> {
             .map(str::to_owned)
             .collect();
         names.dedup();
-        Wanted::Inactive { names, is_admitted }
+        DesiredState::Inactive { names, is_admitted }
     }
 }

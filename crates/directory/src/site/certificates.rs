@@ -131,7 +131,7 @@ impl Certificates {
     }
 
     /// Tracks an admin certificate, unless a newer one with that name is known.
-    pub fn note_admin(&mut self, certificate: AdminCertificate) {
+    pub fn track_admin(&mut self, certificate: AdminCertificate) {
         let mut known = self.admins.iter_mut();
         if let Some(known) = known.find(|known| known.name == certificate.name) {
             if known.issued < certificate.issued {
@@ -160,7 +160,7 @@ impl Certificates {
     }
 
     /// Records a sent warning in place of the earlier ones about that item.
-    pub fn note_warning(&mut self, warning: SentWarning) {
+    pub fn record_warning(&mut self, warning: SentWarning) {
         self.warnings.retain(|sent| sent.item != warning.item);
         self.warnings.push(warning);
     }
@@ -257,7 +257,7 @@ mod tests {
             certificates.forget_expired(day(*today));
             let warning = certificates.due_warning(&expiring, day(*today));
             warning
-                .map(|sent| certificates.note_warning(sent))
+                .map(|sent| certificates.record_warning(sent))
                 .is_some()
         });
         days
@@ -273,13 +273,13 @@ mod tests {
     #[test]
     fn only_the_newest_certificate_of_an_admin_is_tracked() {
         let issued_on = |issued| AdminCertificate {
-            name: CommonName::of_certificate("ana"),
+            name: CommonName::from_certificate("ana"),
             issued: day(issued),
             expires: day(issued + 30),
         };
         let mut certificates = Certificates::default();
         for issued in [1, 3, 2] {
-            certificates.note_admin(issued_on(issued));
+            certificates.track_admin(issued_on(issued));
         }
         assert_eq!(certificates.admins, [issued_on(3)]);
     }

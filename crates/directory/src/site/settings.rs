@@ -157,10 +157,10 @@ impl DirectorySetting {
     }
 
     /// Finds an offered setting by its name.
-    pub fn parse(name: &str) -> Result<Self, InvalidSettingChangeReason> {
+    pub fn parse(name: &str) -> Result<Self, InvalidSetting> {
         let found = Self::offered().find(|setting| setting.as_str() == name);
-        found.ok_or_else(|| InvalidSettingChangeReason::Unknown {
-            name: truncate(name, InvalidSettingChangeReason::SHOWN_CHARS),
+        found.ok_or_else(|| InvalidSetting::Unknown {
+            name: truncate(name, InvalidSetting::SHOWN_CHARS),
         })
     }
 
@@ -241,13 +241,10 @@ pub struct SettingChange {
 impl SettingChange {
     /// Creates a change of a setting if the value is in range. `None` resets the setting to its
     /// default.
-    pub fn new(
-        setting: DirectorySetting,
-        value: Option<u64>,
-    ) -> Result<Self, InvalidSettingChangeReason> {
+    pub fn new(setting: DirectorySetting, value: Option<u64>) -> Result<Self, InvalidSetting> {
         match value {
             Some(value) if value < setting.min_value() || value > setting.max_value() => {
-                Err(InvalidSettingChangeReason::OutOfBounds { setting, value })
+                Err(InvalidSetting::OutOfBounds { setting, value })
             }
             Some(_) | None => Ok(Self { setting, value }),
         }
@@ -326,7 +323,7 @@ impl SettingChange {
 
 /// Reason why a directory setting cannot be changed as requested.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidSettingChangeReason {
+pub enum InvalidSetting {
     /// No setting has the requested name.
     #[error("there is no setting `{}`; valid settings: {}", name.escape_debug(), names())]
     Unknown {
@@ -348,7 +345,7 @@ pub enum InvalidSettingChangeReason {
     },
 }
 
-impl InvalidSettingChangeReason {
+impl InvalidSetting {
     const SHOWN_CHARS: usize = 64;
 }
 
@@ -385,10 +382,7 @@ mod tests {
             let below = setting.min_value().checked_sub(1);
             for value in below.into_iter().chain([setting.max_value() + 1]) {
                 let refused = SettingChange::new(setting, Some(value));
-                assert_eq!(
-                    refused,
-                    Err(InvalidSettingChangeReason::OutOfBounds { setting, value })
-                );
+                assert_eq!(refused, Err(InvalidSetting::OutOfBounds { setting, value }));
             }
         }
     }

@@ -432,7 +432,7 @@ fn an_upgrade_keeps_client_credentials_only_for_an_app_in_a_group() {
         let found = narrowings
             .iter()
             .find(|narrowing| narrowing.app.username() == name);
-        found.map(|narrowing| (&narrowing.kept[..], &narrowing.lost[..]))
+        found.map(|narrowing| (&narrowing.kept_flows[..], &narrowing.lost_flows[..]))
     };
     let (device, alone) = (Flow::DeviceCode, Flow::ClientCredentials);
     assert_eq!(flows("portal"), Some((&[][..], &[device, alone][..])));

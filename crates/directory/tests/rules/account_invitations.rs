@@ -32,9 +32,9 @@ fn mona() -> Principal {
     logged_in(3, 3)
 }
 
-fn request(again: bool) -> InvitationStep {
+fn request(resend: bool) -> InvitationStep {
     let accounts = vec![by_login("ana"), by_login("nobody"), by_login("ana")];
-    InvitationStep::Request { accounts, again }
+    InvitationStep::Request { accounts, resend }
 }
 
 fn set_of(name: &str, attribute: &str, text: &str) -> Operation {
@@ -219,7 +219,7 @@ fn accounts_that_can_log_in_are_disabled_or_have_no_address_are_left_out() {
 fn permissions_are_checked_again_when_the_link_is_issued() {
     let role = members("help_desk", vec![by_login("ana")], vec![]);
     let revocation = Operation::Revoke(HolderRevocation {
-        holder: HolderName::Admin(quorid_directory::CommonName::of_certificate("olga")),
+        holder: HolderName::Admin(quorid_directory::CommonName::from_certificate("olga")),
         issued_until: Time(START + 1_000),
     });
     for (inviter, operation) in [

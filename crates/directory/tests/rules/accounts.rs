@@ -21,7 +21,7 @@ fn taken(name: &str, holder: u8) -> Result<TestCommandObjectChange, Rejection> {
         value: value("login_name", name),
         kind: ObjectKind::User,
         holder: account_id(holder),
-        held: OwnershipReason::Current,
+        ownership: OwnershipReason::Current,
     })
 }
 
@@ -345,7 +345,7 @@ fn rejections_say_which_thing_and_why() {
                 value: AttributeValue::Text("ana".to_owned()),
                 kind: ObjectKind::User,
                 holder,
-                held: OwnershipReason::Current,
+                ownership: OwnershipReason::Current,
             },
             [
                 "username `ana`",

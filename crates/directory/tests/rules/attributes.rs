@@ -192,7 +192,7 @@ fn no_two_accounts_have_the_same_unique_value() {
             value: value(name, same),
             kind: ObjectKind::User,
             holder: account_id(1),
-            held: OwnershipReason::Current,
+            ownership: OwnershipReason::Current,
         };
         assert_eq!(log.run(ben(same)), Err(taken), "{name}");
         log.run(ben(other)).expect("another value is free");

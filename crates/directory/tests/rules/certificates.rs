@@ -33,7 +33,7 @@ fn change(
 
 fn renewals(signed: u64) -> Vec<Renewals> {
     vec![Renewals {
-        server: CommonName::of_certificate("s1"),
+        server: CommonName::from_certificate("s1"),
         signed: Time(signed),
         certificates: vec![vec![1]],
     }]
@@ -95,7 +95,7 @@ fn a_change_that_is_based_on_an_older_version_is_ignored() {
 
 #[test]
 fn replaced_and_dropped_renewals_are_revoked() {
-    let holder = HolderName::renewals_of(&CommonName::of_certificate("s1"));
+    let holder = HolderName::renewals_of(&CommonName::from_certificate("s1"));
     let steps: [(Edit, Option<Time>); 3] = [
         (|all| all.renewals = renewals(1), None),
         (|all| all.renewals = renewals(2), Some(Time(1))),

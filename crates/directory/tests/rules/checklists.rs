@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     FeatureLevel, MemoryState, Operation, Principal, StateView as _,
-    provisioning::{Checklist, Tick},
+    provisioning::{Checklist, DoneMark},
 };
 
 use crate::{
@@ -22,7 +22,7 @@ fn checklist(log: &Log) -> Option<Checklist> {
 /// For Gitea's line: whether a login is known, and whether it is marked as done.
 fn line(log: &Log) -> Option<(bool, bool)> {
     let line = checklist(log)?.line(&account_id(GITEA))?.clone();
-    Some((line.has_login, line.tick.is_some()))
+    Some((line.has_login, line.done_mark.is_some()))
 }
 
 fn set_disabled(value: &str) -> Operation {
@@ -30,7 +30,7 @@ fn set_disabled(value: &str) -> Operation {
 }
 
 fn tick(is_done: bool) -> Operation {
-    Operation::MarkDone(Tick {
+    Operation::MarkDone(DoneMark {
         account: account_id(ANA),
         app: account_id(GITEA),
         is_done,

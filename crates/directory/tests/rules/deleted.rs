@@ -96,7 +96,9 @@ fn a_deleted_account_comes_back_as_it_was_with_id_password_groups_and_numbers() 
     assert_eq!(log.directory.verifiers(), before.verifiers());
     assert_eq!(log.directory.memberships(), before.memberships());
     assert_eq!(log.directory.unique(), before.unique());
-    assert!(log.directory.tombstones().is_empty() && log.directory.all_former().is_empty());
+    assert!(
+        log.directory.tombstones().is_empty() && log.directory.all_former_memberships().is_empty()
+    );
     // Restoring a deleted member also gives its group a new version.
     assert_eq!(
         log.directory.objects()[&account_id(4)].version,
@@ -117,7 +119,7 @@ fn a_restored_object_continues_its_history_with_all_earlier_versions() {
     log.run(rename(by_login("ana"), "anna")).expect("10");
     let restored = record(&log, 9);
     assert_eq!(
-        (restored.done, restored.previous),
+        (restored.change_kind, restored.previous),
         (ObjectChangeKind::Restored, Some(Revision(8)))
     );
     assert_eq!(record(&log, 8).previous, Some(Revision(7)));
@@ -145,7 +147,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
             value: value(name, text),
             kind: ObjectKind::User,
             holder: account_id(1),
-            held: OwnershipReason::Deleted,
+            ownership: OwnershipReason::Deleted,
         };
         assert!(taken.to_string().contains("deleted and can be restored"));
         assert_eq!(log.run(ben).map(|made| made.object), Err(taken), "{name}");
@@ -157,7 +159,9 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
     run_at(&mut log, 100 + KEPT - 1, title("a")).expect("done");
     assert_eq!(log.directory.tombstones().len(), 1);
     run_at(&mut log, 100 + KEPT, title("b")).expect("done");
-    assert!(log.directory.tombstones().is_empty() && log.directory.all_former().is_empty());
+    assert!(
+        log.directory.tombstones().is_empty() && log.directory.all_former_memberships().is_empty()
+    );
     let gone = run_at(&mut log, 100 + KEPT + 1, restore(by_login("ana")));
     let object = by_login("ana");
     assert_eq!(gone, Err(Rejection::NotDeleted { object }));
@@ -167,7 +171,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
     let refused = again(&mut log, 100 + RESERVED - 1).expect_err("reserved");
     let held = OwnershipReason::Reserved(Time(START + 100 + RESERVED));
     assert!(
-        matches!(&refused, Rejection::ValueTaken { held: actual, .. } if *actual == held),
+        matches!(&refused, Rejection::ValueTaken { ownership: actual, .. } if *actual == held),
         "{refused:?}"
     );
     assert!(refused.to_string().contains("is reserved for account"));
@@ -359,7 +363,7 @@ fn a_membership_returns_in_whichever_order_group_and_member_are_restored() {
                 log.directory.assert_invariants();
             }
             assert_eq!(*log.directory.memberships(), before);
-            assert!(log.directory.all_former().is_empty());
+            assert!(log.directory.all_former_memberships().is_empty());
         }
     }
 }
@@ -510,13 +514,13 @@ fn each_command_ends_a_few_expired_tombstones_and_reservations_until_none_is_lef
         log.run(delete(by_login(&format!("user{number}"))))
             .expect("deleted");
     }
-    let mut left = vec![log.directory.all_due().len()];
+    let mut left = vec![log.directory.expiries().len()];
     let later = 2 * KEPT.max(RESERVED);
     for number in 0..12 {
         let title = if number % 2 == 0 { "a" } else { "b" };
         let title = change(by_login("ben"), vec![set("title", title)]);
         run_at(&mut log, later + number, title).expect("done");
-        left.push(log.directory.all_due().len());
+        left.push(log.directory.expiries().len());
     }
     assert_eq!(left, [10, 8, 6, 4, 2, 0, 0, 0, 0, 0, 0, 0, 0]);
 }

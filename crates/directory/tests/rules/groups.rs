@@ -433,7 +433,7 @@ fn no_two_groups_have_one_name_but_a_group_and_an_account_may() {
         value: value("group_name", "STAFF"),
         kind: ObjectKind::Group,
         holder,
-        held: OwnershipReason::Current,
+        ownership: OwnershipReason::Current,
     };
     assert!(taken_name.to_string().contains("belongs to group"));
     assert_eq!(taken, Err(taken_name));

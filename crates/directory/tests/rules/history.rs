@@ -8,8 +8,8 @@ use crate::support::{
     request_at, set, value, verifier,
 };
 use quorid_directory::{
-    AttributeValuesChange, ChangeRecord, DirectoryHistoryReader as _, GroupMemberChange,
-    GroupWithChangedMembers, HashChange, HistoryRecord, ObjectChangeKind, ObjectId, ObjectKind,
+    AttributeValuesChange, ChangeRecord, ChangedGroup, DirectoryHistoryReader as _,
+    GroupMemberChange, HashChange, HistoryRecord, ObjectChangeKind, ObjectId, ObjectKind,
     PasswordEffect, Retention, Revision, object_at_version, object_in_first_answer,
 };
 
@@ -50,7 +50,7 @@ fn a_creation_records_attributes_and_author() {
     let log = log();
     let record = record(&log, 1);
     assert_eq!(
-        (record.done, record.kind),
+        (record.change_kind, record.kind),
         (ObjectChangeKind::Created, ObjectKind::User)
     );
     assert_eq!((record.id, record.name.as_str()), (account_id(1), "ana"));
@@ -79,7 +79,7 @@ fn a_change_records_old_and_new_values_of_changed_attributes() {
     log.run(change(by, edits)).expect("done");
     let record = record(&log, 5);
     assert_eq!(
-        (record.done, record.name.as_str()),
+        (record.change_kind, record.name.as_str()),
         (ObjectChangeKind::Changed, "anna")
     );
     assert_eq!(record.previous, Some(Revision(4)));
@@ -160,10 +160,10 @@ fn a_deletion_records_all_attributes_and_the_changed_groups() {
         .expect("done");
     let ana = log.run(delete(by_login("ana"))).expect("done").object;
     let record = record(&log, 5);
-    assert_eq!(record.done, ObjectChangeKind::Deleted);
+    assert_eq!(record.change_kind, ObjectChangeKind::Deleted);
     let before = from_to("login_name", &["ana"], &[]);
     assert_eq!(record.attributes[&number("login_name")], before);
-    let left = GroupWithChangedMembers {
+    let left = ChangedGroup {
         joined_by_rule: false,
         group: account_id(11),
         previous: Revision(4),

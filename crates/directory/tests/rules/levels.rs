@@ -53,9 +53,9 @@ fn a_command_of_an_unknown_level_is_refused_without_decoding_it() {
     run(&mut log, &admin(), create(1, "ana")).expect("made");
     let time = Time(START + 99);
     let Ok(decision) = reject_above_level(&log.directory, Revision(9), time, NEWER);
-    let is = FeatureLevel::BASE;
+    let current = FeatureLevel::BASE;
     let needed = NEWER;
-    let refused = Err(Rejection::FeatureLevel { needed, is });
+    let refused = Err(Rejection::FeatureLevel { needed, current });
     assert_eq!(decision.outcome.result, refused);
     assert_eq!(decision.events, [StateChangeEvent::ClockSet { now: time }]);
     let Ok(earlier) = reject_above_level(&log.directory, Revision(9), Time(START), NEWER);
@@ -89,10 +89,10 @@ fn the_level_is_raised_by_admins_and_stays() {
 #[test]
 fn the_level_is_never_lowered() {
     let mut log = log_at(FeatureLevel::SUPPORTED);
-    let (to, is) = (FeatureLevel::BASE, FeatureLevel::SUPPORTED);
+    let (to, current) = (FeatureLevel::BASE, FeatureLevel::SUPPORTED);
     let refused = run(&mut log, &admin(), raise(to));
-    assert_eq!(refused, Err(Rejection::LevelTooLow { to, is }));
-    assert_eq!(level(&log), is);
+    assert_eq!(refused, Err(Rejection::LevelTooLow { to, current }));
+    assert_eq!(level(&log), current);
 }
 
 #[test]

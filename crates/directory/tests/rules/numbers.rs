@@ -107,7 +107,7 @@ fn an_admin_gives_any_number_that_nobody_has() {
         value: value("posix_number", "500"),
         kind: ObjectKind::User,
         holder: account_id(1),
-        held: OwnershipReason::Current,
+        ownership: OwnershipReason::Current,
     };
     assert_eq!(log.run(give(by_group_name("staff"), "500")), Err(taken));
     // An object can get its former POSIX number again. Another object can get the number only after

@@ -170,7 +170,7 @@ fn only_the_present_secret_of_an_enabled_provider_vouches() {
         for step in steps {
             assert_eq!(
                 ask(&mut log, by(ACME), step),
-                Err(Rejection::Provider(Refusal::ProviderOff))
+                Err(Rejection::Provider(Refusal::ProviderInactive))
             );
         }
     }

@@ -8,7 +8,7 @@ use quorid_directory::{
 use crate::support::{CommandExecutingTestDirectory, command, request_at};
 
 fn ana() -> HolderName {
-    HolderName::Admin(CommonName::of_certificate("ana"))
+    HolderName::Admin(CommonName::from_certificate("ana"))
 }
 
 fn revoke(request: u64, until: u64) -> Command {
@@ -27,7 +27,7 @@ fn revoked(log: &CommandExecutingTestDirectory, holder: &HolderName) -> Option<T
 #[test]
 fn a_revocation_is_never_reduced_and_a_later_time_is_recorded() {
     let mut log = CommandExecutingTestDirectory::new();
-    let server = HolderName::Server(CommonName::of_certificate("ana"));
+    let server = HolderName::Server(CommonName::from_certificate("ana"));
     for (request, until, expected, changes) in [(1, 70, 70, 1), (2, 60, 70, 1), (3, 80, 80, 2)] {
         let outcome = log.execute(&revoke(request, until));
         assert_eq!(outcome.result, Ok(Effect::Directory));

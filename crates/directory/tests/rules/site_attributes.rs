@@ -79,7 +79,7 @@ fn a_new_attribute_gets_the_next_number_and_is_validated_like_others() {
     let numbers: Vec<_> = log
         .directory
         .schema()
-        .site_attributes()
+        .custom_attributes()
         .iter()
         .map(|row| row.number.0)
         .collect();
@@ -132,7 +132,10 @@ fn an_existing_attribute_name_and_too_many_attributes_are_refused() {
     let limit = DirectoryLimit::SiteAttributes;
     let refused = define(&mut log, &admin(), named("one_more"));
     assert_eq!(refused, Err(Rejection::LimitExceeded { limit }));
-    assert_eq!(log.directory.schema().site_attributes().len(), limit.max());
+    assert_eq!(
+        log.directory.schema().custom_attributes().len(),
+        limit.max()
+    );
 }
 
 #[test]
@@ -140,7 +143,7 @@ fn only_admins_add_attributes() {
     let mut log = CommandExecutingTestDirectory::new();
     let refused = define(&mut log, &Principal::Unauthenticated, badge());
     assert!(matches!(refused, Err(Rejection::NotPermitted { .. })));
-    assert!(log.directory.schema().site_attributes().is_empty());
+    assert!(log.directory.schema().custom_attributes().is_empty());
 }
 
 #[test]
@@ -236,8 +239,8 @@ fn no_built_in_attribute_takes_or_hides_a_name_that_a_site_may_use() {
                 assert!(define(&mut log, &admin(), named(&name)).is_err());
             }
             let schema = log.directory.schema();
-            let yielded = schema.by_usual_name(&builtin.name).expect("built in");
-            for row in schema.site_attributes().iter().chain([yielded]) {
+            let yielded = schema.by_builtin_name(&builtin.name).expect("built in");
+            for row in schema.custom_attributes().iter().chain([yielded]) {
                 assert_eq!(schema.by_name(&row.name), Ok(row));
                 for name in row.ldap_names() {
                     assert!(schema.by_ldap_name(&name).eq([row]), "{name} is ambiguous");

@@ -238,7 +238,7 @@ fn a_request_stays_until_a_run_answers_it() {
         };
         site.operate(record("ad", false, run));
         let source = stored(&site, "ad").expect("stored");
-        assert_eq!(source.is_due(source.since), is_due);
+        assert_eq!(source.is_due(source.active_since), is_due);
     }
 }
 
@@ -258,7 +258,7 @@ fn only_a_real_success_keeps_a_source_from_being_overdue() {
         site.pass_days(1);
         site.operate(record("ad", false, run));
         let mut source = stored(&site, "ad").expect("stored");
-        let now = Time(source.since.0 + (24 * 60 + 35) * MINUTE_MS);
+        let now = Time(source.active_since.0 + (24 * 60 + 35) * MINUTE_MS);
         assert_eq!(source.is_overdue(now), is_overdue);
         assert!(source.is_overdue(now.after(1)) && source.is_due(now));
         source.settings.is_paused = true;

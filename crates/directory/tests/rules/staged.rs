@@ -122,7 +122,7 @@ impl CommandExecutingTestDirectory {
             .values()
             .filter_map(|change| change.object())
         {
-            let own = match record.done {
+            let own = match record.change_kind {
                 ObjectChangeKind::Deleted => record.groups.first().map(|_| (record.id, false)),
                 ObjectChangeKind::Restored => Some((record.id, !record.groups.is_empty())),
                 ObjectChangeKind::Created

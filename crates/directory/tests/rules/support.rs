@@ -233,7 +233,7 @@ pub(crate) fn keep(tombstones_ms: u64, reserved_names_ms: u64) -> Vec<SettingCha
 }
 
 pub(crate) fn admin() -> Principal {
-    Principal::Admin(CommonName::of_certificate("olga"))
+    Principal::Admin(CommonName::from_certificate("olga"))
 }
 
 /// A client that has logged in to an account. `password` is the revision that set the account's

@@ -90,7 +90,7 @@ fn below_feature_level_10_all_memberships_end_at_once() {
     let mut log = filled(FeatureLevel(9), 10, 20);
     log.run(delete(group(0))).expect("deleted");
     assert_eq!(log.directory.suspended_groups(), Ok(vec![]));
-    assert_eq!(log.directory.all_former().len(), 20);
+    assert_eq!(log.directory.all_former_memberships().len(), 20);
 }
 
 #[test]

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use quorid_directory::{
-    Command, FeatureLevel, FirstPasskey, GroupMemberEdits, HistoryRecord, Joining, MemoryState,
+    Command, FeatureLevel, FirstPasskey, GroupMemberEdits, HistoryRecord, MemoryState,
     ObjectSelector, ObjectView as _, Operation, Principal, Rejection, RequestId, Retention,
-    Revision, SecondFactorKind, StateView as _, Time, TimedMembers, TokenPurpose,
+    Revision, SecondFactorKind, StateView as _, TemporaryJoin, Time, TimedMembers, TokenPurpose,
     access::Applicant,
 };
 
@@ -125,7 +125,7 @@ impl Site {
         let (group, reason) = (account_id(ADMINS), "outage".to_owned());
         self.run(
             principal,
-            Operation::Join(Joining {
+            Operation::Join(TemporaryJoin {
                 group,
                 duration_ms,
                 reason,

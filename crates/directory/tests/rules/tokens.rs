@@ -192,7 +192,7 @@ fn the_day_of_the_last_use_is_kept_and_nothing_else_changes() {
         let stored = log.events.iter();
         let stored = stored.filter(|event| matches!(event, StateChangeEvent::TokenStored(_)));
         assert_eq!(stored.count(), noted, "{ms}");
-        let used = self::token(&log, 1).and_then(|token| token.used);
+        let used = self::token(&log, 1).and_then(|token| token.used_at);
         assert_eq!(used, Some(Time(START + ms).day()));
     }
     assert_eq!(rest(&log), before);

@@ -2,7 +2,7 @@
 //! invalid ones.
 
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, FullName, InvalidClientAddress, InvalidStoredPasswordHash,
+    ClearTextPassword, ClientAddress, FullName, InvalidClientAddress, InvalidStoredHash,
     MalformedPasswordReason, ObjectId, RequestEpoch, RequestId, Revision, StoredHash, Time,
     Username,
 };
@@ -92,18 +92,12 @@ fn verifiers_are_bounded_and_not_shown() {
     let verifier = StoredHash::parse("$argon2id$v=19$secret").expect("a verifier");
     assert_eq!(format!("{verifier:?}"), "Verifier(..)");
     for (text, error) in [
-        (
-            String::new(),
-            InvalidStoredPasswordHash::Length { bytes: 0 },
-        ),
-        (
-            "$".repeat(257),
-            InvalidStoredPasswordHash::Length { bytes: 257 },
-        ),
-        ("argon2id".to_owned(), InvalidStoredPasswordHash::Shape),
+        (String::new(), InvalidStoredHash::Length { bytes: 0 }),
+        ("$".repeat(257), InvalidStoredHash::Length { bytes: 257 }),
+        ("argon2id".to_owned(), InvalidStoredHash::Shape),
         (
             "$a b".to_owned(),
-            InvalidStoredPasswordHash::Character { position: 3 },
+            InvalidStoredHash::Character { position: 3 },
         ),
     ] {
         assert_eq!(StoredHash::parse(&text), Err(error), "{text:?}");

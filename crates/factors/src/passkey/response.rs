@@ -58,7 +58,7 @@ impl PasskeyAssertion {
     }
 
     /// The user handle as text. For an imported passkey, it is the user's id at the earlier server.
-    pub fn former_user(&self) -> Option<&str> {
+    pub fn imported_user_id(&self) -> Option<&str> {
         str::from_utf8(&self.user_handle).ok()
     }
 }

@@ -16,7 +16,7 @@ use crate::{
     FilePosition,
     account::{ParsedAccount, left_out},
     columns::AccountField,
-    ldap::LOCKED_FOR_GOOD,
+    ldap::PERMANENT_LOCK,
     lines::InvalidImportLine,
 };
 
@@ -75,23 +75,23 @@ impl<'s> LdifImportConverter<'s> {
         });
         for (name, values) in attributes {
             let added = self.add_attribute(&mut builder, name, &values, kind);
-            added.map_err(|why| InvalidImportLine::invalid(&builder.line.login_name, why))?;
+            added.map_err(|why| InvalidImportLine::new(&builder.line.login_name, why))?;
         }
         let primary_group = builder.primary_group.take();
         let mut line = builder.finish();
         if self.names.reads_windows_attribute("useraccountcontrol") && hides_status(parsed) {
             let why = "its userAccountControl is not readable, so the account may be disabled; give the --bind user \
                 read access, or add --ignore userAccountControl";
-            return Err(InvalidImportLine::invalid(&line.login_name, why));
+            return Err(InvalidImportLine::new(&line.login_name, why));
         }
         if self.names.reads_windows_attribute("accountexpires") && hides_expiry(parsed) {
             let why = "its accountExpires is not readable, so the account may have expired; use port \
                 636 or 389 of a domain controller instead of the global catalog";
-            return Err(InvalidImportLine::invalid(&line.login_name, why));
+            return Err(InvalidImportLine::new(&line.login_name, why));
         }
         let object = ObjectNamedByDn::Account(line.login_name.clone());
         let claimed = self.claim(position.line, parsed, object);
-        let handle = claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
+        let handle = claimed.map_err(|why| InvalidImportLine::new(&line.login_name, why))?;
         self.remember_numbers(position, &line, &handle, primary_group);
         if self.names.reads_windows_attribute("primarygroupid") {
             self.windows_groups.add_user(parsed, &handle);
@@ -121,7 +121,7 @@ impl<'s> LdifImportConverter<'s> {
         };
         match self.names.meaning(name, kind) {
             ImportTarget::Fields(_) if self.names.is_windows_home(name, values) => {
-                self.passed_over.value("Windows home folders");
+                self.ignored.count_value("Windows home folders");
             }
             ImportTarget::Fields(fields) => {
                 let texts = match texts() {
@@ -139,7 +139,7 @@ impl<'s> LdifImportConverter<'s> {
                     LOCK_ATTRIBUTES.contains(&name) && texts.iter().any(|text| !text.is_empty());
                 for field in fields {
                     if !builder.put(field, &texts)? {
-                        self.passed_over.value(extra_values_label(name));
+                        self.ignored.count_value(extra_values_label(name));
                     }
                 }
             }
@@ -150,20 +150,20 @@ impl<'s> LdifImportConverter<'s> {
                 let texts = texts()?;
                 builder.password(texts.first().copied().unwrap_or_default());
                 if texts.len() > 1 {
-                    self.passed_over.value(extra_values_label(name));
+                    self.ignored.count_value(extra_values_label(name));
                 }
             }
             ImportTarget::Lock => builder.lock(name, texts()?.first().copied().unwrap_or_default()),
             ImportTarget::ReadOnly => {
                 let what = format!("{name}, which only a backup restores");
-                self.passed_over.value(what);
+                self.ignored.count_value(what);
             }
-            ImportTarget::Dropped => self.passed_over.value(name),
+            ImportTarget::Dropped => self.ignored.count_value(name),
             ImportTarget::Unknown => self.unknown(name),
             // The LDAP attribute `cn` of a service account is ignored without a message, because
             // the object class requires one.
             ImportTarget::OfAnotherKind if name != "cn" => {
-                self.passed_over.value(format!("{name} of services"));
+                self.ignored.count_value(format!("{name} of services"));
             }
             ImportTarget::OfAnotherKind | ImportTarget::Nothing => {}
         }
@@ -252,7 +252,7 @@ impl<'s> AccountBuilder<'s> {
             ("shadowexpire", Ok(day)) => {
                 self.expires = Some(Time(day.saturating_mul(DAY_MS)).to_string());
             }
-            ("pwdaccountlockedtime", _) => self.disabled |= value == LOCKED_FOR_GOOD,
+            ("pwdaccountlockedtime", _) => self.disabled |= value == PERMANENT_LOCK,
             ("nsaccountlock" | "logindisabled", _) => {
                 self.disabled |= value.eq_ignore_ascii_case("true")
             }

@@ -189,7 +189,7 @@ mod tests {
             number,
             bytes: number * 100,
             content: match number % 7 {
-                0 => Err(InvalidImportLine::invalid(&text("login"), text("message"))),
+                0 => Err(InvalidImportLine::new(&text("login"), text("message"))),
                 _ => Ok(account),
             },
         }

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use sha2::{Digest as _, Sha256};
 
-use super::normal_name;
+use super::stored_username;
 use crate::ldap::dn::Dn;
 
 /// Account or group to which a DN in an LDIF file refers, by its username or group name.
@@ -112,7 +112,7 @@ impl ObjectNamedByDn {
     /// The key of the account or group, by the form of its name that the directory compares.
     fn key(&self) -> NameDigest {
         digest(&match self {
-            Self::Account(name) => format!("account {}", normal_name(name)),
+            Self::Account(name) => format!("account {}", stored_username(name)),
             Self::Group(name) => format!("group {}", name.trim().to_ascii_lowercase()),
         })
     }
@@ -120,7 +120,7 @@ impl ObjectNamedByDn {
     /// The first component of the usual DN of an account with this name, with the comma after it.
     fn uid_rdn(&self) -> String {
         let (Self::Account(name) | Self::Group(name)) = self;
-        format!("uid={},", normal_name(name))
+        format!("uid={},", stored_username(name))
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet, hash_map::Entry};
 use super::{
     LdifImportConverter, ObjectNamedByDn, Origin, ParsedLdifEntry,
     dn_index::{NameDigest, digest},
-    normal_name, tracking,
+    stored_username, tracking,
 };
 use crate::ldif::LdifEntry;
 
@@ -33,7 +33,7 @@ impl Namesakes {
 
     /// The handles of the later users with this username.
     pub(super) fn users(&self, username: &str) -> &[String] {
-        let handles = self.users.get(&normal_name(username));
+        let handles = self.users.get(&stored_username(username));
         handles.map_or(&[], Vec::as_slice)
     }
 }
@@ -96,7 +96,7 @@ impl LdifImportConverter<'_> {
             let handle = self.namesakes.handle(number, "");
             object = match object {
                 ObjectNamedByDn::Account(name) => {
-                    let handles = self.namesakes.users.entry(normal_name(&name));
+                    let handles = self.namesakes.users.entry(stored_username(&name));
                     handles.or_default().push(handle.clone());
                     ObjectNamedByDn::Account(handle)
                 }

@@ -244,7 +244,7 @@ impl<'s> AttributeMapping<'s> {
 pub(super) fn value(row: &SchemaAttribute, text: &str) -> String {
     let time = match LdapValueFormat::for_syntax(row.syntax) {
         LdapValueFormat::Time => parse_time(text),
-        LdapValueFormat::Alike | LdapValueFormat::Flag | LdapValueFormat::Account => None,
+        LdapValueFormat::Text | LdapValueFormat::Flag | LdapValueFormat::Account => None,
     };
     time.map_or_else(|| text.to_owned(), |time| time.to_string())
 }

@@ -35,9 +35,15 @@ fn read(text: &str, options: &[&str]) -> Result<ConvertedLdif, String> {
 }
 
 pub(super) fn finish(entries: LdifImportConverter<'_>) -> Result<ConvertedLdif, String> {
-    let LdifContent { accounts, others } = entries.finish()?;
+    let LdifContent {
+        accounts,
+        remainder,
+    } = entries.finish()?;
     let accounts = accounts.into_lines().flatten().collect();
-    Ok(ConvertedLdif { accounts, others })
+    Ok(ConvertedLdif {
+        accounts,
+        others: remainder,
+    })
 }
 
 /// Formats each account of an LDIF file as a line of text. An invalid account becomes its error
@@ -157,7 +163,7 @@ fn openldap_export_is_converted_to_accounts_and_groups() {
             "staff|ben+zoe|users|cn=admin,dc=example,dc=org"
         ]
     );
-    let IgnoredLdifItemCounts { entries, values } = &found.others.passed_over;
+    let IgnoredLdifItemCounts { entries, values } = &found.others.ignored;
     assert_eq!(*entries, 2);
     let values: Vec<_> = values.keys().map(String::as_str).collect();
     let expected = ["further values of cn", "private groups of accounts"];

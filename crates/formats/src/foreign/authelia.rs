@@ -101,7 +101,7 @@ impl<'a> Reader<'a> {
 
 fn account(name: &str, properties: Value) -> Result<JsonObjectMembers, InvalidImportLine> {
     let Value::Object(properties) = properties else {
-        return Err(InvalidImportLine::invalid(
+        return Err(InvalidImportLine::new(
             name,
             "the user has no properties; check the indentation",
         ));

@@ -37,11 +37,11 @@ fn entry(line: &str) -> Result<JsonObjectMembers, InvalidImportLine> {
             member("password_hash", hash),
         ])),
         // `/etc/shadow` has further fields, of which one says when an account expires.
-        [name, _, ..] => Err(InvalidImportLine::invalid(
+        [name, _, ..] => Err(InvalidImportLine::new(
             name,
             "an htpasswd line must contain only a name and a hash; convert this file to CSV",
         )),
-        [] | [_] => Err(InvalidImportLine::invalid(
+        [] | [_] => Err(InvalidImportLine::new(
             "",
             "an htpasswd line must have a colon between name and hash",
         )),

@@ -6,7 +6,7 @@ use base64::{
 };
 use quorid_api::proto::ImportedPasskey;
 use quorid_factors::TotpSeed;
-use quorid_passwords::given_hash;
+use quorid_passwords::import_hash;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
@@ -180,7 +180,7 @@ impl User {
             return Ok(Some(Password::Clear(clear_text.to_owned())));
         }
         let hash = credential.hash().map_err(|why| left_out(&why))?;
-        given_hash(&hash).map_err(|why| left_out(&why.to_string()))?;
+        import_hash(&hash).map_err(|why| left_out(&why.to_string()))?;
         Ok(Some(Password::Hash(hash)))
     }
 

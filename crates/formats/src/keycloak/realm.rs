@@ -55,7 +55,7 @@ impl Realm {
     }
 
     /// Whether this is only the wrapper object of a file that contains nothing but users.
-    pub fn is_frame(&self) -> bool {
+    pub fn is_users_only(&self) -> bool {
         self.rest.is_empty() && self.clients.is_empty() && self.groups.is_empty()
     }
 

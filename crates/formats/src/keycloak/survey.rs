@@ -8,7 +8,7 @@ use std::{
 use quorid_directory::access::entitlements::Role;
 
 use super::{User, roles};
-use crate::entries::normal_name;
+use crate::entries::stored_username;
 
 /// A summary of users. It grows only by the hashes of their names.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl Survey {
             self.service_accounts.insert(client, user);
             return;
         }
-        self.names.insert(hash(&normal_name(&user.username)));
+        self.names.insert(hash(&stored_username(&user.username)));
         self.add_passkeys(user.passkey_kinds());
         self.attributes
             .extend(user.attributes.into_iter().map(|(name, _)| name));

@@ -368,7 +368,7 @@ impl TranslatedUser {
     }
 
     /// Leaves out the email address, because another account has it.
-    pub fn lose_email(&mut self, why: &str) {
+    pub fn drop_email(&mut self, why: &str) {
         self.account.remove("mail");
         let message = format!("the email address was left out: {why}");
         self.account.left_out.push(message);
@@ -433,7 +433,7 @@ impl TranslatedUser {
             // Keep values that no migration run has set, such as an email address from LDAP.
             let previously_missing = stored_part(4).unwrap_or_default();
             let was_set = |name: &&str| !previously_missing.contains(&name[..1]);
-            let custom = rules.columns.schema.site_attributes().iter();
+            let custom = rules.columns.schema.custom_attributes().iter();
             let custom = custom.map(|row| &*row.name);
             line.cleared = MIRRORED
                 .into_iter()

@@ -16,7 +16,7 @@ const ALIASES: [(&str, &str); 8] = [
 
 /// Returns the usual name of an LDAP attribute that is given by an alias or by its OID, or with
 /// options such as `;binary`. Other names keep their spelling.
-pub fn usual_attribute_name(name: &str) -> &str {
+pub fn canonical_name(name: &str) -> &str {
     static BY_OID: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
         ATTRIBUTES
             .iter()

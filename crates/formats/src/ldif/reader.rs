@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{HAS, LACKS, LdifEntry};
 use crate::{
-    encoding::UNDECODABLE, ldap::LOCKED_FOR_GOOD, may_limit_logins, text::CARRIAGE_RETURNS,
+    encoding::UNDECODABLE, ldap::PERMANENT_LOCK, may_limit_logins, text::CARRIAGE_RETURNS,
 };
 
 /// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because
@@ -211,7 +211,7 @@ fn is_incomplete(line: &[u8]) -> bool {
     value.is_empty()
         || name.eq_ignore_ascii_case("dn")
         || str::from_utf8(line).is_err_and(|error| error.error_len().is_none())
-        || (is_lock && ["true", LOCKED_FOR_GOOD].iter().any(is_truncated_from))
+        || (is_lock && ["true", PERMANENT_LOCK].iter().any(is_truncated_from))
 }
 
 /// Whether the LDIF line is a comment or the LDIF version.

@@ -46,13 +46,13 @@ impl LdifWriter {
 
     /// Writes an attribute that other LDAP servers do not know, as a comment that `quorid import`
     /// reads.
-    pub fn own(&mut self, name: &str, value: &str) {
+    pub fn quorid_attribute(&mut self, name: &str, value: &str) {
         self.0 += &format!("{HAS}{}\n", line(name, value));
     }
 
     /// Writes an LDIF attribute that other LDAP servers require and the entry lacks. A comment
     /// makes `quorid import` ignore the attribute.
-    pub fn filled_in(&mut self, name: &str, value: &str) {
+    pub fn placeholder(&mut self, name: &str, value: &str) {
         self.attribute(name, value);
         self.0 += &format!("{LACKS}{name}\n");
     }
@@ -110,11 +110,11 @@ mod tests {
         };
         for value in values {
             writer.attribute("description", value);
-            writer.own("valid-from", value);
+            writer.quorid_attribute("valid-from", value);
             expected.add("description", value);
             expected.add("valid-from", value);
         }
-        writer.filled_in("sn", "x");
+        writer.placeholder("sn", "x");
         writer.end();
         let text = writer.take();
         assert_eq!(read(&text), [expected]);

@@ -3,7 +3,7 @@
 use quorid_directory::Schema;
 
 use super::*;
-use crate::{DateFormat, Preset, ReadOptions, format_of};
+use crate::{DateFormat, Preset, ReadOptions, detect_format};
 
 fn open<'t>(
     text: &'t str,
@@ -11,7 +11,7 @@ fn open<'t>(
 ) -> Result<AccountImportFileReader<'static, &'t [u8]>, String> {
     let columns = ImportColumnRules::with_options(Schema::builtin(), options, true)?;
     let mut input = TextDecodingReader::open(text.as_bytes())?;
-    let format = format_of(&mut input).unwrap().unwrap();
+    let format = detect_format(&mut input).unwrap().unwrap();
     AccountImportFileReader::open(input, format, columns)
 }
 

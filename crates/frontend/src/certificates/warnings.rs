@@ -72,7 +72,7 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
         );
         let recorded = certificates.update(IfNotLeader::Forward, |all| {
             due.iter()
-                .for_each(|(_, warning)| all.note_warning(warning.clone()));
+                .for_each(|(_, warning)| all.record_warning(warning.clone()));
         });
         recorded.await?;
     }

@@ -23,12 +23,12 @@ const GAUGES: [Gauge; 6] = [
     (
         "quorid_delivery_held_deactivations",
         "Deactivations awaiting admin approval",
-        |status| status.progress.held,
+        |status| status.progress.pending_deactivations,
     ),
     (
         "quorid_delivery_held_creations",
         "Creations awaiting admin approval",
-        |status| status.progress.held_creations,
+        |status| status.progress.pending_creations,
     ),
     (
         "quorid_delivery_existing_users",

@@ -312,7 +312,7 @@ mod tests {
         ] {
             let cluster = ObservedCluster {
                 cluster_id: String::new(),
-                this: 1,
+                own_id: 1,
                 term,
                 leader,
                 servers: vec![server(1), server(2)],

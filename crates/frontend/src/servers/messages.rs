@@ -18,13 +18,13 @@ impl Frontend {
         let status = report.status;
         let cluster = Arc::clone(&self.service.cluster().watch().borrow());
         let mut members = cluster.servers.iter();
-        let own = members.find(|server| server.id == cluster.this);
+        let own = members.find(|server| server.id == cluster.own_id);
         // A server that waits to be added to the Raft cluster is not a member yet and has no id, so
         // only its name is known.
         let server = match own {
             Some(member) => server(member),
             None => Server {
-                id: cluster.this,
+                id: cluster.own_id,
                 name: self.name.clone(),
                 ..Server::default()
             },
@@ -98,7 +98,7 @@ pub fn view(cluster: &ObservedCluster) -> ClusterView {
         term: cluster.term,
         leader_id: cluster.leader.unwrap_or(0),
         servers: cluster.servers.iter().map(server).collect(),
-        answered_by: cluster.this,
+        answered_by: cluster.own_id,
     }
 }
 

@@ -155,7 +155,7 @@ fn object_change(
             .collect()
     };
     proto::Change {
-        done: change_kind(record.done).into(),
+        done: change_kind(record.change_kind).into(),
         name: name(record.kind, &record.id),
         id: record.id.to_string(),
         display_name: record.name.clone(),

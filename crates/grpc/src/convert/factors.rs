@@ -28,13 +28,13 @@ pub(crate) fn factor_list(
         kind: token.purpose.as_str().to_owned(),
         label: token.label.as_str().to_owned(),
         create_time: Some(timestamp(token.created.time)),
-        last_use_time: token.used.map(timestamp),
+        last_use_time: token.used_at.map(timestamp),
     });
     let devices = listed.devices.iter().map(|token| RememberedDevice {
         id: token.id.to_string(),
         label: token.label.as_str().to_owned(),
         create_time: Some(timestamp(token.created.time)),
-        last_use_time: token.used.map(timestamp),
+        last_use_time: token.used_at.map(timestamp),
     });
     ListFactorsResponse {
         login_name: listed.login_name,

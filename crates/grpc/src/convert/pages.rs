@@ -58,7 +58,7 @@ pub(crate) const MEMBERS: PageTokenFormat<(ObjectKind, ObjectId)> = PageTokenFor
     encode: |(kind, id)| [&[kind.byte()], &id.as_bytes()[..]].concat(),
     decode: |member| {
         let (kind, id) = member.split_first()?;
-        Some((ObjectKind::of_byte(*kind)?, object_id(id)?))
+        Some((ObjectKind::from_byte(*kind)?, object_id(id)?))
     },
 };
 

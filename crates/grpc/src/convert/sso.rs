@@ -18,7 +18,7 @@ pub(crate) fn sso_change(request: proto::ChangeSsoRequest) -> Result<SsoUpdate, 
         LoginPageAppearanceChange::parse(request.name, request.color, request.logo)?
             .with_dark_logo(request.dark_logo)?;
     for proto::SiteText { name, value } in request.texts {
-        let text = SiteText::named(&name)
+        let text = SiteText::from_name(&name)
             .ok_or_else(|| RequestError::Message(format!("unknown site text `{name}`")))?;
         appearance = appearance.with_text(text, &value)?;
     }

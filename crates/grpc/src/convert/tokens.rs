@@ -142,7 +142,7 @@ pub(crate) fn token(shown: &TokenWithUsername) -> Token {
         create_time: Some(timestamp(token.created.time)),
         create_actor: token.created.author(),
         expire_time: token.expires.map(timestamp),
-        last_use_day: token.used.map(timestamp),
+        last_use_day: token.used_at.map(timestamp),
         purpose: if token.is_ended_grant() {
             ENDED_GRANT
         } else {

@@ -16,7 +16,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             value,
             kind,
             holder,
-            held,
+            ownership,
         } => {
             let taken = match attribute.number {
                 LOGIN_NAME => info(AlreadyExists, Reason::LoginNameTaken)
@@ -27,7 +27,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
                     .with("value", value)
                     .with(id_key(*kind), holder),
             };
-            match held {
+            match ownership {
                 OwnershipReason::Current => taken,
                 OwnershipReason::Deleted => taken.with("held", "deleted"),
                 OwnershipReason::Reserved(_) => taken.with("held", "reserved"),
@@ -118,12 +118,14 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
         Rejection::LimitExceeded { limit } => {
             info(FailedPrecondition, Reason::LimitExceeded).with("most", limit.max())
         }
-        Rejection::FeatureLevel { needed, is } => info(FailedPrecondition, Reason::FeatureLevel)
-            .with("needed", needed)
-            .with("is", is),
-        Rejection::LevelTooLow { to, is } => info(FailedPrecondition, Reason::LevelTooLow)
+        Rejection::FeatureLevel { needed, current } => {
+            info(FailedPrecondition, Reason::FeatureLevel)
+                .with("needed", needed)
+                .with("is", current)
+        }
+        Rejection::LevelTooLow { to, current } => info(FailedPrecondition, Reason::LevelTooLow)
             .with("to", to)
-            .with("is", is),
+            .with("is", current),
         Rejection::VersionMismatch {
             account,
             expected,

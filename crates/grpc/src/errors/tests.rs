@@ -4,7 +4,7 @@ use quorid_directory::{
     AttributeValue, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, OwnershipReason, Rejection,
     RequestId, Revision, Role, Schema, SchemaViolation, Username,
 };
-use quorid_service::{ClusterMember, Fault, VotersShortOfDiskSpace};
+use quorid_service::{ClusterMember, DiskShortage, Fault};
 
 use super::*;
 
@@ -63,7 +63,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
                 value: AttributeValue::Text("ana".to_owned()),
                 kind: ObjectKind::User,
                 holder: id(),
-                held: OwnershipReason::Current,
+                ownership: OwnershipReason::Current,
             },
             Code::AlreadyExists,
             Reason::LoginNameTaken,
@@ -74,7 +74,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
                 value: AttributeValue::Text("ana@example.org".to_owned()),
                 kind: ObjectKind::User,
                 holder: id(),
-                held: OwnershipReason::Current,
+                ownership: OwnershipReason::Current,
             },
             Code::AlreadyExists,
             Reason::ValueTaken,
@@ -266,7 +266,7 @@ fn retryable_errors_have_their_code_and_reason() {
         (
             ServiceError::InsufficientStorage {
                 in_detail: false,
-                shortage: std::sync::Arc::new(VotersShortOfDiskSpace {
+                shortage: std::sync::Arc::new(DiskShortage {
                     low: Vec::new(),
                     silent: Vec::new(),
                 }),
@@ -296,7 +296,7 @@ fn errors_name_the_owner_of_a_value_and_both_etags() {
         value: AttributeValue::Text("ana".to_owned()),
         kind: ObjectKind::User,
         holder: id(),
-        held: OwnershipReason::Deleted,
+        ownership: OwnershipReason::Deleted,
     }));
     assert_eq!(metadata["held"], "deleted");
     assert_eq!(metadata["login_name"], "ana");

@@ -23,7 +23,7 @@ use crate::{
     error::{LabError, LabResult},
     interrupted,
     terminal::{Printer, STRONG, escape},
-    testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
+    testbed::{LogEvent, Testbed, TestbedBuilder},
 };
 
 /// Interval at which the demonstration reads new lines from the servers' log files.
@@ -92,7 +92,7 @@ pub(super) async fn run(
         print_ldap(&cluster, out)?;
     }
     // The addresses are printed first, so that nobody waits for the sample data.
-    if !out.json && !cluster.existed() {
+    if !out.json && !cluster.is_reused() {
         tokio::select! {
             // Check for Ctrl-C first: it also kills the commands that load the sample data, which
             // must not be reported as a failure.
@@ -283,14 +283,14 @@ async fn follow(cluster: &mut Testbed, program: &Path, out: Printer) -> LabResul
                 quoted(&program.to_string_lossy()),
                 quoted(&config.to_string_lossy())
             );
-            let ended = ParsedServerLogLine::new(server, "ended", format!("ended: {status}"));
+            let ended = LogEvent::new(server, "ended", format!("ended: {status}"));
             print_event(cluster, &ended, out)?;
             out.note(&format!("to restart it, run: {restart_command}"));
         }
     }
 }
 
-fn print_event(cluster: &Testbed, event: &ParsedServerLogLine, out: Printer) -> LabResult {
+fn print_event(cluster: &Testbed, event: &LogEvent, out: Printer) -> LabResult {
     let at = Timestamp::from(event.at).to_string();
     let name = cluster.name(event.server);
     if out.json {

@@ -36,7 +36,7 @@ use crate::{
     error::{LabError, LabResult},
     interrupted,
     terminal::Printer,
-    testbed::{ParsedServerLogLine, Testbed, TestbedResult},
+    testbed::{LogEvent, Testbed, TestbedResult},
 };
 
 /// Number of clients that create accounts at the same time.
@@ -88,7 +88,7 @@ pub(super) async fn run(
 ) -> LabResult {
     let began = Instant::now();
     let mut narrator = Narrator::new(out);
-    if cluster.existed() {
+    if cluster.is_reused() {
         return Err(LabError::DirectoryInUse(cluster.directory().to_owned()));
     }
     let result = tokio::select! {
@@ -100,7 +100,7 @@ pub(super) async fn run(
         let servers = (0..cluster.len()).map(|server| cluster.name(server).to_owned());
         let chapters = narrator.take_chapters();
         let took = began.elapsed();
-        let what = cluster.what();
+        let what = cluster.platform();
         TourResults::new(what, servers.collect(), chapters, took, result.is_ok()).save(&file)
     });
     result.and(saved).map_err(|error| {
@@ -180,8 +180,8 @@ impl TourState<'_> {
         server: usize,
         kind: &str,
         start: ClockReading,
-    ) -> LabResult<ParsedServerLogLine> {
-        let is_match = |event: &ParsedServerLogLine| event.server == server && event.is(kind);
+    ) -> LabResult<LogEvent> {
+        let is_match = |event: &LogEvent| event.server == server && event.is(kind);
         Ok(self
             .cluster
             .wait_event(start.wall, EVENT_TIMEOUT, is_match)
@@ -222,11 +222,7 @@ impl TourState<'_> {
     }
 
     /// Events of the given types that the servers have logged since `start`.
-    fn logged_events(
-        &self,
-        start: ClockReading,
-        kinds: &[&str],
-    ) -> LabResult<Vec<ParsedServerLogLine>> {
+    fn logged_events(&self, start: ClockReading, kinds: &[&str]) -> LabResult<Vec<LogEvent>> {
         let mut events = self.cluster.events_since(start.wall)?;
         events.retain(|event| kinds.contains(&event.event.as_str()));
         Ok(events)
@@ -252,7 +248,7 @@ impl TourState<'_> {
 }
 
 /// Index of the last entry that a restarted server found in its log, according to its events.
-fn revision_at_start(events: &[ParsedServerLogLine]) -> u64 {
+fn revision_at_start(events: &[LogEvent]) -> u64 {
     let opened = events.iter().find(|event| event.is("opened"));
     opened
         .and_then(|event| event.number("last_log"))

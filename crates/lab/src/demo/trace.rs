@@ -22,7 +22,7 @@ use super::{
 use crate::{
     error::{LabError, LabResult},
     terminal::Printer,
-    testbed::{ParsedServerLogLine, Testbed, TestbedBuilder},
+    testbed::{LogEvent, Testbed, TestbedBuilder},
 };
 
 /// Number of accounts that are created before the measurement, to open connections and fill caches.
@@ -140,12 +140,8 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
 /// For each account creation and follower, the time between the acknowledgement and the moment when
 /// the follower had applied the change, in µs, sorted. A stale read at that follower could miss the
 /// account for this time. 0 if the follower was faster.
-fn follower_lag(
-    leader: usize,
-    creates: &[CreateTimes],
-    events: &[ParsedServerLogLine],
-) -> Vec<f64> {
-    let applied = |event: &&ParsedServerLogLine| event.server != leader && event.is("applied");
+fn follower_lag(leader: usize, creates: &[CreateTimes], events: &[LogEvent]) -> Vec<f64> {
+    let applied = |event: &&LogEvent| event.server != leader && event.is("applied");
     let mut lag: Vec<f64> = events
         .iter()
         .filter(applied)
@@ -165,7 +161,7 @@ fn follower_lag(
 
 /// Whether a server's log event is about the Raft log entry with this revision. An event can be
 /// about several entries.
-fn covers(event: &ParsedServerLogLine, revision: u64) -> bool {
+fn covers(event: &LogEvent, revision: u64) -> bool {
     let number = |field| event.number(field);
     number("first").is_some_and(|first| first <= revision)
         && number("last").is_some_and(|last| revision <= last)

@@ -20,19 +20,19 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Digests of the directory's state on several servers at one revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StateDigestsByServer {
+pub struct StateDigests {
     /// Revision of the directory at which the digests were computed.
     pub revision: u64,
     /// Index of each server, with the SHA-256 of its copy of the directory in hexadecimal.
-    pub of: Vec<(usize, String)>,
+    pub digests: Vec<(usize, String)>,
 }
 
-impl StateDigestsByServer {
+impl StateDigests {
     /// Whether all servers have the same digest. False if there are no digests.
     pub fn equal(&self) -> bool {
-        let first = self.of.first().map(|(_, digest)| digest.as_str());
+        let first = self.digests.first().map(|(_, digest)| digest.as_str());
         let first = first.filter(|digest| !digest.is_empty());
-        first.is_some_and(|first| self.of.iter().all(|(_, digest)| digest == first))
+        first.is_some_and(|first| self.digests.iter().all(|(_, digest)| digest == first))
     }
 }
 
@@ -188,7 +188,7 @@ impl Testbed {
 
     /// Returns the digests of all reachable servers at the same revision. The requests are repeated
     /// until the servers answer for the same revision, which takes longer while clients write.
-    pub async fn digests(&self, time_limit: Duration) -> TestbedResult<StateDigestsByServer> {
+    pub async fn digests(&self, time_limit: Duration) -> TestbedResult<StateDigests> {
         let wait = ConditionWait::begin("digests of all servers at one revision", time_limit);
         let mut revision = 0;
         loop {
@@ -211,8 +211,8 @@ impl Testbed {
                     if lowest == revision {
                         let digest =
                             |(server, status): (usize, ServerStatus)| (server, status.digest);
-                        let of = answers.into_iter().map(digest).collect();
-                        return Ok(StateDigestsByServer { revision, of });
+                        let digests = answers.into_iter().map(digest).collect();
+                        return Ok(StateDigests { revision, digests });
                     }
                     format!("answers for revisions from {lowest} to {revision}")
                 }
@@ -253,11 +253,11 @@ impl Testbed {
 mod tests {
     use super::*;
 
-    fn digests(of: &[&str]) -> StateDigestsByServer {
+    fn digests(of: &[&str]) -> StateDigests {
         let of = of.iter().map(|digest| (*digest).to_owned());
-        StateDigestsByServer {
+        StateDigests {
             revision: 7,
-            of: of.enumerate().collect(),
+            digests: of.enumerate().collect(),
         }
     }
 

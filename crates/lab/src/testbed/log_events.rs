@@ -14,7 +14,7 @@ use super::{IntoTestbedIoError as _, TestbedResult};
 
 /// An event from the log of a server.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ParsedServerLogLine {
+pub struct LogEvent {
     /// Time of the event, by the clock of the server's machine.
     pub at: SystemTime,
     /// Index of the server that logged the event.
@@ -27,7 +27,7 @@ pub struct ParsedServerLogLine {
     fields: Map<String, Value>,
 }
 
-impl ParsedServerLogLine {
+impl LogEvent {
     /// Creates an event with the present time that does not come from a server's log.
     pub fn new(server: usize, event: &str, message: impl Into<String>) -> Self {
         Self {
@@ -76,12 +76,12 @@ impl ParsedServerLogLine {
 
 /// Reader of new events in the logs of all servers.
 #[derive(Debug)]
-pub struct TestbedServerLogReader {
+pub struct LogReader {
     /// Path of each server's log file, and the number of bytes that were read from it.
     logs: Vec<(PathBuf, u64)>,
 }
 
-impl TestbedServerLogReader {
+impl LogReader {
     pub(super) fn at_end(logs: impl Iterator<Item = PathBuf>) -> TestbedResult<Self> {
         let mut tail = Self {
             logs: logs.map(|log| (log, 0)).collect(),
@@ -91,7 +91,7 @@ impl TestbedServerLogReader {
     }
 
     /// Returns the events that the servers have logged since the last call, in the order of time.
-    pub fn new_events(&mut self) -> TestbedResult<Vec<ParsedServerLogLine>> {
+    pub fn new_events(&mut self) -> TestbedResult<Vec<LogEvent>> {
         let mut events = Vec::new();
         for (server, (log, read)) in self.logs.iter_mut().enumerate() {
             let (new_events, end) = read_from(server, log, *read).or_cannot("read", &*log)?;
@@ -104,13 +104,13 @@ impl TestbedServerLogReader {
 }
 
 /// Reads all events of a server's log. Returns none if the log file does not exist yet.
-pub(super) fn read(server: usize, log: &Path) -> io::Result<Vec<ParsedServerLogLine>> {
+pub(super) fn read(server: usize, log: &Path) -> io::Result<Vec<LogEvent>> {
     read_from(server, log, 0).map(|(events, _)| events)
 }
 
 /// Reads the events of a server's log from the byte `start` on. Also returns the position after the
 /// last complete line.
-fn read_from(server: usize, log: &Path, start: u64) -> io::Result<(Vec<ParsedServerLogLine>, u64)> {
+fn read_from(server: usize, log: &Path, start: u64) -> io::Result<(Vec<LogEvent>, u64)> {
     let mut file = match File::open(log) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((Vec::new(), start)),
@@ -124,7 +124,7 @@ fn read_from(server: usize, log: &Path, start: u64) -> io::Result<(Vec<ParsedSer
         .rposition(|byte| *byte == b'\n')
         .map_or(0, |end| end + 1);
     let text = String::from_utf8_lossy(&bytes[..complete_bytes]);
-    let event = |line| ParsedServerLogLine::parse(server, line);
+    let event = |line| LogEvent::parse(server, line);
     Ok((
         text.lines().filter_map(event).collect(),
         start + complete_bytes as u64,
@@ -139,7 +139,7 @@ pub(super) fn last_words(log: &Path) -> String {
     };
     let text = String::from_utf8_lossy(&bytes);
     let message = |line: &str| {
-        ParsedServerLogLine::parse(0, line).map_or_else(|| line.to_owned(), |event| event.message)
+        LogEvent::parse(0, line).map_or_else(|| line.to_owned(), |event| event.message)
     };
     let mut lines: Vec<String> = text.lines().rev().take(LINES).map(message).collect();
     lines.reverse();
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn an_event_has_its_time_message_and_fields() {
-        let event = ParsedServerLogLine::parse(1, FOLLOWS).expect("an event");
+        let event = LogEvent::parse(1, FOLLOWS).expect("an event");
         let since_1970 = event.at.duration_since(UNIX_EPOCH).expect("later");
         assert_eq!(since_1970, Duration::from_micros(1_795_345_200_250_123));
         assert_eq!(event.server, 1);
@@ -182,7 +182,7 @@ mod tests {
             "[1]",
         ];
         for line in table {
-            assert_eq!(ParsedServerLogLine::parse(0, line), None, "{line}");
+            assert_eq!(LogEvent::parse(0, line), None, "{line}");
         }
     }
 
@@ -203,7 +203,7 @@ mod tests {
         let written = |text: &str| fs::write(&log, text).expect("written");
         let line = format!("{FOLLOWS}\n");
         written(&line);
-        let mut tail = TestbedServerLogReader::at_end([log.clone()].into_iter()).expect("read");
+        let mut tail = LogReader::at_end([log.clone()].into_iter()).expect("read");
         let mut new_events = || tail.new_events().expect("read").len();
         assert_eq!(new_events(), 0);
         written(&format!("{line}{FOLLOWS}"));

@@ -33,7 +33,7 @@ pub(super) async fn lifetime(protocol: PortProtocolConfig, sent: &[u8]) -> Durat
         protocol,
         threads: Arc::new(CallerThreadExecutor),
         until: ShutdownPhase::Draining,
-        places: Arc::new(ConnectionSlotPool::new(1)),
+        slots: Arc::new(ConnectionSlotPool::new(1)),
         balancers: Vec::new(),
         connections: None,
         refused: None,

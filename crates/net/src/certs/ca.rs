@@ -13,7 +13,9 @@ use rcgen::{
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use zeroize::Zeroizing;
 
-use super::{CA_UNIT, CertError, CertPaths, date, expiry, facts, now, params, to_pem, write_file};
+use super::{
+    CA_UNIT, CertError, CertPaths, date, expiry, now, params, parse_details, to_pem, write_file,
+};
 
 /// A CA that can sign.
 pub struct CertificateAuthority {
@@ -88,7 +90,7 @@ impl CertificateAuthority {
         };
         let invalid = |problem| unusable("the CA certificate", &files.certificate, problem);
         let certificate = certificates.swap_remove(0);
-        let facts = facts(&certificate).map_err(|error| invalid(error.to_string()))?;
+        let facts = parse_details(&certificate).map_err(|error| invalid(error.to_string()))?;
         let expires = u64::try_from(facts.not_after).unwrap_or(0);
         if expires <= now() {
             return Err(CertError::CaExpired(files.certificate));

@@ -59,7 +59,7 @@ pub struct CertificateDetails {
 pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertError> {
     let what = "the certificate";
     let read = pem::certificates(what, path)?;
-    let read = read.iter().map(|certificate| facts(certificate));
+    let read = read.iter().map(|certificate| parse_details(certificate));
     let facts = read.collect::<Result<_, _>>();
     Ok(facts.map_err(|problem| PemError::new(what, path, problem))?)
 }
@@ -70,7 +70,7 @@ pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertError> {
 pub struct InvalidCertificate(nom::Err<X509Error>);
 
 /// Parses a certificate in DER encoding.
-pub fn facts(der: &[u8]) -> Result<CertificateDetails, InvalidCertificate> {
+pub fn parse_details(der: &[u8]) -> Result<CertificateDetails, InvalidCertificate> {
     let (_, certificate) = X509Certificate::from_der(der).map_err(InvalidCertificate)?;
     let purpose = if certificate.is_ca() {
         CertificatePurpose::Authority

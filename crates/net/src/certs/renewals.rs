@@ -10,8 +10,10 @@ use rustls_pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate, X509Name};
 
-use super::{CertError, CertificateAuthority, CertificatePurpose, LEAF_DAYS, date, facts, server};
-use crate::tls::{issued, peer_server_name};
+use super::{
+    CertError, CertificateAuthority, CertificatePurpose, LEAF_DAYS, date, parse_details, server,
+};
+use crate::tls::{issuance_of, peer_server_name};
 
 const DAY: u64 = 86_400;
 /// Time for which two consecutive certificates are both valid, in seconds.
@@ -35,11 +37,11 @@ impl CertificateAuthority {
         let (_, parsed) = X509Certificate::from_der(original).map_err(|_| not_issued())?;
         let (_, ca) = X509Certificate::from_der(&self.certificate).map_err(|_| not_issued())?;
         let verified = parsed.verify_signature(Some(ca.public_key()));
-        let mut facts = facts(original).map_err(|_| not_issued())?;
+        let mut facts = parse_details(original).map_err(|_| not_issued())?;
         if verified.is_err() || facts.purpose != CertificatePurpose::Server || facts.name != name {
             return Err(not_issued());
         }
-        let issued = issued(original).ok_or_else(not_issued)?.at;
+        let issued = issuance_of(original).ok_or_else(not_issued)?.issued_at;
         facts.hosts.retain(|host| *host != peer_server_name(name));
         let mut params = server(name, &facts.hosts)?;
         params.distinguished_name.push(
@@ -78,8 +80,12 @@ pub(crate) fn renewal_times(subject: &X509Name<'_>) -> Option<(Time, Time)> {
 /// Whether two certificates continue the same original: same holder, key and time of issue.
 pub fn have_same_original(one: &[u8], other: &[u8]) -> bool {
     let original = |der: &[u8]| {
-        let issuance = issued(&CertificateDer::from(der))?;
-        Some((issuance.holder, issuance.at, facts(der).ok()?.public_key))
+        let issuance = issuance_of(&CertificateDer::from(der))?;
+        Some((
+            issuance.holder,
+            issuance.issued_at,
+            parse_details(der).ok()?.public_key,
+        ))
     };
     original(one).is_some_and(|one| Some(one) == original(other))
 }

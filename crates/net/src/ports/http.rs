@@ -36,7 +36,7 @@ use self::{
 };
 pub use self::{
     reverse_proxy_port::{ReverseProxyPortConfig, ReverseProxyPortSettings, serve_reverse_proxies},
-    unread_responses::{LargeResponseLimit, LargeResponsePermits, until_taken},
+    unread_responses::{LargeResponseLimit, LargeResponsePermits, hold_until_sent},
 };
 use super::{
     MaybeTlsStream, PlaintextConnectionPolicy, PortProtocolConfig, Remote, ShutdownPhase,
@@ -206,7 +206,7 @@ async fn respond(
 ) -> Result<Response, Infallible> {
     let response = answered.await?;
     body.discard().await;
-    Ok(response.map(|body| in_pieces(until_taken(body, guard), sent)))
+    Ok(response.map(|body| in_pieces(hold_until_sent(body, guard), sent)))
 }
 
 struct InFlightGuard(watch::Sender<usize>);

@@ -37,7 +37,7 @@ use tower::{Service as _, ServiceExt as _};
 use super::{
     ListeningPortConfig, PlaintextConnectionPolicy, PortProtocolConfig, Remote, ShutdownPhase,
     connection_slots::{ConnectionSlot, ConnectionSlotPool},
-    http::{IDLE, OPENING_TIMEOUT, until_taken},
+    http::{IDLE, OPENING_TIMEOUT, hold_until_sent},
     line_limit::LineLimit,
     serve,
     tls_port::ListeningPortSharedState,
@@ -334,7 +334,7 @@ async fn responses_count_until_the_client_has_read_them() {
     let counted = Arc::clone(&places);
     let long = async move || {
         let place = counted.acquire_owned().await.expect("a place");
-        until_taken(Body::from(vec![b'x'; 10_000]), place)
+        hold_until_sent(Body::from(vec![b'x'; 10_000]), place)
     };
     let router = Router::new()
         .route("/long", get(long))
@@ -475,7 +475,7 @@ async fn listening(
         protocol,
         threads: Arc::new(CallerThreadExecutor),
         until: ShutdownPhase::Closing,
-        places: Arc::new(ConnectionSlotPool::new(2)),
+        slots: Arc::new(ConnectionSlotPool::new(2)),
         balancers,
         connections: None,
         refused: None,

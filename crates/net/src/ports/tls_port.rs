@@ -38,7 +38,7 @@ use super::{
 use crate::tls::{
     Holder,
     acme::{ChallengeLookup, challenge_config, challenged_host},
-    handshake_failure, has_expired, holder_of, issued,
+    handshake_failure, has_expired, holder_of, issuance_of,
 };
 
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -109,7 +109,7 @@ pub struct ListeningPortConfig {
     /// The port accepts no new connections once the server's shutdown has reached this phase.
     pub until: ShutdownPhase,
     /// Slots that limit the number of connections. Several ports may share them.
-    pub places: Arc<ConnectionSlotPool>,
+    pub slots: Arc<ConnectionSlotPool>,
     /// Networks of load balancers that send the client's address by the PROXY protocol.
     pub balancers: Vec<IpNetwork>,
     /// Metric for the number of open connections, if this port has one.
@@ -140,12 +140,12 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
             accepted = next_connection(&mut *listener, shared.name, &shared.lines) => accepted,
         };
         if is_in(&port.balancers, address) {
-            let slots = Arc::clone(&port.places);
+            let slots = Arc::clone(&port.slots);
             let connection = Arc::clone(&shared).proxied(accepted, address, slots);
             drop(port.threads.spawn(connection));
             continue;
         }
-        match port.places.take(address) {
+        match port.slots.take(address) {
             Ok(slot) => {
                 let connection = Arc::clone(&shared).connection(accepted, address, slot);
                 drop(port.threads.spawn(connection));
@@ -154,7 +154,7 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
         }
     }
     drop(listener);
-    port.places.all_free().await;
+    port.slots.all_free().await;
 }
 
 /// Accepts the next connection to a port. Errors are logged, and do not end the port.
@@ -310,7 +310,7 @@ impl ListeningPortSharedState {
             port: self.name,
             address,
             holder,
-            certificate: client_certificate.and_then(issued),
+            certificate: client_certificate.and_then(issuance_of),
             revoked: self.revoked.clone(),
             unread: Arc::default(),
             load: Arc::clone(slot.load()),

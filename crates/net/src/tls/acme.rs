@@ -16,7 +16,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::{TlsSetupError, loaded::refused, public::has_host, time_of};
-use crate::certs::facts;
+use crate::certs::parse_details;
 
 const ALPN_ACME: &[u8] = b"acme-tls/1";
 
@@ -40,7 +40,7 @@ impl AcmeCertificate {
         let chain = chain.collect::<Result<Vec<_>, _>>().map_err(refused)?;
         let leaf = chain.first().filter(|leaf| has_host(leaf, host));
         let leaf = leaf.ok_or_else(|| refused(format!("the certificate is not for {host}")))?;
-        let leaf = facts(leaf).map_err(refused)?;
+        let leaf = parse_details(leaf).map_err(refused)?;
         let certified = CertifiedKey::from_der(chain, pkcs8(key), &quorid_api::tls::provider());
         Ok(Self {
             certified: Arc::new(certified.map_err(refused)?),

@@ -16,7 +16,7 @@ use super::{
     public::unfit,
 };
 use crate::{
-    certs::{CertPaths, facts},
+    certs::{CertPaths, parse_details},
     named_server::NamedServer,
 };
 
@@ -148,7 +148,8 @@ impl LoadedCertificates {
         if holder_of(&self.chain[0]) != Holder::Server(name.to_owned()) {
             return Vec::new();
         }
-        let mut hosts = facts(&self.chain[0]).map_or_else(|_| Vec::new(), |facts| facts.hosts);
+        let mut hosts =
+            parse_details(&self.chain[0]).map_or_else(|_| Vec::new(), |facts| facts.hosts);
         hosts.retain(|host| *host != peer_server_name(name));
         hosts
     }

@@ -52,7 +52,7 @@ impl CertificateExpiryTimes {
     /// Returns the expiry time of the server's certificate or its CA's, whichever is
     /// earlier, as text, such as `2026-12-18T10:31:07Z`.
     #[must_use]
-    pub fn first_in_words(&self) -> String {
+    pub fn first_as_text(&self) -> String {
         format_time(self.first())
     }
 }
@@ -153,7 +153,7 @@ impl CertificateExpiryMonitor {
         if !expires.is_soon {
             return None;
         }
-        let at = expires.first_in_words();
+        let at = expires.first_as_text();
         if expires.authority <= expires.certificate {
             return Some(format!(
                 "the cluster CA expires at {at}, and no certificate that it issues is valid beyond that; try: quorid \

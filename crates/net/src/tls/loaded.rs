@@ -22,7 +22,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
 use super::{
     ALPN_H2, ALPN_HTTP1, ClientCertificateVerifier, Holder, ReplicatedCertificates,
-    ServerTlsFilePaths, TlsSetupError, has_issued, holder_of, issued, parse,
+    ServerTlsFilePaths, TlsSetupError, has_issued, holder_of, issuance_of, parse,
     public::{Clients, PublicCert, SniCertificateResolver, unfit},
 };
 use crate::certs::{CLOCK_SKEW, CertPaths, have_same_original};
@@ -105,13 +105,13 @@ impl LoadedCertificates {
                     .is_ok()
             };
             times.into_iter().all(is_valid_at)
-                && issued(renewal).is_some_and(|issuance| !revoked.has(&issuance))
+                && issuance_of(renewal).is_some_and(|issuance| !revoked.has(&issuance))
         })
     }
 
     /// Returns the expiry of the last renewal.
     pub(super) fn renewed_until(&self) -> Option<Time> {
-        Some(issued(self.renewals().last()?)?.expires)
+        Some(issuance_of(self.renewals().last()?)?.expires)
     }
 
     fn renewals(&self) -> Vec<CertificateDer<'static>> {
@@ -122,7 +122,7 @@ impl LoadedCertificates {
 
     /// Returns the owner and the time of issue of the server's own certificate.
     pub(super) fn own(&self) -> Option<Issuance> {
-        issued(&self.chain[0])
+        issuance_of(&self.chain[0])
     }
 
     /// Creates the TLS configuration of a port for clients. They need no certificate, and the port

@@ -18,7 +18,7 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 
 use super::{ALPN_HTTP1, ReplicatedCertificates, TlsSetupError, loaded::mode_of, time_of};
-use crate::certs::facts;
+use crate::certs::parse_details;
 
 /// Paths of a publicly trusted certificate and its private key, in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +81,10 @@ let reason = format!("and private key {key} don't match: {error}");
             let remedy = "the key that belongs to the certificate; the settings are tls.public_cert and tls.public_key";
             unfit(&files.cert, reason, remedy)
         })?;
-        let facts: Result<Vec<_>, _> = chain.iter().map(|certificate| facts(certificate)).collect();
+        let facts: Result<Vec<_>, _> = chain
+            .iter()
+            .map(|certificate| parse_details(certificate))
+            .collect();
         let facts = facts.map_err(|error| {
             let reason = format!("cannot be read: {error}");
             unfit(&files.cert, reason, "certbot's fullchain.pem")

@@ -208,9 +208,9 @@ fn the_peer_port_accepts_only_servers() {
 
     let own = tls.loaded().own().expect("a server's certificate");
     let revoked_until = |ms| tls.revoked().set([(own.holder.clone(), Time(ms))].into());
-    revoked_until(own.at.0 - 1);
+    revoked_until(own.issued_at.0 - 1);
     assert!(knock(&server).is_ok());
-    revoked_until(own.at.0);
+    revoked_until(own.issued_at.0);
     let refused = knock(&server).expect_err("revoked");
     assert_eq!(refused, rustls::CertificateError::Revoked.into());
 }

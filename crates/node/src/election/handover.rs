@@ -70,7 +70,7 @@ impl RaftNode {
         );
         let _pause = ElectionPause::begin(self);
         let mut cluster = self.cluster();
-        let this = self.state().this;
+        let this = self.state().own_id;
         let new_leader =
             cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
         let request_transfer = async {

@@ -18,7 +18,7 @@ use quorid_storage::Fault;
 use tonic::Status;
 
 use super::leader_channel::{
-    AttemptOutcome, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
+    AttemptOutcome, PasswordAttempt, ReadIndexRevisions, ThrottleDecision,
 };
 use crate::{
     NodeInner, RaftNode, ServerUnavailable,
@@ -33,7 +33,7 @@ use crate::{
 /// Function that counts wrong passwords which other servers report to the leader. Returns `None`
 /// while the server is shutting down.
 pub(crate) type PasswordAttemptCallback =
-    Box<dyn Fn(PasswordAttemptAtFollower) -> Option<ThrottleDecision> + Send + Sync>;
+    Box<dyn Fn(PasswordAttempt) -> Option<ThrottleDecision> + Send + Sync>;
 
 /// A weak reference to a node of the cluster, which does not keep the node alive.
 pub(crate) struct WeakNode(pub(crate) Weak<NodeInner>);
@@ -52,7 +52,7 @@ impl RaftNode {
 
     /// Sets the function that counts wrong passwords for all servers while this server leads. Call
     /// it once.
-    pub fn count_guesses_by(&self, count: PasswordAttemptCallback) {
+    pub fn set_guess_counter(&self, count: PasswordAttemptCallback) {
         let set = self.inner.guesses.set(count);
         assert!(set.is_ok(), "a node has one service");
     }
@@ -143,13 +143,13 @@ pub(crate) async fn count_guess(
 ) -> Result<proto::CountGuessResponse, Status> {
     node.check_leader().map_err(to_status)?;
     let target = <[u8; 16]>::try_from(request.target);
-    let guess = PasswordAttemptAtFollower {
+    let guess = PasswordAttempt {
         target: target.map_err(|_| Status::invalid_argument("a target has 16 bytes"))?,
         client: ClientAddress::parse(&request.client).or_invalid()?,
-        familiar: request.familiar,
-        shared: request.shared,
-        tried: match (request.wrong, request.right) {
-            (0, false) => AttemptOutcome::NotYet,
+        is_familiar: request.familiar,
+        is_shared: request.shared,
+        outcome: match (request.wrong, request.right) {
+            (0, false) => AttemptOutcome::Unchecked,
             (0, true) => AttemptOutcome::Right,
             (password_id, _) => AttemptOutcome::Wrong(password_id),
         },
@@ -164,7 +164,7 @@ pub(crate) async fn count_guess(
     let wait = decision.wait + Duration::from_micros(999);
     Ok(proto::CountGuessResponse {
         wait_ms: u64::try_from(wait.as_millis()).unwrap_or(u64::MAX),
-        last: decision.last,
+        last: decision.must_lock,
     })
 }
 

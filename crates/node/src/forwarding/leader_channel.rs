@@ -52,25 +52,25 @@ pub(crate) struct ReadIndexRevisions {
 /// A client's attempt to log in with a password at a follower. The follower reports it to the
 /// leader.
 #[derive(Debug, Clone)]
-pub struct PasswordAttemptAtFollower {
+pub struct PasswordAttempt {
     /// Identifies the account whose password is tried, or the tried username if no account has
     /// it.
     pub target: [u8; 16],
     /// Address of the client that tries the password.
     pub client: ClientAddress,
     /// True if a client has logged in to this account from the same address before.
-    pub familiar: bool,
+    pub is_familiar: bool,
     /// True if many users share the client's address, as behind a proxy.
-    pub shared: bool,
+    pub is_shared: bool,
     /// Result of checking the tried password.
-    pub tried: AttemptOutcome,
+    pub outcome: AttemptOutcome,
 }
 
 /// Result of checking a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttemptOutcome {
     /// The server has not checked the tried password yet.
-    NotYet,
+    Unchecked,
     /// The password was wrong. The number identifies the password, so that repeated attempts with
     /// the same one can be recognized.
     Wrong(u64),
@@ -85,7 +85,7 @@ pub struct ThrottleDecision {
     /// Time that the follower must wait before it checks a password.
     pub wait: Duration,
     /// True if the limit of wrong passwords is reached, so that the account must be locked.
-    pub last: bool,
+    pub must_lock: bool,
 }
 
 /// Error of a request that a follower sent to the leader.
@@ -249,20 +249,20 @@ impl LeaderChannel {
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
-        guess: PasswordAttemptAtFollower,
+        guess: PasswordAttempt,
         deadline: Instant,
     ) -> Option<ThrottleDecision> {
         let mut client = self.client(leader);
         let answer = client.count_guess(proto::CountGuessRequest {
             target: guess.target.to_vec(),
             client: guess.client.as_str().to_owned(),
-            familiar: guess.familiar,
-            shared: guess.shared,
-            wrong: match guess.tried {
+            familiar: guess.is_familiar,
+            shared: guess.is_shared,
+            wrong: match guess.outcome {
                 AttemptOutcome::Wrong(password_id) => password_id,
-                AttemptOutcome::NotYet | AttemptOutcome::Right => 0,
+                AttemptOutcome::Unchecked | AttemptOutcome::Right => 0,
             },
-            right: guess.tried == AttemptOutcome::Right,
+            right: guess.outcome == AttemptOutcome::Right,
         });
         let no_answer = || ServerUnavailable::OutcomeUnknown;
         let answer = self
@@ -271,7 +271,7 @@ impl LeaderChannel {
             .ok()?;
         Some(ThrottleDecision {
             wait: Duration::from_millis(answer.wait_ms),
-            last: answer.last,
+            must_lock: answer.last,
         })
     }
 

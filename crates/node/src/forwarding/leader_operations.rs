@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use super::leader_channel::{
-    ForwardedRequestError, PasswordAttemptAtFollower, ReadIndexRevisions, ThrottleDecision,
+    ForwardedRequestError, PasswordAttempt, ReadIndexRevisions, ThrottleDecision,
 };
 use crate::{ClusterMember, Freshness, ObservedCluster, RaftNode, ServerUnavailable};
 
@@ -46,15 +46,12 @@ pub enum IfNotLeader {
 impl RaftNode {
     /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
     /// answers.
-    pub fn count_guess(
-        &self,
-        guess: PasswordAttemptAtFollower,
-    ) -> BoxFuture<'_, Option<ThrottleDecision>> {
+    pub fn count_guess(&self, guess: PasswordAttempt) -> BoxFuture<'_, Option<ThrottleDecision>> {
         Box::pin(async move {
             let state = self.state();
             let leader = state
                 .leader_member()
-                .filter(|leader| leader.id != state.this)?;
+                .filter(|leader| leader.id != state.own_id)?;
             let deadline = Instant::now() + GUESS_TIMEOUT;
             let channel = &self.inner.leader;
             channel.count_guess(self, leader, guess, deadline).await
@@ -258,7 +255,7 @@ impl<'n> LeaderSearch<'n> {
         };
         let other = state
             .leader_member()
-            .filter(|leader| leader.id != state.this);
+            .filter(|leader| leader.id != state.own_id);
         let not_leader = || self.node.not_leader(state.leader);
         if Instant::now() >= self.deadline {
             return Err(self.last_error.clone().unwrap_or_else(not_leader));

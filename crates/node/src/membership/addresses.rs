@@ -25,7 +25,7 @@ pub enum MemberAddressUpdateError {
     Identity(&'static str, std::io::Error),
     /// The data directory contains no list of cluster members.
     #[error("data directory {0} does not belong to a cluster member")]
-    Nobody(String),
+    NoMember(String),
     /// A server name or an address on the command line is invalid.
     #[error("{0}")]
     Address(String),
@@ -49,7 +49,7 @@ impl MemberAddressUpdateError {
             Self::Identity(_, error) => {
                 Some(quorid_storage::remedy(error, /* is_alone */ false))
             }
-            Self::Nobody(_) | Self::Address(_) => None,
+            Self::NoMember(_) | Self::Address(_) => None,
             Self::OtherMembers { .. } => Some("specify the addresses of each member exactly once"),
         }
     }
@@ -67,7 +67,7 @@ pub fn set_addresses(path: &Path, servers: &[NamedServer]) -> Result<(), MemberA
     let directory = DataDirectory::open(path)?;
     let identity = directory.identity();
     let identity = identity.map_err(|error| MemberAddressUpdateError::Identity("read", error))?;
-    let not_a_member = || MemberAddressUpdateError::Nobody(path.display().to_string());
+    let not_a_member = || MemberAddressUpdateError::NoMember(path.display().to_string());
     let mut identity = identity
         .filter(|identity| !identity.members.is_empty())
         .ok_or_else(not_a_member)?;

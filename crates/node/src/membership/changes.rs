@@ -93,7 +93,7 @@ pub enum MembershipError {
     /// The server cannot be removed from the cluster, because the other voters would have no
     /// majority.
     #[error("cannot remove {name}: {why}")]
-    Needed {
+    NotRemovable {
         /// Name of the server that cannot be removed from the cluster.
         name: String,
         /// Reason why the server cannot be removed from the cluster, and what the admin can do.
@@ -139,7 +139,7 @@ impl Departure<'_> {
         let certificate = self.node.dialer().certificate(&namesake.server).await;
         let certificate = certificate
             .map_err(|error| not_ready(name, format!("cannot read its certificate: {error}")))?;
-        Ok(Some(certificate.at))
+        Ok(Some(certificate.issued_at))
     }
 
     /// Removes the member.
@@ -159,7 +159,7 @@ impl RaftNode {
     ) -> Result<(), MembershipError> {
         let _guard = self.begin_change().await?;
         let state = self.state();
-        let known = state.named(&new.name);
+        let known = state.member_named(&new.name);
         if known.is_some_and(|member| member.voter || stays_learner) {
             return Err(MembershipError::Exists(new.name));
         }
@@ -191,7 +191,7 @@ impl RaftNode {
     /// If `leaving` is this server, hands over leadership and fails: this server could not finish
     /// the change once its certificate is revoked.
     async fn step_aside(&self, leaving: &ClusterMember) -> Result<(), MembershipError> {
-        if leaving.id != self.state().this {
+        if leaving.id != self.state().own_id {
             return Ok(());
         }
         if let Some(successor) = self.successor() {
@@ -224,7 +224,7 @@ impl RaftNode {
             .collect();
         let greetings = others.iter().map(|other| async {
             let hello = bootstrap::hello(self.config(), self.dialer(), &other.server);
-            other.id == state.this || hello.await.is_ok()
+            other.id == state.own_id || hello.await.is_ok()
         });
         let answers = join_all(greetings).await;
         let silent = others.iter().zip(answers).filter(|(_, is_up)| !is_up);
@@ -241,7 +241,7 @@ impl RaftNode {
             ),
         };
         let name = voter.server.name.clone();
-        Err(MembershipError::Needed { name, why })
+        Err(MembershipError::NotRemovable { name, why })
     }
 
     /// Adds a new server to the cluster, and begins to remove the lost server that it replaces.
@@ -267,7 +267,7 @@ impl RaftNode {
         }
         // An earlier attempt may have made the new server a learner.
         let is_other = |member: &ClusterMember| member.voter || member.server != new;
-        if new.name != old.server.name && state.named(&new.name).is_some_and(is_other) {
+        if new.name != old.server.name && state.member_named(&new.name).is_some_and(is_other) {
             return Err(MembershipError::Exists(new.name));
         }
         let id = self.add_learner(&new).await?;
@@ -312,7 +312,7 @@ impl RaftNode {
         if member.server == moved {
             return Ok(());
         }
-        if member.id == state.this {
+        if member.id == state.own_id {
             let own = &self.config().own;
             check_addresses(&moved, &own.client_address, &own.peer_address)?;
         } else {
@@ -354,7 +354,7 @@ impl RaftNode {
         }
         self.read_barrier().await?;
         // If the leader handed leadership to itself, the cluster would have no leader for a while.
-        if target.id == self.state().this {
+        if target.id == self.state().own_id {
             return Ok(());
         }
         // A handover stops writes until an election, even if nobody takes over.
@@ -561,7 +561,7 @@ impl RaftNode {
     /// The member of the cluster with this name.
     pub fn member(&self, name: &str) -> Result<ClusterMember, MembershipError> {
         let state = self.state();
-        let member = state.named(name).cloned();
+        let member = state.member_named(name).cloned();
         member.ok_or_else(|| MembershipError::NotFound(name.to_owned()))
     }
 }

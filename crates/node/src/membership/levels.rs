@@ -145,7 +145,7 @@ impl RaftNode {
     }
 
     async fn ask_level(&self, member: &ClusterMember) -> Result<LevelSupport, GreetingError> {
-        if member.id == self.state().this {
+        if member.id == self.state().own_id {
             return Ok(LevelSupport {
                 highest: self.supported_level(),
                 is_held: self.parts().local.level_hold.is_active(),

@@ -423,7 +423,7 @@ impl MemberRegistry {
         let Some(what) = missing_data(known, &progress, durable.last_index) else {
             return true;
         };
-        self.end(StartRefusal::Forgot {
+        self.end(StartRefusal::DataLost {
             cluster_id: own.cluster_id.clone(),
             name: own.server.name.clone(),
             server_id: own.id,

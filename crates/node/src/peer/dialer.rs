@@ -11,7 +11,7 @@ use std::{
 use hyper_util::rt::TokioIo;
 use quorid_net::{
     named_server::{NamedServer, check_address},
-    tls::{PeerTlsClientConfig, issued, peer_server_name},
+    tls::{PeerTlsClientConfig, issuance_of, peer_server_name},
 };
 use quorid_runtime::{
     revoked::{Issuance, RevocationList},
@@ -123,7 +123,7 @@ impl PeerDialer {
         let server_name = ServerName::try_from(peer_server_name(name)).map_err(io::Error::other)?;
         let stream = self.handshake(server_name, address).await?;
         let chain = stream.get_ref().1.peer_certificates();
-        let certificate = chain.and_then(|chain| issued(chain.first()?));
+        let certificate = chain.and_then(|chain| issuance_of(chain.first()?));
         let stream = RevocablePeerConnection {
             stream,
             certificate,

@@ -16,14 +16,14 @@ pub(crate) type LoginsCallback =
 
 impl RaftNode {
     /// Sets the function that returns this server's logins for other servers. Call it once.
-    pub fn report_logins_by(&self, report: LoginsCallback) {
+    pub fn set_login_provider(&self, report: LoginsCallback) {
         let set = self.inner.logins.set(report);
         assert!(set.is_ok(), "a node has one service");
     }
 
     /// Asks all other members for their logins. Returns the name of each with its answer, which is
     /// `None` if the server is silent or too old.
-    pub async fn logins_of_others(
+    pub async fn peer_logins(
         &self,
         request: &RecentLoginsRequest,
     ) -> Vec<(String, Option<RecentLoginsResponse>)> {

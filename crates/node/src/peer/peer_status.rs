@@ -18,7 +18,7 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Status of a server, as it is sent to other servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ServerStatusForPeers {
+pub struct PeerStatus {
     /// An encoded `ServerStatus` message of the public API.
     pub status: Vec<u8>,
     /// An encoded `SiteReport` message of the public API.
@@ -26,7 +26,7 @@ pub struct ServerStatusForPeers {
 }
 
 /// Function that returns the status of this server; `None` while the server is shutting down.
-pub type ServerStatusCallback = Box<dyn Fn() -> Option<ServerStatusForPeers> + Send + Sync>;
+pub type ServerStatusCallback = Box<dyn Fn() -> Option<PeerStatus> + Send + Sync>;
 
 impl RaftNode {
     /// Sets the function that returns this server's status for other servers. Call it once.
@@ -37,7 +37,7 @@ impl RaftNode {
 
     /// Asks all other members for their status. Returns the status of each by server id, or the
     /// reason why it is missing.
-    pub async fn ask_others(&self) -> Vec<(u64, Result<ServerStatusForPeers, String>)> {
+    pub async fn peer_statuses(&self) -> Vec<(u64, Result<PeerStatus, String>)> {
         let state = self.state();
         let peers = &self.parts().peers;
         let requests = state.others().map(|other| async {
@@ -46,7 +46,7 @@ impl RaftNode {
             let result = match answer.await {
                 Ok(Ok(answer)) => {
                     let proto::DescribeResponse { status, site } = answer.into_inner();
-                    Ok(ServerStatusForPeers { status, site })
+                    Ok(PeerStatus { status, site })
                 }
                 Ok(Err(status)) => Err(status_text(&status)),
                 Err(_) => Err(format!(
@@ -66,7 +66,7 @@ pub(crate) async fn answer(node: RaftNode) -> Result<proto::DescribeResponse, St
     let threads = Arc::clone(&node.parts().threads);
     let describe = move || node.inner.describe.get().and_then(|describe| describe());
     let report = threads.run_in_pool(describe).await.or_internal()?;
-    let ServerStatusForPeers { status, site } =
+    let PeerStatus { status, site } =
         report.ok_or_else(|| Status::unavailable("this server is starting or stopping"))?;
     Ok(proto::DescribeResponse { status, site })
 }

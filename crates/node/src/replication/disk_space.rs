@@ -32,7 +32,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// Free space on the disk of a server's data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FreeDiskSpaceStatus {
+pub struct DiskSpace {
     /// Path of the server's data directory.
     pub data_dir: String,
     /// Number of free bytes on the disk of the data directory.
@@ -47,7 +47,7 @@ pub struct FreeDiskSpaceStatus {
 
 /// Formats the free and the needed disk space, as in `12 MiB free in /var/lib/quorid, but needs 320
 /// MiB`.
-impl fmt::Display for FreeDiskSpaceStatus {
+impl fmt::Display for DiskSpace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mebibytes = |bytes: u64| bytes >> 20;
         write!(
@@ -63,14 +63,14 @@ impl fmt::Display for FreeDiskSpaceStatus {
 /// Reason why the cluster refuses commands that make the directory larger: no majority of the
 /// voters has enough free disk space.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct VotersShortOfDiskSpace {
+pub struct DiskShortage {
     /// Names and free disk space of the voters that are low on space; at least one voter.
-    pub low: Vec<(String, FreeDiskSpaceStatus)>,
+    pub low: Vec<(String, DiskSpace)>,
     /// Names of the voters that do not answer the question for their free disk space.
     pub silent: Vec<String>,
 }
 
-impl VotersShortOfDiskSpace {
+impl DiskShortage {
     /// Names of the voters that need more free disk space, such as `n1, n2`.
     #[must_use]
     pub fn servers(&self) -> String {
@@ -81,7 +81,7 @@ impl VotersShortOfDiskSpace {
 
 /// Formats the servers that are low on disk space, with their data directories and free space, for
 /// admins.
-impl fmt::Display for VotersShortOfDiskSpace {
+impl fmt::Display for DiskShortage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let low = self
             .low
@@ -99,14 +99,14 @@ impl fmt::Display for VotersShortOfDiskSpace {
 /// Checks this server's free disk space, and keeps the result of the last check.
 pub(crate) struct DiskMonitor {
     disk: Arc<dyn Disk>,
-    status: Mutex<FreeDiskSpaceStatus>,
+    status: Mutex<DiskSpace>,
 }
 
 impl DiskMonitor {
     pub(crate) fn new(disk: Arc<dyn Disk>, config: &ClusterNodeConfig) -> Self {
         let own = Self {
             disk,
-            status: Mutex::new(FreeDiskSpaceStatus {
+            status: Mutex::new(DiskSpace {
                 data_dir: config.data_dir.display().to_string(),
                 free_bytes: 0,
                 reserve_bytes: config.disk_reserve_bytes,
@@ -118,7 +118,7 @@ impl DiskMonitor {
     }
 
     /// The free disk space of this server at the last check.
-    pub(crate) fn status(&self) -> FreeDiskSpaceStatus {
+    pub(crate) fn status(&self) -> DiskSpace {
         self.status.lock().clone()
     }
 
@@ -173,13 +173,13 @@ fn required_bytes(was_low: bool, reserve_bytes: u64) -> u64 {
 #[derive(Debug, Clone)]
 enum VoterDisk {
     Room,
-    Low(FreeDiskSpaceStatus),
+    Low(DiskSpace),
     Silent,
 }
 
 /// Returns the reason to refuse commands that make the directory larger, if there is one. Full
 /// disks of a minority are no reason, because the other servers can commit without them.
-fn judge(voters: Vec<(String, VoterDisk)>) -> Option<VotersShortOfDiskSpace> {
+fn judge(voters: Vec<(String, VoterDisk)>) -> Option<DiskShortage> {
     let majority = voters.len() / 2 + 1;
     let with_room = voters
         .iter()
@@ -194,14 +194,14 @@ fn judge(voters: Vec<(String, VoterDisk)>) -> Option<VotersShortOfDiskSpace> {
             VoterDisk::Silent => silent.push(name),
         }
     }
-    (with_room < majority && !low.is_empty()).then_some(VotersShortOfDiskSpace { low, silent })
+    (with_room < majority && !low.is_empty()).then_some(DiskShortage { low, silent })
 }
 
 /// Checks this server's free disk space and asks the other voters for theirs, at regular intervals.
 /// Every server does this, so that each can report a shortage and a new leader knows of it at once.
 pub(crate) async fn watch_disks(
     parts: Arc<NodeParts>,
-    shortage: watch::Sender<Option<Arc<VotersShortOfDiskSpace>>>,
+    shortage: watch::Sender<Option<Arc<DiskShortage>>>,
 ) {
     let peers = &parts.peers;
     let mut timer = ticker(CHECK_INTERVAL);
@@ -257,7 +257,7 @@ pub(crate) async fn watch_disks(
     }
 }
 
-fn classify(room: FreeDiskSpaceStatus) -> VoterDisk {
+fn classify(room: DiskSpace) -> VoterDisk {
     if room.is_low {
         VoterDisk::Low(room)
     } else {
@@ -270,7 +270,7 @@ async fn ask(peers: &PeerClientFactory, id: u64, server: &NamedServer) -> Option
     let mut client = peers.vote_client(id, server);
     let answer = timeout(ANSWER_TIMEOUT, client.room(proto::RoomRequest {})).await;
     let answer = answer.ok()?.ok()?.into_inner();
-    Some(classify(FreeDiskSpaceStatus {
+    Some(classify(DiskSpace {
         data_dir: answer.data_dir,
         free_bytes: answer.free_bytes,
         reserve_bytes: answer.reserve_bytes,
@@ -285,7 +285,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     fn low(free_bytes: u64) -> VoterDisk {
-        VoterDisk::Low(FreeDiskSpaceStatus {
+        VoterDisk::Low(DiskSpace {
             data_dir: "/data".to_owned(),
             free_bytes,
             reserve_bytes: 256 * MIB,

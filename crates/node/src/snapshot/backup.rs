@@ -18,7 +18,7 @@ use crate::RaftNode;
 /// it without pauses: the database cannot reuse old pages of the state until the backup is dropped.
 pub struct StateBackupReader {
     /// Origin and size of the backup.
-    pub about: BackupMetadata,
+    pub metadata: BackupMetadata,
     /// The cluster's current secret, if the backup includes it. The caller must then encrypt the
     /// backup.
     pub secret: Option<Arc<ClusterSecret>>,
@@ -81,7 +81,7 @@ impl RaftNode {
                 reader,
             ))
         };
-        let (about, fingerprint, reader) = self.parts().threads.run_in_pool(open).await??;
+        let (metadata, fingerprint, reader) = self.parts().threads.run_in_pool(open).await??;
         // The current secret is enough: the state has the earlier ones, encrypted with it.
         let secret = match fingerprint {
             Some(fingerprint) if with_secret => Some(
@@ -92,7 +92,7 @@ impl RaftNode {
             _ => None,
         };
         Ok(StateBackupReader {
-            about,
+            metadata,
             secret,
             reader: Some(reader),
             threads: Arc::clone(&self.parts().threads),

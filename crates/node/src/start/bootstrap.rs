@@ -270,7 +270,7 @@ pub(crate) fn check(
 ) -> Result<PeerState, StartRefusal> {
     let other = other.name.clone();
     let cluster_id = answer.cluster_id.clone();
-    if !ROW_FORMATS.read(answer.format_version) {
+    if !ROW_FORMATS.supports(answer.format_version) {
         return Err(StartRefusal::Format {
             other,
             theirs: answer.format_version,

@@ -171,7 +171,7 @@ impl IdentityStore {
     /// Stores why this server stops being a member, so that it does not start again.
     pub(crate) fn note_end(&self, why: &StartRefusal) -> Result<(), Fault> {
         self.change(|identity| {
-            if let StartRefusal::Forgot { what, .. } = why {
+            if let StartRefusal::DataLost { what, .. } = why {
                 identity.start_refusal = Some(StoredStartRefusal::Outdated(what.clone()));
             } else if let StartRefusal::Diverged { what } = why {
                 identity.start_refusal = Some(StoredStartRefusal::Diverged(what.clone()));

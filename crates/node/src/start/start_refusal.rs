@@ -57,7 +57,7 @@ pub enum StartRefusal {
          than it acknowledged: {what}; its data directory is an older copy, or another server is \
          running with a copy of it"
     )]
-    Forgot {
+    DataLost {
         /// UUID of the cluster to which the server with the missing data belongs.
         cluster_id: String,
         /// Name of the server that has lost data.
@@ -196,7 +196,7 @@ impl StartRefusal {
             ..
         } = identity.clone();
         match start_refusal {
-            Some(StoredStartRefusal::Outdated(what)) => Err(Self::Forgot {
+            Some(StoredStartRefusal::Outdated(what)) => Err(Self::DataLost {
                 cluster_id,
                 name,
                 server_id,
@@ -252,7 +252,7 @@ impl StartRefusal {
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         Some(match self {
-            Self::Forgot { name, .. } => format!(
+            Self::DataLost { name, .. } => format!(
                 "if another server is running with a copy of this data directory, stop it permanently; then move \
                  this data directory aside, start this server with --join, and run: quorid cluster replace {name}"
             ),

@@ -52,7 +52,7 @@ async fn the_request_to_take_over_is_repeated_until_it_arrives() {
         network.set_refusing(&address, false);
     });
     let state = leader.state();
-    let to = state.member(follower.state().this).expect("a member");
+    let to = state.member(follower.state().own_id).expect("a member");
     assert_eq!(leader.hand_over(to).await, Some(to.id));
     back.await.expect("the network came back");
     cluster.write(10..20).await;

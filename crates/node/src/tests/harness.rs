@@ -369,7 +369,7 @@ impl TestCluster {
                 protocol: peer_port::protocol(&gate),
                 threads: Arc::new(CallerThreadExecutor),
                 until: ShutdownPhase::Closing,
-                places: Arc::new(ConnectionSlotPool::new(64)),
+                slots: Arc::new(ConnectionSlotPool::new(64)),
                 balancers: Vec::new(),
                 connections: None,
                 refused: None,

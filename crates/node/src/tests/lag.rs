@@ -55,7 +55,7 @@ async fn one_slow_follower_is_not_ready_delays_nobody_and_gets_no_handover() {
     wait("no delay", || leader.write_delay().is_zero().then_some(())).await;
     assert_eq!(
         leader.successor().map(|member| member.id),
-        Some(current.state().this)
+        Some(current.state().own_id)
     );
     drop(hanging);
     becomes(&slow, Ok(())).await;

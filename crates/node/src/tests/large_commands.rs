@@ -142,7 +142,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     let mut operations = accounts.chain(creations).chain(deletions);
     let mut entries = |indexes: Range<u64>| {
         let entries = indexes.zip(&mut operations).map(|(index, operation)| {
-            let principal = Principal::Admin(CommonName::of_certificate("olga"));
+            let principal = Principal::Admin(CommonName::from_certificate("olga"));
             let command = encode_command(&Command {
                 principal,
                 operation,

@@ -18,7 +18,7 @@ fn raise(to: FeatureLevel) -> Command {
         request: new_request(),
         time: Time(SystemClock.now().0),
         client: ClientAddress::parse("192.0.2.1:4000").expect("valid"),
-        principal: Principal::Admin(CommonName::of_certificate("olga")),
+        principal: Principal::Admin(CommonName::from_certificate("olga")),
         operation: Operation::RaiseLevel { to },
     }
 }
@@ -125,7 +125,7 @@ async fn a_server_that_does_not_support_the_feature_level_cannot_be_a_member() {
         sleep(std::time::Duration::from_millis(20)).await;
     };
     assert!(text.contains("s4") && text.contains("at most"), "{text}");
-    assert_eq!(leader.state().named("s4"), None);
+    assert_eq!(leader.state().member_named("s4"), None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

@@ -64,7 +64,7 @@ async fn a_server_is_added_and_removed_while_the_cluster_runs() {
     let revision = cluster.write(20..40).await;
     applies(&node, revision).await;
     let state = leader.state();
-    assert!(state.named("s4").is_some_and(|member| member.voter));
+    assert!(state.member_named("s4").is_some_and(|member| member.voter));
 
     let again = leader.add_server(fourth.clone(), false).await;
     let again = again.expect_err("there already");
@@ -74,7 +74,7 @@ async fn a_server_is_added_and_removed_while_the_cluster_runs() {
     assert!(matches!(alive, MembershipError::NotReady { .. }), "{alive}");
 
     eventually(|| leader.remove_server("s4")).await;
-    assert_eq!(leader.state().named("s4"), None);
+    assert_eq!(leader.state().member_named("s4"), None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -172,7 +172,7 @@ async fn an_emptied_initial_server_waits_for_a_new_id_and_rejects_its_old_one() 
         eventually(|| leader.replace_server(&old.name, old.clone())).await;
         let node = started(start).await;
         applies(&node, cluster.write(5..10).await).await;
-        assert_eq!(node.state().this, 4);
+        assert_eq!(node.state().own_id, 4);
         assert_eq!(leader.state().member(old_id), None);
     }
 }
@@ -277,7 +277,7 @@ async fn a_replacement_under_another_name_continues_with_the_learner_of_an_earli
     }
     eventually(|| leader.replace_server(lost, new.clone())).await;
     wait("the removal", || {
-        leader.state().named(lost).is_none().then_some(())
+        leader.state().member_named(lost).is_none().then_some(())
     })
     .await;
     assert!(voters(&leader).contains(&4));
@@ -362,7 +362,10 @@ async fn a_member_is_moved_once_it_answers_at_the_new_address() {
 
     eventually(|| leader.move_server(moved.clone())).await;
     assert_eq!(
-        leader.state().named(&name).map(|member| &member.server),
+        leader
+            .state()
+            .member_named(&name)
+            .map(|member| &member.server),
         Some(&moved)
     );
     cluster.all_at(revision).await;

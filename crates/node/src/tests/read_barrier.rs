@@ -24,7 +24,7 @@ async fn answers(
 ) -> Vec<Result<proto::BarrierResponse, Status>> {
     let (first, leader) = cluster.leader().await;
     let network = cluster.peer_network(1 - first, PATIENCE);
-    let mut client = network.client(leader.state().this, &cluster.servers[first]);
+    let mut client = network.client(leader.state().own_id, &cluster.servers[first]);
     let opened = client.barriers(stream::iter(questions)).await;
     opened.expect("a stream").into_inner().collect().await
 }
@@ -46,7 +46,7 @@ async fn a_voter_confirms_only_the_last_vote_that_it_gave() {
     let mut cluster = TestCluster::new(2).await;
     cluster.start(&[0, 1]).await;
     let (_, leader) = cluster.leader().await;
-    let (term, this) = (leader.state().term, leader.state().this);
+    let (term, this) = (leader.state().term, leader.state().own_id);
     let cases = [
         (question(1, term, this), true),
         (question(2, term - 1, this), false),
@@ -131,7 +131,7 @@ async fn a_voter_that_sends_its_vote_for_the_leader_saves_the_round() {
     let (first, leader) = cluster.leader().await;
     leader.read_barrier().await.expect("all answer");
     let term = leader.state().term;
-    let candidate = leader.state().this;
+    let candidate = leader.state().own_id;
     for other in [1, 2] {
         cluster.kill_and_wait((first + other) % 3).await;
     }

@@ -14,7 +14,7 @@ async fn with_holder() -> (TestCluster, usize, RaftNode) {
     let cluster = TestCluster::started(3, RaftTimingPreset::Busy.timing()).await;
     let setting = SettingChange::new(DirectorySetting::ReadLease, Some(1_500)).expect("valid");
     let command = Command {
-        principal: Principal::Admin(CommonName::of_certificate("root")),
+        principal: Principal::Admin(CommonName::from_certificate("root")),
         operation: Operation::Configure(vec![setting]),
         ..create(0)
     };
@@ -82,7 +82,7 @@ async fn a_holder_that_shuts_down_returns_its_lease() {
         leader
             .parts()
             .leases
-            .awaits(holder.state().this, Revision(u64::MAX))
+            .awaits(holder.state().own_id, Revision(u64::MAX))
     };
     wait("the grant", || is_awaited().then_some(())).await;
 

@@ -17,7 +17,7 @@ fn secret(byte: u8) -> ClusterSecret {
 /// Configures single sign-on with this cluster secret.
 async fn use_secret(cluster: &TestCluster, secret: &ClusterSecret) {
     let mut command = create(0);
-    command.principal = Principal::Admin(CommonName::of_certificate("olga"));
+    command.principal = Principal::Admin(CommonName::from_certificate("olga"));
     command.operation = Operation::ConfigureSso(Box::new(SsoConfiguration {
         issuer: "https://id.example.org".to_owned(),
         secret: secret.fingerprint(),

@@ -26,7 +26,7 @@ async fn catches_up(keep: u64, write: impl AsyncFnOnce(&TestCluster) -> u64) -> 
             .raft()
             .data_metrics()
             .pick(|now| now.replication.clone())?;
-        matched[&follower.state().this].filter(|id| id.index >= last)
+        matched[&follower.state().own_id].filter(|id| id.index >= last)
     })
     .await;
     follower.parts().store.durable().received.is_some()

@@ -36,7 +36,10 @@ pub(super) async fn assume(
         BucketRole::WebIdentity => from_web_identity(region, http).await,
     };
     let parsed = issued.and_then(|issued| {
-        let expires: jiff::Timestamp = issued.expiration.parse().map_err(|_| Error::Foreign)?;
+        let expires: jiff::Timestamp = issued
+            .expiration
+            .parse()
+            .map_err(|_| Error::InvalidResponse)?;
         let credentials = Credentials::new_with_token(
             issued.access_key_id,
             issued.secret_access_key,
@@ -71,7 +74,7 @@ async fn from_instance(http: &Client) -> Result<RoleCredentials, Error> {
         |name: &str| Request::get(format!("{roles}{name}")).header(METADATA_TOKEN, token.trim());
     let name = fetch_text(&mut session, get(""), Bytes::new()).await?;
     let issued = error_for_status(session.send(get(name.trim()), Bytes::new()).await?)?;
-    serde_json::from_slice(&issued.body?).map_err(|_| Error::Foreign)
+    serde_json::from_slice(&issued.body?).map_err(|_| Error::InvalidResponse)
 }
 
 /// Calls `AssumeRoleWithWebIdentity`. The token file is read each time, because it is rotated.
@@ -107,11 +110,11 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<RoleCredential
     let request =
         Request::post(endpoint).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
     let response = fetch_text(&mut http.session(), request, form.into()).await?;
-    let document = roxmltree::Document::parse(&response).map_err(|_| Error::Foreign)?;
+    let document = roxmltree::Document::parse(&response).map_err(|_| Error::InvalidResponse)?;
     let field = |name| {
         child_text(document.root(), name)
             .map(str::to_owned)
-            .ok_or(Error::Foreign)
+            .ok_or(Error::InvalidResponse)
     };
     Ok(RoleCredentials {
         access_key_id: field("AccessKeyId")?,

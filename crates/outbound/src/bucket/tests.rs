@@ -112,7 +112,7 @@ async fn an_empty_upload_has_a_checksum_and_a_length_too() {
 async fn an_upload_that_works_only_without_its_checksum_is_read_back() {
     let (client, script) = client(&[(403, "SignatureDoesNotMatch"), (200, ""), (206, "")]);
     let put = client.put("a", "text".into()).await;
-    assert!(matches!(put, Err(Error::Differs)), "{put:?}");
+    assert!(matches!(put, Err(Error::Mismatch)), "{put:?}");
     assert!(!script.requests.lock()[1].contains("content-md5"));
 }
 

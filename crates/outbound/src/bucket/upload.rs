@@ -22,8 +22,8 @@ impl Client {
             .send(Call::new(Method::Post, &key).query(&[("uploads", "")]))
             .await?;
         let response = text(response)?;
-        let document = roxmltree::Document::parse(&response).map_err(|_| Error::Foreign)?;
-        let id = child_text(document.root(), "UploadId").ok_or(Error::Foreign)?;
+        let document = roxmltree::Document::parse(&response).map_err(|_| Error::InvalidResponse)?;
+        let id = child_text(document.root(), "UploadId").ok_or(Error::InvalidResponse)?;
         Ok(Upload {
             client: self,
             key,
@@ -37,7 +37,7 @@ impl Client {
         let prefix = self.key(name_prefix);
         let query = [("prefix", prefix.as_str()), ("uploads", "")];
         let listing = text(self.send(Call::new(Method::Get, "").query(&query)).await?)?;
-        let document = roxmltree::Document::parse(&listing).map_err(|_| Error::Foreign)?;
+        let document = roxmltree::Document::parse(&listing).map_err(|_| Error::InvalidResponse)?;
         let uploads = document
             .descendants()
             .filter(|node| node.tag_name().name() == "Upload");
@@ -71,7 +71,8 @@ impl Upload<'_> {
             .headers
             .get(header::ETAG)
             .and_then(|etag| etag.to_str().ok());
-        self.etags.push(etag.ok_or(Error::Foreign)?.to_owned());
+        self.etags
+            .push(etag.ok_or(Error::InvalidResponse)?.to_owned());
         Ok(())
     }
 
@@ -82,7 +83,7 @@ impl Upload<'_> {
         let body = bucket
             .complete_multipart_upload(None, &self.key, &self.id, etags)
             .body()
-            .map_err(|_| Error::Foreign)?;
+            .map_err(|_| Error::InvalidResponse)?;
         let query = [("uploadId", self.id.as_str())];
         let call = Call::new(Method::Post, &self.key)
             .query(&query)

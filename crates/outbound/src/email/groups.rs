@@ -125,7 +125,7 @@ impl GroupEmailSender {
                     if why.is_login_refused() {
                         return Ok(LONGEST_PAUSE);
                     }
-                    if why.may_pass() {
+                    if why.is_transient() {
                         is_deferred = true;
                         continue;
                     }

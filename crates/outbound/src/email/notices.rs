@@ -99,7 +99,7 @@ async fn send(email_client: Arc<EmailClient>, notice: OwnerNotice, brand: Brand,
         warn!(event = "mail_failed", account, %why, "failed to send the notification {subject:?} \
             to {account:?}: {why}");
         match pauses.next() {
-            Some(pause) if why.may_pass() => sleep(pause).await,
+            Some(pause) if why.is_transient() => sleep(pause).await,
             Some(_) | None => return,
         }
     }

@@ -239,7 +239,7 @@ impl Transport {
                     .server_info()
                     .supports_auth_mechanism(Mechanism::Xoauth2)
                 {
-                    return Err(EmailError::Lacks("XOAUTH2"));
+                    return Err(EmailError::Unsupported("XOAUTH2"));
                 }
                 let token = tokens
                     .lock()
@@ -295,7 +295,7 @@ async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result
     if is_international(email.from) || is_international(email.to) {
         if !supports(Extension::SmtpUtfEight) {
             return Err(if is_international(email.from) {
-                EmailError::Lacks("SMTPUTF8")
+                EmailError::Unsupported("SMTPUTF8")
             } else {
                 EmailError::InternationalAddress
             });
@@ -304,7 +304,7 @@ async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result
     }
     if !email.text.is_ascii() {
         if !supports(Extension::EightBitMime) {
-            return Err(EmailError::Lacks("8BITMIME"));
+            return Err(EmailError::Unsupported("8BITMIME"));
         }
         parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
     }

@@ -165,15 +165,15 @@ impl Schedule<'_> {
     ) -> Result<Queue, Stop> {
         let mut tasks = Queue::new();
         for consequences in view.consequences(records, after)? {
-            tasks.extend(consequences.exempt.into_iter().map(Task::exempt));
+            tasks.extend(consequences.exempt_users.into_iter().map(Task::exempt));
             for group in consequences.ended_groups {
                 tasks.extend(view.users_in(group)?.into_iter().map(Task::exempt));
             }
             // An urgent change may also add thousands of members, which wait for their turn.
             let limit = if after.is_some() { usize::MAX } else { 1 };
-            let changed = consequences.changed.into_iter().take(limit);
+            let changed = consequences.changed_objects.into_iter().take(limit);
             tasks.extend(changed.map(Task::changed));
-            self.has_members |= consequences.has_members && after.is_some();
+            self.has_members |= consequences.changes_members && after.is_some();
             if consequences.needs_comparison {
                 self.comparison.request(&mut self.sender.worker.progress);
             }
@@ -192,7 +192,8 @@ impl Schedule<'_> {
         if self.changes.is_empty() {
             let progress = &mut self.sender.worker.progress;
             progress.cursor = self.read_until;
-            if std::mem::take(&mut self.has_members) && progress.held + progress.held_creations > 0
+            if std::mem::take(&mut self.has_members)
+                && progress.pending_deactivations + progress.pending_creations > 0
             {
                 self.comparison.request(progress);
             }

@@ -125,8 +125,8 @@ impl Worker {
     /// Stores the progress and these copies.
     pub(super) async fn report(&mut self, copies: Vec<CopyChange>) -> Result<(), Stop> {
         let report = Report {
-            receiver: self.id,
-            after: self.stored_revision,
+            target: self.id,
+            base_revision: self.stored_revision,
             progress: self.progress.clone(),
             is_gone: self.is_gone,
             copies,

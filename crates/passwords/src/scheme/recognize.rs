@@ -1,6 +1,6 @@
 //! Distinguishes hashes from clear-text passwords in files that have both in the same field.
 
-use super::{given_hash, has_hash_scheme};
+use super::{has_hash_scheme, import_hash};
 
 /// Length of the shortest digest, 128 bits, in base64.
 const DIGEST_CHARS_MIN: usize = 22;
@@ -22,7 +22,7 @@ pub fn is_hash(text: &str) -> bool {
         .any(|prefix| text.starts_with(prefix));
     // A generated password may begin like `{A}`.
     let has_braces = has_hash_scheme(text) && text.find('}') > Some(3);
-    has_braces || is_named || has_crypt_form(unversioned) || given_hash(text).is_ok()
+    has_braces || is_named || has_crypt_form(unversioned) || import_hash(text).is_ok()
 }
 
 /// Whether a text has the form of an MD5 or SHA digest without a scheme, in hexadecimal or base64.

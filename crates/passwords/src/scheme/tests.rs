@@ -117,7 +117,7 @@ const HASHES: &[(&str, &str)] = &[
 ];
 
 fn verify(password: &str, hash: &str) -> bool {
-    let verifier = given_hash(hash).expect("a hash");
+    let verifier = import_hash(hash).expect("a hash");
     let scheme = ParsedPasswordHash::parse(verifier.as_str()).expect("a hash");
     scheme.verify(password.as_bytes(), &mut Workspace::default())
 }
@@ -171,11 +171,11 @@ fn truncated_and_changed_hashes_are_malformed() {
         // end may have any length.
         let cut = cut.filter(|cut| cut.len() + 24 < hash.len());
         for cut in cut {
-            assert!(given_hash(cut).is_err(), "{cut}");
+            assert!(import_hash(cut).is_err(), "{cut}");
         }
-        assert!(given_hash(&hash.replace('$', "$ ").replace('}', "} ")).is_err());
-        assert!(given_hash(&format!("{hash}$")).is_err());
-        assert!(given_hash(&format!("{hash}\n\u{1b}x")).is_err());
+        assert!(import_hash(&hash.replace('$', "$ ").replace('}', "} ")).is_err());
+        assert!(import_hash(&format!("{hash}$")).is_err());
+        assert!(import_hash(&format!("{hash}\n\u{1b}x")).is_err());
     }
     for unknown in [
         "",
@@ -188,7 +188,7 @@ fn truncated_and_changed_hashes_are_malformed() {
         "*",
     ] {
         assert_eq!(
-            given_hash(unknown),
+            import_hash(unknown),
             Err(UnsupportedHash::Unknown),
             "{unknown}"
         );
@@ -225,13 +225,13 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
         (HASHES[18].1.replace("$j75$", "$jFT$"), "up to 268435456"),
         (HASHES[19].1.replace("$P$6", "$P$J"), "cost is 21"),
     ] {
-        let error = given_hash(&hash).expect_err(&hash);
+        let error = import_hash(&hash).expect_err(&hash);
         assert!(matches!(error, UnsupportedHash::TooCostly { .. }), "{hash}");
         assert!(error.to_string().contains(bound), "{error}");
     }
     // A bcrypt hash whose cost is equal to the limit is accepted.
-    assert!(given_hash(&bcrypt.replace("$04$", "$14$")).is_ok());
-    assert!(given_hash(&pbkdf2.replace("}1000$", "}2000000$")).is_ok());
+    assert!(import_hash(&bcrypt.replace("$04$", "$14$")).is_ok());
+    assert!(import_hash(&pbkdf2.replace("}1000$", "}2000000$")).is_ok());
     for hash in [
         bcrypt.replace("$04$", "$03$"),
         bcrypt.replace("$04$", "$+4$"),
@@ -239,7 +239,7 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
         pbkdf2.replace("}1000$", "}0$"),
         scrypt.replace("p=2", "p=0"),
     ] {
-        let error = given_hash(&hash).expect_err(&hash);
+        let error = import_hash(&hash).expect_err(&hash);
         assert!(matches!(error, UnsupportedHash::Malformed { .. }), "{hash}");
     }
 }
@@ -248,7 +248,7 @@ fn hashes_that_cost_too_much_are_refused_with_the_limit() {
 fn no_message_repeats_the_hash() {
     for (_, hash) in HASHES {
         let broken = format!("{hash}$x");
-        let error = given_hash(&broken).expect_err("broken").to_string();
+        let error = import_hash(&broken).expect_err("broken").to_string();
         let secret = &hash[hash.len() - 20..];
         assert!(!error.contains(secret), "{error}");
     }

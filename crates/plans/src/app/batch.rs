@@ -7,7 +7,7 @@ use quorid_api::{Client, Read};
 use super::{
     attribute::{API_ADDRESS, CLIENT_ALIAS},
     groups::AppGroups,
-    plan::{Mode, Plan, Planned, Registered},
+    plan::{Mode, Plan, PlannedNames, RegisteredApp},
     spec::{AppSpec, CheckedSpec},
 };
 use crate::{Error, ErrorKind, Files, Result, entry::Entry};
@@ -25,7 +25,7 @@ impl Batch {
     pub async fn new(
         apps: &[Entry<AppSpec>],
         mode: Mode,
-        mut planned: Planned,
+        mut planned: PlannedNames,
         client: &Client,
         files: &dyn Files,
     ) -> Result<Self> {
@@ -35,7 +35,7 @@ impl Batch {
             if mode == Mode::Whole {
                 spec.groups = spec.groups.or(spec.everybody.map(|_| Vec::new()));
             }
-            let spec = spec.check(files).map_err(|error| error.after(place))?;
+            let spec = spec.check(files).map_err(|error| error.context(place))?;
             specs.push((place, spec));
         }
         check_unique(&specs)?;
@@ -47,7 +47,7 @@ impl Batch {
         let mut plans = Vec::new();
         for (place, spec) in specs {
             let plan = Plan::new(spec, mode, &access, &planned, client, files).await;
-            plans.push((place.clone(), plan.map_err(|error| error.after(place))?));
+            plans.push((place.clone(), plan.map_err(|error| error.context(place))?));
         }
         Ok(Self {
             plans,
@@ -65,7 +65,7 @@ impl Batch {
         for (place, plan) in &self.plans {
             if !self.restored.contains(&plan.spec.name) {
                 let result = plan.validate(client).await;
-                result.map_err(|error| error.after(place))?;
+                result.map_err(|error| error.context(place))?;
             }
         }
         Ok(())
@@ -79,7 +79,7 @@ impl Batch {
     pub async fn execute<E: From<Error>>(
         &self,
         client: &Client,
-        mut on_result: impl FnMut(&Plan, Result<(Registered, &AppGroups)>) -> Result<(), E>,
+        mut on_result: impl FnMut(&Plan, Result<(RegisteredApp, &AppGroups)>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut failed = BTreeSet::new();
         let mut prepared = Vec::new();
@@ -130,7 +130,7 @@ fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
             let values: BTreeSet<_> = spec.values(attribute).iter().chain(name).collect();
             if let Some(duplicate) = values.into_iter().find(|value| !seen.insert(*value)) {
                 let why = format!("the {what} `{duplicate}` appears twice in the file");
-                return Err(Error::input(why).after(place));
+                return Err(Error::input(why).context(place));
             }
         }
     }

@@ -17,7 +17,7 @@ use super::{
         SUBJECT, WORKLOAD,
     },
     groups::{AppGroups, Grants},
-    spec::{AppSpec, Flags, address},
+    spec::{AppSpec, Flags, parse_url},
     stored::{is_client, to_service, values},
 };
 use crate::{Result, entry::non_default, files::NoFiles, names::Names};
@@ -71,7 +71,7 @@ impl Exporter {
             flags.set_default(SAML_STRICT, false);
         }
         let url = one(APP_ADDRESS).and_then(|stored| {
-            address(&stored)
+            parse_url(&stored)
                 .ok()
                 .filter(|plain| format!("{plain}/") == stored)
         });

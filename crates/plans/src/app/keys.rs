@@ -24,7 +24,7 @@ pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
         .map_err(|why| Error::input(why.to_string()));
     let key = text.and_then(|text| parse(&text));
     let name = files.describe("the client key", path);
-    key.map_err(|error| error.after(&format!("cannot use {name}")))
+    key.map_err(|error| error.context(&format!("cannot use {name}")))
 }
 
 fn parse(text: &str) -> Result<Vec<String>> {

@@ -122,7 +122,7 @@ impl Source {
                 .map_err(|why| Error::input(format!("cannot read `{}`: {why}", file.display())))?,
             None => {
                 let body = files.fetch(&self.url).await;
-                let body = body.map_err(|error| error.after(&context))?;
+                let body = body.map_err(|error| error.context(&context))?;
                 read_text(body.as_slice())
                     .map_err(|why| Error::input(format!("{context}: {why}")))?
             }

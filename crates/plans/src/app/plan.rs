@@ -63,7 +63,7 @@ pub enum Mode {
 
 /// The names of things that do not exist yet, and that the same command creates.
 #[derive(Clone, Debug, Default)]
-pub struct Planned {
+pub struct PlannedNames {
     /// Names of APIs.
     pub apis: BTreeSet<String>,
     /// In lower case.
@@ -118,11 +118,11 @@ pub enum Outcome {
 
 /// An account whose groups are set. Only such an account may become usable.
 #[derive(Debug)]
-pub struct Prepared(Account);
+pub struct PreparedApp(Account);
 
 /// State of an app after a command has registered or changed it.
 #[derive(Debug)]
-pub struct Registered {
+pub struct RegisteredApp {
     /// The service account after the change.
     pub account: Account,
     /// The APIs for which it gets tokens.
@@ -144,9 +144,9 @@ impl Plan {
         files: &dyn Files,
     ) -> Result<Self> {
         let access = AppGroups::read(client, Read::Linearizable).await?;
-        let planned = Planned {
+        let planned = PlannedNames {
             apis: spec.api_name().into_iter().collect(),
-            ..Planned::default()
+            ..PlannedNames::default()
         };
         Self::new(spec, mode, &access, &planned, client, files).await
     }
@@ -156,7 +156,7 @@ impl Plan {
         mut spec: CheckedSpec,
         mode: Mode,
         access: &AppGroups,
-        planned: &Planned,
+        planned: &PlannedNames,
         client: &Client,
         files: &dyn Files,
     ) -> Result<Self> {
@@ -221,7 +221,7 @@ impl Plan {
         let document = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
         warnings
-            .extend(warnings::of_request(&spec, account, &redirect_uris, &names, client).await?);
+            .extend(warnings::for_request(&spec, account, &redirect_uris, &names, client).await?);
         warnings.extend_from_slice(&group_changes.warnings);
         let edits = stored.edits(&spec);
         let mut changes = stored.changes(&edits);
@@ -281,7 +281,7 @@ impl Plan {
 
     /// Creates the account, which nobody can use yet, and changes the groups. After each request, a
     /// user has only permissions that they had before or will have afterwards.
-    pub async fn prepare(&self, client: &Client) -> Result<Prepared> {
+    pub async fn prepare(&self, client: &Client) -> Result<PreparedApp> {
         // Otherwise, the last request could be rejected after the groups have changed.
         self.validate(client).await?;
         let account = match &self.existing {
@@ -310,14 +310,18 @@ impl Plan {
             }
             update_groups(client, changes.access(&account.id, &self.names)).await?;
             update_groups(client, changes.grants(&self.names)).await?;
-            Ok(Prepared(account))
+            Ok(PreparedApp(account))
         };
         prepared.await.map_err(|failure| self.interrupted(failure))
     }
 
     /// Sets the remaining attributes, which make a new app usable, and gives it a client secret if
     /// it needs one.
-    pub async fn finish(&self, Prepared(account): Prepared, client: &Client) -> Result<Registered> {
+    pub async fn finish(
+        &self,
+        PreparedApp(account): PreparedApp,
+        client: &Client,
+    ) -> Result<RegisteredApp> {
         let read = Read::Linearizable;
         let finished = async {
             let edits = self.edits_for(&account);
@@ -338,7 +342,7 @@ impl Plan {
                 let created = client.create_client_secret(NewToken::of(account_name(&account)));
                 Some(created.await?.text)
             };
-            Ok(Registered {
+            Ok(RegisteredApp {
                 account,
                 called_apis,
                 is_public: app.is_public,
@@ -363,7 +367,7 @@ impl Plan {
         }
         let context = format!("the service account `{}` was created, but", self.spec.name);
         failure
-            .after(&context)
+            .context(&context)
             .hint("the same command again; it resumes where it stopped")
     }
 

@@ -310,7 +310,7 @@ impl AppSpec {
         let mut saml = self.take_saml(files)?;
         let document = self.document_source()?;
         let token_attributes = self.token_attributes(&name)?;
-        let url = self.url.as_deref().map(address).transpose()?;
+        let url = self.url.as_deref().map(parse_url).transpose()?;
         let preset = match self.preset.as_deref() {
             Some("") => None,
             Some(preset) => {
@@ -326,7 +326,9 @@ impl AppSpec {
             return Err(Error::invalid(why).hint("--url https://app.example.org"));
         }
         let url = url.unwrap_or_default();
-        let url = preset.map(|preset| preset.spell(&url)).unwrap_or(url);
+        let url = preset
+            .map(|preset| preset.normalize_url(&url))
+            .unwrap_or(url);
         let mut attributes = Vec::new();
         let redirect_templates = preset.map(|preset| preset.redirect_uris);
         let logout_templates = preset.map(|preset| preset.logout_uris);
@@ -337,7 +339,7 @@ impl AppSpec {
             let templates = templates.unwrap_or_default().iter();
             let mut all: Vec<_> = templates.map(|uri| uri.replace("{url}", &url)).collect();
             for uri in uris {
-                let uri = valid(AttributeSyntax::RedirectUri, &uri, attribute)?;
+                let uri = parse_value(AttributeSyntax::RedirectUri, &uri, attribute)?;
                 if !all.contains(&uri) {
                     all.push(uri);
                 }
@@ -347,7 +349,7 @@ impl AppSpec {
             }
         }
         if let Some(notice) = self.logout_notice_address {
-            let notice = valid(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
+            let notice = parse_value(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
             attributes.push((LOGOUT_NOTICE_ADDRESS, vec![notice]));
         }
         if !url.is_empty() {
@@ -357,11 +359,11 @@ impl AppSpec {
             attributes.push((APP_NAME, vec![display_name(&name)?]));
         }
         if let Some(time) = self.id_token_lifetime {
-            let time = valid(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")?;
+            let time = parse_value(AttributeSyntax::TokenLifetime, &time, "ID token lifetime")?;
             attributes.push((ID_TOKEN_LIFETIME, vec![time]));
         }
         if let Some(name) = self.signing_algorithm {
-            let name = valid(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
+            let name = parse_value(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
             attributes.push((SIGNING_ALGORITHM, vec![name]));
         }
         if self.everybody == Some(false) {
@@ -503,8 +505,8 @@ pub fn username(name: &str) -> Result<String> {
 
 /// Validates the URL of an app and removes trailing slashes. The URL is inserted into commands and
 /// configuration files, so it must not contain characters that are special there.
-pub fn address(text: &str) -> Result<String> {
-    let text = valid(AttributeSyntax::WebAddress, text, "app URL")?;
+pub fn parse_url(text: &str) -> Result<String> {
+    let text = parse_value(AttributeSyntax::WebAddress, text, "app URL")?;
     match plain_address(&text) {
         Some(address) => Ok(address.to_owned()),
         None => Err(Error::invalid(format!(
@@ -516,7 +518,7 @@ pub fn address(text: &str) -> Result<String> {
 
 /// Checks the name that login pages show.
 pub fn display_name(text: &str) -> Result<String> {
-    valid(
+    parse_value(
         AttributeSyntax::Line { bytes_max: 64 },
         text,
         "display name",
@@ -531,7 +533,7 @@ pub(crate) fn distinct(mut values: Vec<String>) -> Vec<String> {
 }
 
 /// Returns a text in its normal form, or rejects it. `what` names it in the message.
-pub fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> Result<String> {
+pub fn parse_value(syntax: AttributeSyntax, text: &str, what: &str) -> Result<String> {
     let value = syntax.parse(text).map_err(|why| {
         let what = what.replace('_', " ");
         Error::invalid(format!("{what} `{text}`: {why}"))
@@ -548,7 +550,9 @@ fn push_checked(
 ) -> Result {
     let Some(texts) = texts else { return Ok(()) };
     let syntax = syntax_of(attribute);
-    let values = texts.iter().map(|text| valid(syntax, text, attribute));
+    let values = texts
+        .iter()
+        .map(|text| parse_value(syntax, text, attribute));
     attributes.push((attribute, distinct(values.collect::<Result<_>>()?)));
     Ok(())
 }

@@ -96,7 +96,7 @@ pub fn is_client(account: &Account) -> bool {
 /// The built-in attributes of an account, in the form that the rules of the directory take.
 pub fn to_service(account: &Account) -> DirectoryObject {
     let attributes = account.attributes.iter().filter_map(|attribute| {
-        let row = Schema::builtin().by_usual_name(&attribute.name)?;
+        let row = Schema::builtin().by_builtin_name(&attribute.name)?;
         let values = attribute.values.iter().cloned().map(AttributeValue::Text);
         Some((row.number, values.collect()))
     });

@@ -20,7 +20,7 @@ use crate::{Result, names::Names};
 
 /// Warns about conflicts that were possible below feature level 14: an app that is also an identity
 /// provider, or whose name is another app's client ID.
-pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
+pub fn for_stored_app(app: &Account, services: &[Account]) -> Vec<String> {
     let name = &app.login_name;
     let mut warnings = Vec::new();
     if is_provider(&to_service(app)) {
@@ -42,7 +42,7 @@ pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
 }
 
 /// Warns about the effects of a request. `redirect_uris` are the app's URIs after the request.
-pub(crate) async fn of_request(
+pub(crate) async fn for_request(
     spec: &CheckedSpec,
     stored: &Account,
     redirect_uris: &[String],

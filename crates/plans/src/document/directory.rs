@@ -73,14 +73,14 @@ impl Kind {
 
 /// A group or a service as the directory has it.
 #[derive(Debug, Default)]
-pub(super) struct Stored {
+pub(super) struct StoredObject {
     pub(super) id: String,
     pub(super) etag: String,
     pub(super) name: String,
     pub(super) attributes: BTreeMap<String, Vec<String>>,
 }
 
-impl Stored {
+impl StoredObject {
     pub(super) async fn delete(&self, kind: Kind, client: &Client) -> Result {
         let deleted = match kind {
             Kind::Group => {
@@ -96,7 +96,8 @@ impl Stored {
                 client.delete_account(removal).await
             }
         };
-        deleted.map_err(|error| Error::from(error).after(&format!("cannot delete `{}`", self.name)))
+        deleted
+            .map_err(|error| Error::from(error).context(&format!("cannot delete `{}`", self.name)))
     }
 }
 
@@ -104,7 +105,7 @@ pub(super) struct Directory {
     pub(super) schema: Schema,
     pub(super) names: Names,
     /// By kind, and name in lower case.
-    pub(super) objects: BTreeMap<(Kind, String), Stored>,
+    pub(super) objects: BTreeMap<(Kind, String), StoredObject>,
     pub(super) services: Vec<Account>,
     /// The keys of `objects` by their ids, before any renaming.
     keys: HashMap<String, (Kind, String)>,
@@ -113,12 +114,12 @@ pub(super) struct Directory {
 }
 
 /// A deleted object that can be restored.
-pub(super) struct Deleted {
+pub(super) struct DeletedObject {
     pub(super) kind: Kind,
-    pub(super) stored: Stored,
+    pub(super) stored: StoredObject,
 }
 
-impl Deleted {
+impl DeletedObject {
     /// Reads the deleted groups and services.
     pub(super) async fn read(client: &Client) -> Result<Vec<Self>> {
         let all = client
@@ -139,7 +140,7 @@ impl Deleted {
                 let attributes = attributes
                     .into_iter()
                     .map(|attribute| (attribute.name, attribute.values));
-                let stored = Stored {
+                let stored = StoredObject {
                     id,
                     etag: String::new(),
                     name,
@@ -183,7 +184,7 @@ impl Directory {
         };
         let mut objects = BTreeMap::new();
         for group in &groups {
-            let stored = Stored {
+            let stored = StoredObject {
                 id: group.id.clone(),
                 etag: group.etag.clone(),
                 name: group.group_name.clone(),
@@ -192,7 +193,7 @@ impl Directory {
             objects.insert((Kind::Group, name_key(&stored.name)), stored);
         }
         for service in &services {
-            let stored = Stored {
+            let stored = StoredObject {
                 id: service.id.clone(),
                 etag: service.etag.clone(),
                 name: service.login_name.clone(),
@@ -241,7 +242,7 @@ impl Directory {
     }
 
     /// Whether an app authenticates with a client secret.
-    pub(super) fn needs_secret(&self, app: &Stored) -> bool {
+    pub(super) fn needs_secret(&self, app: &StoredObject) -> bool {
         let mut account = self.service(&app.id).cloned().unwrap_or_default();
         self.names.normalize(&mut account.attributes);
         App::parse(&to_service(&account)).needs_secret()
@@ -255,7 +256,7 @@ impl Directory {
     /// All values of a built-in attribute.
     pub(super) fn values<'a>(
         &self,
-        object: &'a Stored,
+        object: &'a StoredObject,
         attribute: AttributeNumber,
     ) -> &'a [String] {
         object
@@ -264,28 +265,28 @@ impl Directory {
             .map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn get(&self, kind: Kind, name: &str) -> Option<&Stored> {
+    pub(super) fn get(&self, kind: Kind, name: &str) -> Option<&StoredObject> {
         self.objects.get(&(kind, name_key(name)))
     }
 
-    pub(super) fn by_id(&self, id: &str) -> Option<&Stored> {
+    pub(super) fn by_id(&self, id: &str) -> Option<&StoredObject> {
         self.objects.get(self.keys.get(id)?)
     }
 
     /// The first value of a built-in attribute; empty if there is none.
-    pub(super) fn text<'a>(&self, object: &'a Stored, attribute: AttributeNumber) -> &'a str {
+    pub(super) fn text<'a>(&self, object: &'a StoredObject, attribute: AttributeNumber) -> &'a str {
         self.values(object, attribute)
             .first()
             .map_or("", String::as_str)
     }
 
     /// Whether a built-in boolean attribute is set.
-    pub(super) fn is_set(&self, object: &Stored, attribute: AttributeNumber) -> bool {
+    pub(super) fn is_set(&self, object: &StoredObject, attribute: AttributeNumber) -> bool {
         is_set(self.values(object, attribute))
     }
 
     /// The object's `managed_by`; empty if it has none.
-    pub(super) fn owner<'a>(&self, object: &'a Stored) -> &'a str {
+    pub(super) fn owner<'a>(&self, object: &'a StoredObject) -> &'a str {
         self.text(object, MANAGED_BY)
     }
 }

@@ -11,7 +11,7 @@ use quorid_directory::{
 };
 
 use super::{
-    directory::{Directory, Kind, Stored, builtin_name, is_listed},
+    directory::{Directory, Kind, StoredObject, builtin_name, is_listed},
     file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
     members::{CurrentMembers, Expiries, permanent_members},
     providers::has_provider_key,
@@ -56,7 +56,7 @@ pub async fn export(client: &Client) -> Result<String> {
             ..SsoEntry::default()
         };
         for stored in sso.texts {
-            if let Some(text) = SiteText::named(&stored.name) {
+            if let Some(text) = SiteText::from_name(&stored.name) {
                 *entry.text(text) = Some(stored.value);
             }
         }
@@ -68,7 +68,7 @@ pub async fn export(client: &Client) -> Result<String> {
         .list_attributes(Read::Linearizable)
         .await?
         .into_iter()
-        .filter(|row| AttributeNumber(row.number).is_site_attribute());
+        .filter(|row| AttributeNumber(row.number).is_custom());
     document.attribute = rows.map(|row| AttributeSpec::from(row).into()).collect();
     let privileged = privileged_groups(client, &directory).await?;
     let apps = Exporter::new(client).await?;
@@ -185,7 +185,7 @@ fn temporary(members: &Expiries) -> impl Iterator<Item = (String, String)> {
 }
 
 fn setting_value(setting: &Setting) -> Values {
-    let text = settings::shown(setting, setting.value);
+    let text = settings::format_value(setting, setting.value);
     text.parse().map_or(Values::Text(text), Values::Number)
 }
 
@@ -193,7 +193,7 @@ fn setting_value(setting: &Setting) -> Values {
 /// whether the entry has a dedicated key for it.
 fn attributes(
     directory: &Directory,
-    stored: &Stored,
+    stored: &StoredObject,
     has_key: &dyn Fn(&str) -> bool,
 ) -> Attributes {
     let listed = stored.attributes.iter().filter_map(|(name, texts)| {
@@ -212,7 +212,7 @@ fn attributes(
     listed.collect()
 }
 
-fn targets(directory: &Directory, app: &Stored) -> impl Iterator<Item = ReceiverEntry> {
+fn targets(directory: &Directory, app: &StoredObject) -> impl Iterator<Item = ReceiverEntry> {
     let address =
         |protocol: Protocol| non_default(directory.text(app, protocol.address()).to_owned());
     let flag = |number| directory.is_set(app, number).then_some(true);

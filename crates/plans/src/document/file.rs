@@ -391,8 +391,9 @@ impl Document {
         self.whole = self.whole.or(other.whole);
         self.exported_from = self.exported_from.or(other.exported_from);
         self.was_whole |= other.was_whole;
-        let duplicate_error =
-            |place: &str| Err(Error::input("this is also defined in an earlier file").after(place));
+        let duplicate_error = |place: &str| {
+            Err(Error::input("this is also defined in an earlier file").context(place))
+        };
         for (setting, entry) in other.settings {
             if self.settings.contains_key(&setting) {
                 return duplicate_error(&entry.place);
@@ -467,7 +468,7 @@ impl Document {
             if seen.insert((namespace, name.trim().to_ascii_lowercase())) {
                 return Ok(());
             }
-            Err(Error::input("this name appears twice in the file").after(place))
+            Err(Error::input("this name appears twice in the file").context(place))
         };
         for Entry { place, value } in &self.group {
             for name in once(&value.name).chain(&value.former_names) {

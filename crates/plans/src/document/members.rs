@@ -8,7 +8,7 @@ use std::{
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read};
 use quorid_directory::MAY_JOIN;
-use quorid_formats::entries::normal_name;
+use quorid_formats::entries::stored_username;
 
 use super::{
     directory::{Directory, Kind},
@@ -71,8 +71,8 @@ impl Members {
         // In a whole file, an omitted list of services or groups is an empty one.
         let empty_if_whole = || whole_at.map(|_| BTreeSet::new());
         Ok(Self {
-            users: set(&entry.members, normal_name),
-            services: set(&entry.member_services, normal_name).or_else(empty_if_whole),
+            users: set(&entry.members, stored_username),
+            services: set(&entry.member_services, stored_username).or_else(empty_if_whole),
             groups: set(&entry.member_groups, name_key).or_else(empty_if_whole),
             temporary: whole_at.map(|now| TemporaryLimits {
                 listed,
@@ -99,7 +99,7 @@ impl Members {
         let to_add = to_add.filter(|name| !is_permanent(&current.users, name));
         check_confirmed(client, directory, to_add.cloned().collect())
             .await
-            .map_err(|error| error.after(&format!("group `{group}`")))?;
+            .map_err(|error| error.context(&format!("group `{group}`")))?;
         let is_joinable =
             stored.is_some_and(|stored| !directory.values(stored, MAY_JOIN).is_empty());
         let account: fn(&String) -> MemberName =

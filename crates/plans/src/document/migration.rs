@@ -31,7 +31,7 @@ use self::{
 };
 use super::{
     difference::{Action, Difference},
-    directory::{Deleted, Directory, Kind, Stored},
+    directory::{DeletedObject, Directory, Kind, StoredObject},
     members,
     object::Object,
     plan::Progress,
@@ -106,7 +106,7 @@ impl<'a> Migration<'a> {
         client: &Client,
     ) -> Result<Self> {
         let directory = Directory::read(client).await?;
-        let deleted = Deleted::read(client).await?;
+        let deleted = DeletedObject::read(client).await?;
         let mut matcher = Matcher::new(owner, &directory, &deleted);
         matcher.mark_ambiguous_names(site.groups());
         let providers: Vec<_> = site
@@ -299,7 +299,7 @@ impl<'a> Migration<'a> {
             for member in self.members_to_add(group, &members[index].add) {
                 let place = format!("its member `{}` is missing", members::name(&member));
                 if let Err(error) = add_members(client, matched.id_or_name(), vec![member]).await {
-                    progress.failed(&matched.name, record_error(error.into())?.after(&place))?;
+                    progress.failed(&matched.name, record_error(error.into())?.context(&place))?;
                 }
             }
         }
@@ -324,7 +324,7 @@ impl<'a> Migration<'a> {
                 continue;
             };
             let removal = async {
-                let object = self.deactivated(*kind, stored)?;
+                let object = self.deactivation(*kind, stored)?;
                 object
                     .apply(client, &self.directory.schema, Some(stored))
                     .await?;
@@ -354,7 +354,7 @@ impl<'a> Migration<'a> {
 
     /// The unique attributes to clear before a service is deleted, so that another client can use
     /// their values.
-    fn released_values(&self, stored: &Stored) -> Values {
+    fn released_values(&self, stored: &StoredObject) -> Values {
         let attributes = UNIQUE.into_iter().filter(|attribute| {
             self.options.deletes && !self.directory.values(stored, *attribute).is_empty()
         });
@@ -383,7 +383,7 @@ impl<'a> Migration<'a> {
     async fn send(
         &self,
         object: &Object,
-        stored: Option<&Stored>,
+        stored: Option<&StoredObject>,
         client: &Client,
     ) -> Result<Vec<Change>> {
         object.apply(client, &self.directory.schema, stored).await?;
@@ -391,7 +391,7 @@ impl<'a> Migration<'a> {
     }
 
     /// The changes of an object, without the migration's bookkeeping attributes.
-    fn describe(&self, object: &Object, stored: Option<&Stored>) -> Vec<Change> {
+    fn describe(&self, object: &Object, stored: Option<&StoredObject>) -> Vec<Change> {
         let names = &self.directory.names;
         let hidden = [names.by_number(SOURCE_ID), names.by_number(MIGRATED_VALUES)];
         let mut changes = object.describe(&self.directory.schema, stored);
@@ -444,7 +444,7 @@ impl<'a> Migration<'a> {
         if let Some(id) = matched.id().map(str::to_owned) {
             let directory = Directory::read(client).await?;
             if let Some(stored) = directory.by_id(&id) {
-                let object = self.deactivated(kind, stored)?;
+                let object = self.deactivation(kind, stored)?;
                 self.send(&object, Some(stored), client).await?;
             }
             outcome = if kind == Kind::Group {
@@ -454,7 +454,7 @@ impl<'a> Migration<'a> {
             };
         }
         let context = format!("the {label} `{title}` {outcome}");
-        progress.failed(&name, error.clone().after(&context))?;
+        progress.failed(&name, error.clone().context(&context))?;
         self.match_mut(section, index).state = State::Skipped(error);
         Ok(())
     }
@@ -472,11 +472,11 @@ impl<'a> Migration<'a> {
         Ok(())
     }
 
-    fn stored(&self, matched: &Match) -> Option<&Stored> {
+    fn stored(&self, matched: &Match) -> Option<&StoredObject> {
         self.directory.by_id(matched.id()?)
     }
 
-    fn owns(&self, stored: &Stored) -> bool {
+    fn owns(&self, stored: &StoredObject) -> bool {
         self.directory.owner(stored) == self.owner
     }
 }

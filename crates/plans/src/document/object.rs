@@ -6,7 +6,7 @@ use quorid_api::{AccountName, Attribute, Client, GroupName, Password};
 use quorid_directory::{AttributeSyntax, ObjectKind, Schema, SchemaAttribute};
 
 use super::{
-    directory::{Directory, Kind, Stored, builtin_name, is_listed, is_reference},
+    directory::{Directory, Kind, StoredObject, builtin_name, is_listed, is_reference},
     members::Members,
 };
 use crate::{
@@ -119,7 +119,7 @@ impl Object {
         ))
     }
 
-    pub(super) fn stored<'a>(&self, directory: &'a Directory) -> Option<&'a Stored> {
+    pub(super) fn stored<'a>(&self, directory: &'a Directory) -> Option<&'a StoredObject> {
         directory.get(self.kind, &self.name)
     }
 
@@ -127,7 +127,7 @@ impl Object {
     pub(super) fn omitted<'a>(
         &'a self,
         schema: &'a Schema,
-        stored: Option<&'a Stored>,
+        stored: Option<&'a StoredObject>,
     ) -> impl Iterator<Item = (&'a String, bool)> {
         let current = stored.into_iter().flat_map(|stored| &stored.attributes);
         current.filter_map(|(name, values)| {
@@ -141,7 +141,7 @@ impl Object {
     }
 
     /// The attributes that differ, with their new values.
-    pub(super) fn changes(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Attribute> {
+    pub(super) fn changes(&self, schema: &Schema, stored: Option<&StoredObject>) -> Vec<Attribute> {
         let removed = self.omitted(schema, stored).filter(|(_, is_kept)| !is_kept);
         let names: BTreeSet<_> = self
             .attributes
@@ -162,7 +162,7 @@ impl Object {
     }
 
     /// The old and new values of the attributes that differ.
-    pub(super) fn describe(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Change> {
+    pub(super) fn describe(&self, schema: &Schema, stored: Option<&StoredObject>) -> Vec<Change> {
         let change = |Attribute { name, values }: &Attribute| {
             let before = stored.and_then(|stored| stored.attributes.get(name));
             Change::between(name, before.map_or(&[], Vec::as_slice), values)
@@ -175,7 +175,7 @@ impl Object {
         &self,
         client: &Client,
         schema: &Schema,
-        stored: Option<&Stored>,
+        stored: Option<&StoredObject>,
     ) -> Result {
         self.send(client, stored, self.changes(schema, stored))
             .await
@@ -186,7 +186,7 @@ impl Object {
     pub(super) async fn send(
         &self,
         client: &Client,
-        stored: Option<&Stored>,
+        stored: Option<&StoredObject>,
         mut attributes: Vec<Attribute>,
     ) -> Result {
         let Some(stored) = stored else {

@@ -30,7 +30,7 @@ use crate::{
     Change, Error, Files, Result,
     app::{
         batch::Batch,
-        plan::{Mode, Outcome, Planned},
+        plan::{Mode, Outcome, PlannedNames},
     },
     members::{add_members, change_members},
     names::name_key,
@@ -230,7 +230,7 @@ impl<'a> Plan<'a> {
         for entry in &document.receiver {
             let step = targets::Step::new(&entry.value, &entry.place, directory, &stored);
             self.targets
-                .extend(step.map_err(|error| error.after(&entry.place))?);
+                .extend(step.map_err(|error| error.context(&entry.place))?);
         }
         let services = document.service.iter().map(|entry| &entry.value.name);
         let apps = document.app.iter().map(|entry| &entry.value.name);
@@ -335,7 +335,7 @@ impl<'a> Plan<'a> {
             object
                 .send(&client, stored, changes)
                 .await
-                .map_err(|error| error.after(&object.place))?;
+                .map_err(|error| error.context(&object.place))?;
         }
         self.apps.validate(&client).await
     }
@@ -414,7 +414,7 @@ impl<'a> Plan<'a> {
                 }
                 step.secrets.revoke_outdated(client).await
             };
-            result.await.map_err(|error| error.after(&object.place))?;
+            result.await.map_err(|error| error.context(&object.place))?;
         }
         let directory = Directory::read(client).await?;
         for step in &self.objects {
@@ -425,7 +425,7 @@ impl<'a> Plan<'a> {
                 self.add_members(client, &object.name, &step.members.add)
                     .await
             };
-            result.await.map_err(|error| error.after(&object.place))?;
+            result.await.map_err(|error| error.context(&object.place))?;
         }
         let added_elsewhere = self.added_members();
         self.remove_members(client, |member| {
@@ -470,7 +470,7 @@ impl<'a> Plan<'a> {
             removals.remove.retain(&should_remove);
             change_members(client, &object.name, removals)
                 .await
-                .map_err(|error| Error::from(error).after(&object.place))?;
+                .map_err(|error| Error::from(error).context(&object.place))?;
         }
         Ok(())
     }
@@ -487,7 +487,7 @@ impl<'a> Plan<'a> {
         }
         let mode = mode(self.document);
         let entries = &self.document.app;
-        let apps = Batch::new(entries, mode, Planned::default(), client, self.files).await?;
+        let apps = Batch::new(entries, mode, PlannedNames::default(), client, self.files).await?;
         let executed = apps.execute(client, |plan, result| {
             let name = &plan.spec.name;
             let secret = match result {
@@ -539,7 +539,7 @@ fn planned(
     identities: &[IdentityChange],
     prerequisites: &[site::Step],
     directory: &Directory,
-) -> Planned {
+) -> PlannedNames {
     let new = |label| {
         let objects = specs.iter().filter(move |spec| spec.label == label);
         let new = objects.filter(|spec| spec.object.stored(directory).is_none());
@@ -556,7 +556,7 @@ fn planned(
         attributes: identity.attributes.clone(),
         ..Account::default()
     };
-    Planned {
+    PlannedNames {
         apis: BTreeSet::new(),
         groups: new("group"),
         providers: new("provider"),

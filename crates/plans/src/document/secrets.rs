@@ -6,7 +6,7 @@ use quorid_api::{
 };
 use quorid_directory::PresentedToken;
 
-use super::directory::Stored;
+use super::directory::StoredObject;
 use crate::Result;
 
 /// Label of the client secrets that a file or a migration has supplied. A newly supplied secret
@@ -29,14 +29,14 @@ pub(super) struct Secrets {
 impl Secrets {
     pub(super) async fn read(
         client: &Client,
-        app: Option<&Stored>,
+        app: Option<&StoredObject>,
         supplied: Option<&Password>,
     ) -> Result<Self> {
         let mut secrets = Self::default();
         if let Some(app) = app {
             let chosen = supplied.zip(app.id.parse().ok());
-            let chosen =
-                chosen.and_then(|(secret, id)| PresentedToken::chosen(&id, secret.reveal()));
+            let chosen = chosen
+                .and_then(|(secret, id)| PresentedToken::from_chosen_secret(&id, secret.reveal()));
             let parsed = supplied.and_then(|secret| PresentedToken::parse(secret.reveal()));
             let ids: Vec<_> = chosen
                 .into_iter()

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     Change, Error, Result,
-    domain::Stranded,
+    domain::StrandedUsers,
     entry::{Values, non_default},
     requirement::Warnings,
     schema, settings,
@@ -62,14 +62,14 @@ impl Step {
                 .await
                 .map(drop),
             Request::Settings(changes) => {
-                let warnings = Warnings::of_settings(client, changes).await;
+                let warnings = Warnings::for_settings(client, changes).await;
                 client
                     .change_settings(changes.clone(), None)
                     .await
                     .map(|_| warnings.0.iter().for_each(|warning| progress.warn(warning)))
             }
         };
-        result.map_err(|error| Error::from(error).after(&self.place))?;
+        result.map_err(|error| Error::from(error).context(&self.place))?;
         progress.done(&self.difference, None)
     }
 }
@@ -99,7 +99,7 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             issuer.trim_end_matches('/')
         });
     if issuer.is_empty() {
-        let failure = Error::input("single sign-on is not set up").after(place);
+        let failure = Error::input("single sign-on is not set up").context(place);
         return Err(
             failure.hint("issuer = \"https://id.example.org\" under [sso], or quorid sso init")
         );
@@ -112,11 +112,11 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             stored.issuer
         ));
         return Err(failure
-            .after(place)
+            .context(place)
             .hint(format!("quorid sso init {issuer} --replace")));
     }
     let warnings = if replaces_issuer {
-        Stranded::at(issuer, client).await?.warnings()
+        StrandedUsers::find(issuer, client).await?.warnings()
     } else {
         Vec::new()
     };
@@ -196,7 +196,7 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
         match schema
             .by_name(&row.name)
             .ok()
-            .filter(|row| row.number.is_site_attribute())
+            .filter(|row| row.number.is_custom())
         {
             Some(existing) if *existing == definition.clone().numbered(existing.number) => {}
             Some(_) => {
@@ -241,8 +241,8 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     let mut changes = Vec::new();
     let mut displayed = Vec::new();
     let mut set = |setting: &Setting, value: u64| {
-        let old = [settings::shown(setting, setting.value)];
-        let new = [settings::shown(setting, value)];
+        let old = [settings::format_value(setting, setting.value)];
+        let new = [settings::format_value(setting, value)];
         displayed.push(Change::between(&setting.name, &old, &new));
         changes.push(SettingChange {
             name: setting.name.clone(),
@@ -261,10 +261,10 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             entry.value.texts().join(",")
         };
         let value =
-            settings::parse(name, &text, &stored).map_err(|error| error.after(&entry.place))?;
+            settings::parse(name, &text, &stored).map_err(|error| error.context(&entry.place))?;
         if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
             quorid_directory::SettingChange::new(setting, Some(value))
-                .map_err(|why| Error::input(why.to_string()).after(&entry.place))?;
+                .map_err(|why| Error::input(why.to_string()).context(&entry.place))?;
         }
         if let Some(setting) = stored
             .iter()

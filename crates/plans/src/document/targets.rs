@@ -147,7 +147,7 @@ impl Step {
         };
         result
             .await
-            .map_err(|error: Error| error.after(&self.app.place))
+            .map_err(|error: Error| error.context(&self.app.place))
     }
 }
 

@@ -16,7 +16,7 @@ use quorid_directory::{AttributeSyntax, FORMER_SUBJECT, Schema};
 use quorid_formats::{
     SERVICE,
     account::{POSIX_NUMBER_NAME, ParsedAccount},
-    entries::{LdifGroup, normal_name},
+    entries::{LdifGroup, stored_username},
 };
 use uuid::Uuid;
 
@@ -28,8 +28,8 @@ use super::{
     },
     ledger::content_hash,
     pace::PasswordRequestLimit,
-    refusal::Released,
-    report::{Effect, Imported, Rejection},
+    refusal::ReleasedValues,
+    report::{Effect, ImportResult, Rejection},
     sync::{PrivilegedRules, Writer, access_warning},
 };
 use crate::{
@@ -45,7 +45,7 @@ pub(super) const ATTEMPTS_MAX: usize = 8;
 /// Result of importing one line.
 pub(super) enum LineOutcome {
     /// The account was imported: the result, the line, and its references that are not set yet.
-    Done(Imported, Box<ParsedAccount>, Vec<Attribute>),
+    Done(ImportResult, Box<ParsedAccount>, Vec<Attribute>),
     /// A line cannot be imported.
     Rejected(Rejection),
     /// Importing the line failed in a way that stops the whole import.
@@ -67,7 +67,7 @@ pub(super) struct AccountImporter {
     pub(super) privileged_rules: PrivilegedRules,
     /// Set during a sync. A line then has an id if and only if its account exists.
     pub(super) writer: Option<Writer>,
-    pub(super) released: Released,
+    pub(super) released: ReleasedValues,
     /// The group for users whose MFA methods could not be imported.
     pub(super) mfa_group: MfaGroup,
     /// Values of references whose accounts are known to exist.
@@ -90,7 +90,7 @@ impl AccountImporter {
             rejects_denied: import.rejects_denied,
             privileged_rules: PrivilegedRules::default(),
             writer: None,
-            released: Released::new(),
+            released: ReleasedValues::new(),
             mfa_group: MfaGroup::Shared(tokio::sync::Mutex::default()),
             valid_references: Mutex::default(),
             namesakes: Mutex::default(),
@@ -114,7 +114,10 @@ impl AccountImporter {
         }
     }
 
-    async fn import_account(&self, line: &mut ParsedAccount) -> Result<(Imported, Vec<Attribute>)> {
+    async fn import_account(
+        &self,
+        line: &mut ParsedAccount,
+    ) -> Result<(ImportResult, Vec<Attribute>)> {
         let content = content_hash((
             line.new_full_name(),
             line.assign_posix_number,
@@ -136,11 +139,11 @@ impl AccountImporter {
                 .filter(|attribute| is_missing_reference(&self.schema, &account, attribute));
             references.extend(missing.cloned());
         }
-        let mut object = Imported {
+        let mut object = ImportResult {
             id: account.id,
             real_name: account.real_name,
             content,
-            ..Imported::new(effect, account.login_name.clone(), fields)
+            ..ImportResult::new(effect, account.login_name.clone(), fields)
         };
         // The plan of a sync has its own warnings.
         if self.writer.is_none() {
@@ -450,7 +453,7 @@ impl AccountImporter {
     /// system, `İnci` and `inci` may be two users, and neither must get the other's email address
     /// or groups.
     fn check_spelling(&self, line: &ParsedAccount, account: Option<&Account>) -> Result {
-        let name = normal_name(&line.login_name);
+        let name = stored_username(&line.login_name);
         let fold = |name: &str| AttributeSyntax::LoginName.fold(name);
         let differs =
             |other: &&Account| other.login_name != name && fold(&other.login_name) == fold(&name);
@@ -473,7 +476,7 @@ impl AccountImporter {
             return;
         }
         for group in groups {
-            let is_namesake = |name: &mut String| namesakes.contains(&normal_name(name));
+            let is_namesake = |name: &mut String| namesakes.contains(&stored_username(name));
             group
                 .members
                 .extend(group.line.members.extract_if(.., is_namesake));

@@ -9,7 +9,7 @@ use quorid_api::{
 };
 use quorid_formats::{
     account::{POSIX_NUMBER_NAME, is_automatic_number},
-    entries::{LdifGroup, normal_name},
+    entries::{LdifGroup, stored_username},
     groups::ParsedGroup,
 };
 
@@ -17,7 +17,7 @@ use super::{
     Import,
     difference::has_values,
     ledger::content_hash,
-    report::{Effect, GROUP, Imported, Recorder, Rejection, Report},
+    report::{Effect, GROUP, ImportResult, Recorder, Rejection, Report},
 };
 use crate::{
     Error, Result,
@@ -28,7 +28,7 @@ use crate::{
 
 /// A group after its first request.
 struct SavedGroup {
-    object: Imported,
+    object: ImportResult,
     /// The errors for rejected members.
     errors: Vec<Error>,
     /// The members that must wait until all groups exist.
@@ -44,7 +44,7 @@ enum Member {
 
 impl Member {
     fn account(name: &str) -> Self {
-        Self::Account(normal_name(name))
+        Self::Account(stored_username(name))
     }
 
     fn group(name: &str) -> Self {
@@ -137,7 +137,7 @@ impl Import {
                 }
             }
             if errors.len() - errors_before < requested {
-                object.adds("members");
+                object.add_field("members");
             }
             (group, object, errors)
         });
@@ -250,15 +250,15 @@ impl Import {
             (Some(_), false) => Effect::Updated,
             (Some(_), true) => Effect::Unchanged,
         };
-        let mut object = Imported {
+        let mut object = ImportResult {
             members: line.members.len() + line.member_groups.len(),
             content: content_hash(line),
-            ..Imported::new(effect, report_name(line), fields)
+            ..ImportResult::new(effect, report_name(line), fields)
         };
         let requested = members.add.len();
         let (changed, errors) = self.save_group(request, members).await?;
         if errors.len() < requested {
-            object.adds("members");
+            object.add_field("members");
         }
         if let Some(group) = changed {
             object.attributes = group.attributes;

@@ -8,9 +8,9 @@ use std::{
 
 use quorid_api::{Attribute, Reason};
 use quorid_directory::{LOGIN_NAME, Schema, UniqueValueKey};
-use quorid_formats::entries::normal_name;
+use quorid_formats::entries::stored_username;
 
-use super::report::{Effect, GROUP, Imported, Rejection};
+use super::report::{Effect, GROUP, ImportResult, Rejection};
 use crate::{Error, Result};
 
 /// Accounts, groups and unique values that an import would create, recorded during its dry run.
@@ -44,7 +44,7 @@ impl Ledger {
     /// Whether a line of the import file would create the account with this username, or rename one
     /// to it.
     pub(super) fn creates(&self, username: &str) -> bool {
-        let name = normal_name(username);
+        let name = stored_username(username);
         self.created.contains_key(&name) || self.renamed.contains(&name)
     }
 
@@ -59,8 +59,8 @@ impl Ledger {
     pub(super) fn record(
         &mut self,
         line: u64,
-        mut object: Imported,
-    ) -> Result<Imported, Rejection> {
+        mut object: ImportResult,
+    ) -> Result<ImportResult, Rejection> {
         let taken_error = |reason: Reason, subject: String, holder: &str, other_line: u64| {
             let kind = if holder.starts_with(GROUP) {
                 "group"

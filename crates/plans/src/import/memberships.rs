@@ -37,7 +37,7 @@ impl Memberships {
                 .entry(group_name.to_ascii_lowercase())
                 .or_insert_with(|| LdifGroup {
                     key: String::new(),
-                    other_name: String::new(),
+                    sam_name: String::new(),
                     position,
                     line: ParsedGroup {
                         group_name,
@@ -77,7 +77,7 @@ impl Memberships {
                     &membership.login_name,
                     vec![name.clone()],
                 ),
-                None => passed_over.value("gidnumber of accounts whose group is missing"),
+                None => passed_over.count_value("gidnumber of accounts whose group is missing"),
             }
         }
         Ok(())

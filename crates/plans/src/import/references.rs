@@ -14,8 +14,8 @@ use quorid_formats::{
 use super::{
     accounts::{AccountImporter, already_exists},
     difference::{account_has, value_key},
-    report::{Imported, Recorder, Rejection, Report},
-    turns::Turns,
+    report::{ImportResult, Recorder, Rejection, Report},
+    turns::UsernameLocks,
 };
 use crate::{
     Result,
@@ -29,14 +29,14 @@ pub(super) struct DeferredReferences {
     pub(super) login_name: String,
     pub(super) references: Vec<Attribute>,
     /// The line's result, if the account already existed. A new account has already been reported.
-    pub(super) unreported: Option<Imported>,
+    pub(super) unreported: Option<ImportResult>,
 }
 
 /// Sets the references, for each account in the order of its lines. Reports references to accounts
 /// that do not exist.
 pub(super) async fn set_all<R: Report>(
     importer: &AccountImporter,
-    turns: &Turns,
+    turns: &UsernameLocks,
     mut deferred: Vec<DeferredReferences>,
     in_flight: usize,
     report: &mut Recorder<R>,
@@ -187,7 +187,7 @@ impl DeferredReferences {
             let is_outdated = importer.writer.is_some() && has_attribute(&stored, &name);
             if !valid_values.is_empty() || is_outdated {
                 if let Some(object) = &mut self.unreported {
-                    object.adds(&name);
+                    object.add_field(&name);
                 }
                 edits.push(AttributeEdit::replace(&name, valid_values));
             }

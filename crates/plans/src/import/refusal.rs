@@ -9,7 +9,7 @@ use super::difference::value_key;
 use crate::Error;
 
 /// Unique attributes from which the sync releases a value first, as (attribute name, object id).
-pub(super) type Released = HashSet<(String, String)>;
+pub(super) type ReleasedValues = HashSet<(String, String)>;
 
 /// The value to which a rejection refers.
 pub(super) struct RefusedValue {
@@ -49,7 +49,7 @@ impl RefusedValue {
     }
 
     /// Whether the value is rejected only because a dry run has not released it.
-    pub(super) fn is_dry_run_artifact(&self, client: &Client, released: &Released) -> bool {
+    pub(super) fn is_dry_run_artifact(&self, client: &Client, released: &ReleasedValues) -> bool {
         let holder = self.holder.clone().unwrap_or_default();
         client.is_dry_run() && released.contains(&(self.attribute.clone(), holder))
     }

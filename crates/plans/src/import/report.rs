@@ -27,7 +27,7 @@ pub trait Report {
     type Error: From<Error>;
 
     /// An account or a group was imported.
-    fn done(&mut self, position: FilePosition, object: Imported) -> Result<(), Self::Error>;
+    fn done(&mut self, position: FilePosition, object: ImportResult) -> Result<(), Self::Error>;
 
     /// A line, or a member of a group, was rejected.
     fn rejected(&mut self, position: FilePosition, line: Rejection) -> Result<(), Self::Error>;
@@ -113,9 +113,13 @@ impl<R: Report> Recorder<R> {
 
     /// Reports an account or a group. A dry run rejects it if an earlier line would take one of its
     /// values.
-    pub fn record(&mut self, position: FilePosition, mut object: Imported) -> Result<(), R::Error> {
+    pub fn record(
+        &mut self,
+        position: FilePosition,
+        mut object: ImportResult,
+    ) -> Result<(), R::Error> {
         if let Some(changed) = self.changed.remove(&position) {
-            changed.iter().for_each(|field| object.adds(field));
+            changed.iter().for_each(|field| object.add_field(field));
             // A dry run finds the same fields in another order.
             object.fields.sort();
         }
@@ -139,7 +143,7 @@ impl<R: Report> Recorder<R> {
     fn record_gain(
         &mut self,
         position: FilePosition,
-        object: &Imported,
+        object: &ImportResult,
         mut gain: Gain,
     ) -> Result<(), R::Error> {
         if gain.is_enabled && is_set(values(&object.attributes, "disabled")) {
@@ -154,7 +158,7 @@ impl<R: Report> Recorder<R> {
     }
 
     /// Registers a gain to report with its line's result, unless the line is rejected.
-    pub(super) fn expect(&mut self, position: FilePosition, gain: Gain) {
+    pub(super) fn expect_gain(&mut self, position: FilePosition, gain: Gain) {
         self.gains.insert(position, gain);
     }
 
@@ -196,7 +200,7 @@ impl<R> DerefMut for Recorder<R> {
 
 /// An account or a group after its import, or after a dry run as it would be if it were imported.
 #[derive(Debug)]
-pub struct Imported {
+pub struct ImportResult {
     /// The effect on the account or group.
     pub effect: Effect,
     /// Username of the account, or `group:` and the name of the group.
@@ -229,7 +233,7 @@ pub enum Effect {
     Unchanged,
 }
 
-impl Imported {
+impl ImportResult {
     /// Creates a result with an effect, a name and fields.
     #[must_use]
     pub fn new(effect: Effect, name: String, fields: Vec<String>) -> Self {
@@ -247,7 +251,7 @@ impl Imported {
     }
 
     /// Adds a field name to the list of fields that the import sets in this account or group.
-    pub fn adds(&mut self, field: &str) {
+    pub fn add_field(&mut self, field: &str) {
         if !self.fields.iter().any(|known| known == field) {
             self.fields.push(field.to_owned());
         }
@@ -270,7 +274,7 @@ pub struct Rejection {
 impl Rejection {
     /// Rejects a line that describes no account or group.
     pub fn invalid(username: &str, message: impl Into<String>) -> Self {
-        InvalidImportLine::invalid(username, message).into()
+        InvalidImportLine::new(username, message).into()
     }
 
     /// Turns the error of a line's request into its rejection. Returns the error if it must stop

@@ -7,9 +7,9 @@ use tokio::sync::Mutex;
 
 /// Locks by username, so that lines with the same username are imported one after the other, in the
 /// order of the file.
-pub(super) struct Turns(Vec<Mutex<()>>);
+pub(super) struct UsernameLocks(Vec<Mutex<()>>);
 
-impl Turns {
+impl UsernameLocks {
     const STRIPES: usize = 1024;
 
     pub(super) fn new() -> Self {

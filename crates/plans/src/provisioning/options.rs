@@ -66,7 +66,7 @@ impl ScimOptions {
                 "OAuth needs both a token URL and a client ID",
             ));
         }
-        let needs_address = preset.is_some_and(|preset| preset.needs_address);
+        let needs_address = preset.is_some_and(|preset| preset.needs_email);
         let user_name = self
             .user_name
             .as_deref()

@@ -139,7 +139,7 @@ impl Run<'_> {
             settled,
         });
         let mut lines = AccountImportFileReader::<Empty>::from_ldif(entries.content);
-        planner.read_groups(lines.others.take().unwrap_or_default());
+        planner.read_groups(lines.remainder.take().unwrap_or_default());
         let mut has_users = false;
         let mut first_problem = None;
         for line in lines {

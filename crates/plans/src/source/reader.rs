@@ -141,7 +141,7 @@ impl Query {
         }
         let content = converter.finish();
         Ok(Entries {
-            content: content.map_err(|why| Error::invalid(why).after(&name))?,
+            content: content.map_err(|why| Error::invalid(why).context(&name))?,
             base,
             referrals,
         })

@@ -8,7 +8,7 @@ use std::{
 
 use quorid_api::Attribute;
 use quorid_directory::{LdapSource, SOURCE_ID};
-use quorid_formats::{entries::normal_name, lines::AccountImportFileReader};
+use quorid_formats::{entries::stored_username, lines::AccountImportFileReader};
 
 use super::{connection::LdapConnection, live::Run};
 use crate::{Error, Result, import::sync::Doubt, names::values};
@@ -55,7 +55,7 @@ impl Run<'_> {
         let schema = &self.import.schema;
         let mut lines =
             AccountImportFileReader::<Empty>::from_ldif(self.read(server).await?.content);
-        let others = lines.others.take().unwrap_or_default();
+        let others = lines.remainder.take().unwrap_or_default();
         let namesakes = &others.namesakes;
         let mut contents = Contents::new();
         let mut by_handle = HashMap::new();
@@ -69,7 +69,7 @@ impl Run<'_> {
                     facts.extend(values.iter().map(|value| format!("{name}={value}")));
                 }
                 contents.insert(id.clone(), facts);
-                let username = normal_name(&user.login_name);
+                let username = stored_username(&user.login_name);
                 by_handle.insert(namesakes.handle(line.number, &username), id);
             }
         }
@@ -80,7 +80,7 @@ impl Run<'_> {
         }
         for group in &others.groups {
             let members = group.line.members.iter();
-            for id in members.filter_map(|name| by_handle.get(&normal_name(name))) {
+            for id in members.filter_map(|name| by_handle.get(&stored_username(name))) {
                 let facts = contents.entry(id.clone()).or_default();
                 facts.push(group.key.clone());
             }

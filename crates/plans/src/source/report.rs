@@ -7,7 +7,7 @@ use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
 
 use crate::{
     Error, Result,
-    import::report::{Effect, GROUP, Gain, Imported, Loss, Rejection, Report},
+    import::report::{Effect, GROUP, Gain, ImportResult, Loss, Rejection, Report},
 };
 
 #[derive(Default)]
@@ -72,8 +72,8 @@ impl RunReport {
 impl Report for &mut RunReport {
     type Error = Error;
 
-    fn done(&mut self, _: FilePosition, object: Imported) -> Result {
-        let Imported { name, fields, .. } = &object;
+    fn done(&mut self, _: FilePosition, object: ImportResult) -> Result {
+        let ImportResult { name, fields, .. } = &object;
         match (object.effect, name.strip_prefix(GROUP)) {
             (Effect::Unchanged, Some(_)) => {}
             (Effect::Created, Some(group)) => self.routine.push(format!("create group {group}")),

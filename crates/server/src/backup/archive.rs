@@ -69,7 +69,7 @@ impl Archive {
         let needs_marker = matches!(self.0, Location::Bucket(..));
         let mut lineages = BTreeMap::<(String, u32), Lineage>::new();
         for (name, bytes) in &files {
-            if let Some((origin, backup)) = Backup::named(name, *bytes)
+            if let Some((origin, backup)) = Backup::from_name(name, *bytes)
                 && (!needs_marker || verified.contains(name.as_str()))
             {
                 let key = (origin.cluster.to_owned(), origin.timeline);

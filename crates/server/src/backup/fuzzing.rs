@@ -35,7 +35,7 @@ pub fn check(data: &[u8]) {
         return;
     };
     if let Ok(name) = str::from_utf8(bytes) {
-        let _ = (Backup::named(name, 0), SegmentName::parse(name, "", 0));
+        let _ = (Backup::from_name(name, 0), SegmentName::parse(name, "", 0));
     }
     if kind & SEGMENT != 0 {
         return replay(bytes);
@@ -127,7 +127,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
     };
     let segment = Segment::new(String::new(), applied, None).encode_to_vec();
     let names = [
-        Backup::at(Time(0), 2, "quorid-0199e0f2.2-").name,
+        Backup::new(Time(0), 2, "quorid-0199e0f2.2-").name,
         SegmentName::format("", 1, 2, Time(0)),
     ];
     let of_each = [empty(), filled].into_iter().flat_map(|state| {

@@ -88,7 +88,7 @@ pub struct Backup {
 
 impl Backup {
     /// Names a new backup.
-    pub(crate) fn at(time: Time, revision: u64, name_prefix: &str) -> Self {
+    pub(crate) fn new(time: Time, revision: u64, name_prefix: &str) -> Self {
         let name = format!("{name_prefix}{}-{revision}{BACKUP_SUFFIX}", compact(time));
         Self {
             timeline: Origin::of_backup(&name).map_or(FIRST_TIMELINE, |origin| origin.timeline),
@@ -109,7 +109,7 @@ impl Backup {
     }
 
     /// Recognizes a scheduled backup by its name. Other files are never removed.
-    pub(crate) fn named(name: &str, bytes: u64) -> Option<(Origin<'_>, Self)> {
+    pub(crate) fn from_name(name: &str, bytes: u64) -> Option<(Origin<'_>, Self)> {
         let origin = Origin::of_backup(name)?;
         let (time, revision) = parse(name, origin.name_prefix)?;
         let backup = Self {
@@ -313,8 +313,8 @@ mod tests {
             (12, None, "quorid-0199e0f2.12-"),
         ] {
             assert_eq!(name_prefix("0199e0f2", timeline, server), expected);
-            let name = Backup::at(Time(0), 7, expected).name;
-            let (origin, backup) = Backup::named(&name, 0).unwrap();
+            let name = Backup::new(Time(0), 7, expected).name;
+            let (origin, backup) = Backup::from_name(&name, 0).unwrap();
             assert_eq!((origin.cluster, origin.name_prefix), ("0199e0f2", expected));
             assert_eq!((backup.timeline, backup.revision), (timeline, 7));
             assert_eq!(origin.is_bucket(), server.is_none());
@@ -323,8 +323,8 @@ mod tests {
 
     #[test]
     fn the_first_backup_after_a_rollback_displaces_none() {
-        let old = Backup::at(Time(0), 90, "quorid-0199e0f2-");
-        let [first, second] = [5, 6].map(|at| Backup::at(Time(at), at, "quorid-0199e0f2.2-"));
+        let old = Backup::new(Time(0), 90, "quorid-0199e0f2-");
+        let [first, second] = [5, 6].map(|at| Backup::new(Time(at), at, "quorid-0199e0f2.2-"));
         let every = Duration::from_secs(3600);
         assert_eq!(
             backups_to_prune(vec![old.clone(), first.clone()], 1, every),
@@ -352,7 +352,7 @@ mod tests {
                     SegmentName::parse(&name, "q-", 0).unwrap()
                 })
                 .collect();
-            let base = Backup::at(Time(10_000), 10, "").point();
+            let base = Backup::new(Time(10_000), 10, "").point();
             let end = reach(base, &segments);
             assert_eq!(
                 (end.revision, end.time),
@@ -373,7 +373,7 @@ mod tests {
         ] {
             let backup = hours.iter().map(|hour| Backup {
                 time: Time(hour * 3_600_000),
-                ..Backup::at(Time(0), 1, "")
+                ..Backup::new(Time(0), 1, "")
             });
             let backups_to_prune =
                 backups_to_prune(backup.collect(), 3, Duration::from_secs(24 * 3600));

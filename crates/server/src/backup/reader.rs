@@ -145,7 +145,7 @@ impl<'r> BackupReader<'r> {
         let Part::Head(head) = next_part(&mut from)? else {
             return Err(out_of_order());
         };
-        if !ROW_FORMATS.read(head.format_version) {
+        if !ROW_FORMATS.supports(head.format_version) {
             let found = head.format_version;
             return Err(BackupFileError::Format { found });
         }

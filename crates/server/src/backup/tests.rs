@@ -51,7 +51,7 @@ pub(crate) fn creation(number: u64) -> Vec<u8> {
         request: RequestId::new(Revision(0), number),
         time: time_of(number),
         client: ClientAddress::parse("192.0.2.1:40000").expect("valid"),
-        principal: Principal::Admin(CommonName::of_certificate("olga")),
+        principal: Principal::Admin(CommonName::from_certificate("olga")),
         operation: Operation::Create {
             id: ObjectId::new(uuid::Uuid::from_u128(number.into())),
             kind: ObjectKind::User,

@@ -305,7 +305,7 @@ pub(super) fn ldap(
         check_address(address).map_err(invalid_setting("ldap.listen"))?;
     }
     let base = flags.base.ok_or_else(|| missing("ldap.base"))?;
-    let tree = LdapTreeLayout::below(&base).map_err(|error| {
+    let tree = LdapTreeLayout::new(&base).map_err(|error| {
         let why = format!("`{base}` is not a distinguished name: {error}; try: dc=example,dc=org");
         invalid("ldap.base", why)
     })?;

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path};
 
-use quorid_plans::settings::span;
+use quorid_plans::settings::format_duration;
 
 use super::{
     AcmeConfigSection, FallbackConfigSection, LogMessageFormat, ValidatedServerConfig, proxy,
@@ -53,7 +53,7 @@ impl fmt::Display for ValidatedServerConfig {
         optional_lines!(f, self => metrics_from as list);
         lines!(f, self.timing => heartbeat_ms, election_min_ms, election_max_ms);
         lines!(f, self => shutdown_delay_ms);
-        let raise_level_after = span(self.raise_level_after.as_millis() as u64);
+        let raise_level_after = format_duration(self.raise_level_after.as_millis() as u64);
         writeln!(f, "raise_level_after = {}", quoted(raise_level_after))?;
         lines!(f, self => checkpoint_interval_ms, checkpoint_bytes);
         lines!(f, self => log_keep_entries, snapshot_after_entries);

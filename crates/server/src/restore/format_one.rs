@@ -133,7 +133,7 @@ pub(super) fn restore(
         })
     })?;
     Ok(BackupRestoreSummary {
-        unreachable: totals.unreachable,
+        noncanonical: totals.unreachable,
         ..restored
     })
 }

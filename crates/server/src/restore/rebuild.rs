@@ -41,7 +41,7 @@ const CHECKPOINT_BYTES: usize = 16 << 20;
 
 /// The point to restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Until {
+pub enum RebuildTarget {
     /// The end of the archive.
     Latest,
     /// Up to and including this revision.
@@ -72,10 +72,10 @@ pub enum Progress<'a> {
 pub enum RebuildError {
     /// The target is before the oldest backup.
     #[error("{0} is before the oldest backup, which is at {1}")]
-    TooEarly(Until, Point),
+    TooEarly(RebuildTarget, Point),
     /// The target is after the last segment.
     #[error("{0} is after the end of the archive; the last good point is {1}")]
-    TooLate(Until, Point),
+    TooLate(RebuildTarget, Point),
     /// No backup can be used. Holds the name and error of the newest one.
     #[error("`{0}` cannot be restored: {1}")]
     Backup(String, BackupFileError),
@@ -99,7 +99,7 @@ pub enum RebuildError {
     )]
     Undated {
         /// The target.
-        until: Until,
+        until: RebuildTarget,
         /// The revisions in doubt.
         revisions: RangeInclusive<u64>,
     },
@@ -109,13 +109,13 @@ pub enum RebuildError {
 }
 
 /// A rebuilt state that waits in [`FOLDER`]. Dropping it removes that folder.
-pub struct Rebuilt {
+pub struct RebuiltState {
     /// The content of the state.
     pub summary: VerifiedBackupSummary,
     /// The backup from which the replay began.
     pub base: Backup,
     /// What the archive revokes after the restored point.
-    pub later: LaterRevocations,
+    pub revocations: LaterRevocations,
     scratch: Scratch,
 }
 
@@ -134,7 +134,7 @@ pub struct Rebuild<'a> {
     /// The backup keys.
     pub keys: &'a BackupDecryptionKeys,
     /// The target.
-    pub until: Until,
+    pub until: RebuildTarget,
     /// The current time. Later dates in the archive come from a wrong clock.
     pub now: Time,
     /// Called for each step.
@@ -160,7 +160,7 @@ struct Replay<'a> {
 
 impl Rebuild<'_> {
     /// Rebuilds the state inside a data directory, whose other content stays as it is.
-    pub fn run(&self, directory: &Path) -> Result<Rebuilt, RebuildError> {
+    pub fn run(&self, directory: &Path) -> Result<RebuiltState, RebuildError> {
         let end = self.lineage.end();
         // The times in file names are truncated to whole seconds.
         let end_rounded_up = Point {
@@ -183,23 +183,23 @@ impl Rebuild<'_> {
             return Err(RebuildError::Undated { until, revisions });
         }
         let summary = replay.finish()?;
-        let mut later = LaterRevocations::default();
+        let mut revocations = LaterRevocations::default();
         if summary.head.revision < end.revision {
-            later = self.later_revocations(&state, &directory.join(FOLDER))?;
+            revocations = self.later_revocations(&state, &directory.join(FOLDER))?;
         }
-        Ok(Rebuilt {
+        Ok(RebuiltState {
             summary,
             base: base.clone(),
-            later,
+            revocations,
             scratch,
         })
     }
 
     fn dates(&self) -> Option<Dates> {
         match self.until {
-            Until::Time(_) if is_planted(PlantedBug::RestoreTrustsDates) => None,
-            Until::Time(time) => Some(Dates::new(self.lineage, time, self.now)),
-            Until::Latest | Until::Revision(_) => None,
+            RebuildTarget::Time(_) if is_planted(PlantedBug::RestoreTrustsDates) => None,
+            RebuildTarget::Time(time) => Some(Dates::new(self.lineage, time, self.now)),
+            RebuildTarget::Latest | RebuildTarget::Revision(_) => None,
         }
     }
 
@@ -212,7 +212,7 @@ impl Rebuild<'_> {
     ) -> Result<LaterRevocations, RebuildError> {
         (self.progress)(Progress::ReadingRest);
         let latest = Rebuild {
-            until: Until::Latest,
+            until: RebuildTarget::Latest,
             progress: &|step| {
                 if matches!(step, Progress::Waiting(_)) {
                     (self.progress)(step);
@@ -312,7 +312,7 @@ impl Rebuild<'_> {
             }
             let is_reached = self.until.is_reached(replay.point, end);
             // If the target is a time, continue: the next segment may still have earlier commands.
-            if is_reached && !matches!(self.until, Until::Time(_)) {
+            if is_reached && !matches!(self.until, RebuildTarget::Time(_)) {
                 return Ok(());
             }
             candidates.extend(std::iter::from_fn(|| {
@@ -430,11 +430,11 @@ impl<'a> Replay<'a> {
     }
 
     /// Applies the new entries of a segment. Returns true if the target is inside it.
-    fn apply(&mut self, segment: &Segment, until: Until) -> Result<bool, RebuildError> {
+    fn apply(&mut self, segment: &Segment, until: RebuildTarget) -> Result<bool, RebuildError> {
         let last = match until {
-            Until::Latest => u64::MAX,
-            Until::Revision(revision) => revision,
-            Until::Time(time) => self.last_revision_until(time, segment),
+            RebuildTarget::Latest => u64::MAX,
+            RebuildTarget::Revision(revision) => revision,
+            RebuildTarget::Time(time) => self.last_revision_until(time, segment),
         };
         let entries: Vec<_> = segment
             .entries()
@@ -536,8 +536,8 @@ impl<'a> Replay<'a> {
     }
 
     /// If the target is a time, makes it the time of the restored point.
-    fn stop_at(&mut self, until: Until) {
-        if let Until::Time(time) = until {
+    fn stop_at(&mut self, until: RebuildTarget) {
+        if let RebuildTarget::Time(time) = until {
             self.point.time = time;
         }
     }
@@ -574,7 +574,7 @@ impl<'a> Replay<'a> {
     }
 }
 
-impl Until {
+impl RebuildTarget {
     /// Whether `point` is at or before the target.
     fn admits(self, point: Point) -> bool {
         match self {
@@ -594,7 +594,7 @@ impl Until {
     }
 }
 
-impl fmt::Display for Until {
+impl fmt::Display for RebuildTarget {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Latest => f.write_str("the latest point"),
@@ -646,7 +646,7 @@ impl RebuildError {
     }
 }
 
-impl Rebuilt {
+impl RebuiltState {
     /// Creates a new single-server cluster from the rebuilt state.
     pub fn install(
         &self,
@@ -662,7 +662,7 @@ impl Rebuilt {
             .move_state_from(&scratch)
             .and_then(|()| fs::remove_dir_all(&scratch));
         moved.or_fault("moving the rebuilt state")?;
-        let load = |state: &DirectoryStore| Ok(self.later.repeat(state)?);
+        let load = |state: &DirectoryStore| Ok(self.revocations.repeat(state)?);
         install(directory, replacement, server, options, &self.summary, load)
     }
 }

@@ -553,8 +553,8 @@ impl Place<'_> {
             BackupError::SecretMissing => ScheduledBackupFailure::SecretMissing,
             BackupError::Fault(fault) => fault.into(),
         })?;
-        let revision = backup.about.revision;
-        let created = Backup::at(now, revision.0, &name_prefix);
+        let revision = backup.metadata.revision;
+        let created = Backup::new(now, revision.0, &name_prefix);
         let new = NewBackup {
             recipients,
             history: self.node.history_at(revision).await?,
@@ -573,15 +573,16 @@ impl Place<'_> {
             bucket.list(&self.prefix()).await?
         } else {
             let names = self.folder.names().await?;
-            let is_own =
-                |name: &str| Backup::named(name, 0).is_some_and(|(origin, _)| self.owns(&origin));
+            let is_own = |name: &str| {
+                Backup::from_name(name, 0).is_some_and(|(origin, _)| self.owns(&origin))
+            };
             self.folder.remove_unfinished(&names, is_own).await;
             self.folder.sizes(names).await?
         };
         let cluster = self.cluster();
         let mut all: Vec<_> = files
             .iter()
-            .filter_map(|(name, bytes)| Backup::named(name, *bytes))
+            .filter_map(|(name, bytes)| Backup::from_name(name, *bytes))
             .filter(|(origin, _)| origin.cluster == cluster)
             .collect();
         // Of two backups of one revision, the one with a future date must not displace the other.

@@ -120,7 +120,7 @@ impl CertificateReloader {
     }
 
     fn log_renewed(&self) {
-        let expires = self.expiry.now().first_in_words();
+        let expires = self.expiry.now().first_as_text();
         let authorities = self.tls.authorities();
         info!(
             event = "certificates_renewed",

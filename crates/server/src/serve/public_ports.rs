@@ -129,7 +129,7 @@ impl PublicPortTask {
             let Some(current) = frontend.issuer() else {
                 return;
             };
-            https_port = Some(current.issuer.port());
+            https_port = Some(current.url.port());
         }
         let uses_client_port =
             self.settings.https_listen.is_none() && https_port == Some(self.client_port);

@@ -8,7 +8,7 @@ use std::{
 
 use quorid_directory::{Certificates, Time};
 use quorid_frontend::{Frontend, certificates::send_warnings};
-use quorid_net::tls::issued;
+use quorid_net::tls::issuance_of;
 use quorid_outbound::acme;
 use quorid_service::IfNotLeader;
 use tokio::time::{Instant, sleep};
@@ -55,7 +55,7 @@ async fn retire_renewals(
     let mut retired = Vec::new();
     let mut answered_ids = Vec::new();
     for renewals in &stored.renewals {
-        let Some(member) = cluster.named(renewals.server.as_str()) else {
+        let Some(member) = cluster.member_named(renewals.server.as_str()) else {
             retired.push(renewals);
             continue;
         };
@@ -69,8 +69,9 @@ async fn retire_renewals(
             && let Some(current) = report.site.certificates.first()
         {
             answered_ids.push(member.id);
-            let issued_at =
-                |der: &Vec<u8>| issued(&der.as_slice().into()).map(|issuance| issuance.at);
+            let issued_at = |der: &Vec<u8>| {
+                issuance_of(&der.as_slice().into()).map(|issuance| issuance.issued_at)
+            };
             // A certificate that is newer than the renewals belongs to a replacement.
             if renewals.certificates.first().and_then(issued_at) < issued_at(&current.certificate) {
                 retired.push(renewals);

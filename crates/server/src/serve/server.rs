@@ -171,7 +171,7 @@ impl RunningServer {
             protocol: peer_port::protocol(&starting.peer_service()),
             threads: Arc::new(CallerThreadExecutor),
             until: ShutdownPhase::Closing,
-            places: Arc::new(ConnectionSlotPool::new(
+            slots: Arc::new(ConnectionSlotPool::new(
                 connections_max.div_ceil(PEERS_SHARE),
             )),
             balancers: Vec::new(),
@@ -276,7 +276,7 @@ impl RunningServer {
             traces,
             expiry,
             phase: phase_receiver,
-            long_answers: LargeResponseLimit::default(),
+            large_responses: LargeResponseLimit::default(),
             started,
             backups: BackupPlaces::default(),
             entrance: Entrance::default(),

@@ -650,7 +650,7 @@ pub(crate) fn outcome(answer: ExchangeResponse) -> Result<Answered, Status> {
 /// An admin who calls the service directly.
 pub(crate) fn admin_caller() -> Caller {
     let mut caller = Caller::new(ClientAddress::parse("192.0.2.1:40000").expect("valid"));
-    caller.admin = Some(CommonName::of_certificate("olga"));
+    caller.admin = Some(CommonName::from_certificate("olga"));
     caller
 }
 

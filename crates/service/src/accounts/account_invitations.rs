@@ -94,14 +94,14 @@ impl AccountInvitations<'_> {
         self,
         caller: &Caller,
         accounts: &[ObjectSelector],
-        again: bool,
+        resend: bool,
         request: Option<RequestId>,
     ) -> Result<AtRevision<Vec<InvitationOutcome>>, ServiceError> {
         let service = self.service;
         let principal = self.inviter(caller).await?;
         let operation = Operation::Invitations(InvitationStep::Request {
             accounts: accounts.to_vec(),
-            again,
+            resend,
         });
         let proposed = service.propose_any(caller, principal.clone(), request, operation);
         let accepted = proposed.await?;
@@ -109,7 +109,7 @@ impl AccountInvitations<'_> {
         let now = service.time();
         // Comparing revisions also lets a retry see which invitations its first attempt queued.
         let outcomes = outcomes(&view, accounts, |account| {
-            let obstacle = || invitation_obstacle(&view, now, &principal, account, again);
+            let obstacle = || invitation_obstacle(&view, now, &principal, account, resend);
             if caller.dry_run {
                 return obstacle();
             }

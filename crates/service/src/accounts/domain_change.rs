@@ -92,7 +92,7 @@ fn former_passkey_changes(
         if record.stamp.time < moved_at {
             return Ok(Some(changes));
         }
-        let is_at_present_host = issuer.passkey_host(record.stamp.time) == issuer.issuer.host();
+        let is_at_present_host = issuer.passkey_host(record.stamp.time) == issuer.url.host();
         for token in record.tokens {
             if token.purpose != TokenPurpose::SecondFactor(SecondFactorKind::Passkey) {
                 continue;

@@ -31,7 +31,7 @@ pub struct InactiveAccount {
     /// Time at which the account will be disabled; `None` until the user is warned.
     pub deadline: Option<Time>,
     /// Whether the account has an email address for the warning.
-    pub has_mail: bool,
+    pub has_email: bool,
 }
 
 /// The inactive accounts for one value of `dormant_after`.
@@ -147,13 +147,13 @@ impl Accounts<'_> {
             let objects = view.objects_after(&after, OBJECTS_PER_VIEW)?;
             next = objects.last().map(|last| last.id);
             for account in objects {
-                match InactivityState::judge(&view, &account, after_ms, now)? {
+                match InactivityState::evaluate(&view, &account, after_ms, now)? {
                     InactivityState::Unaffected => continue,
-                    InactivityState::Reprieved => {
+                    InactivityState::StaleWarning => {
                         warnings_to_clear.push(account.id);
                         continue;
                     }
-                    InactivityState::Unwarned | InactivityState::Due => {
+                    InactivityState::NeedsWarning | InactivityState::Due => {
                         report.to_update.push(account.id)
                     }
                     InactivityState::Warned => {}
@@ -165,7 +165,7 @@ impl Accounts<'_> {
                         login_name: account.username().to_owned(),
                         last_login: view.last_login(&account.id)?,
                         deadline: account.inactivity_deadline(),
-                        has_mail: !account.values(MAIL).is_empty(),
+                        has_email: !account.values(MAIL).is_empty(),
                     });
                 }
             }

@@ -96,7 +96,8 @@ fn notices_of(
         .attributes
         .get(&DORMANCY_DEADLINE)
         .is_some_and(|deadline| !deadline.after.is_empty());
-    let should_notify = (record.kind, record.done) == (ObjectKind::User, ObjectChangeKind::Changed)
+    let should_notify = (record.kind, record.change_kind)
+        == (ObjectKind::User, ObjectChangeKind::Changed)
         && (change.is_some() || email.is_some() || is_warning);
     if !should_notify {
         return Ok(Vec::new());

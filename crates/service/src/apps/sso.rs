@@ -54,7 +54,7 @@ pub use self::{
     logout_notices::SignedBackchannelLogout,
     preview::{Preview, PreviewRequest},
     site::SiteUpdate,
-    tokens::Redeemed,
+    tokens::Redemption,
 };
 pub(crate) use self::{apps::to_sso_app, signer::Signer};
 use self::{grants::device::DeviceLoginPollTimes, issuer::SsoIssuerCache, memo::Memo};

@@ -194,7 +194,7 @@ impl Factors<'_> {
             .ok()
             .filter(|issuer| issuer.relying_party().is_ok());
         let support = LoginSupport {
-            passkey_host: issuer.as_ref().map(|issuer| issuer.issuer.host()),
+            passkey_host: issuer.as_ref().map(|issuer| issuer.url.host()),
             sends_email,
         };
         let view = self.service.node.read()?;
@@ -327,7 +327,7 @@ impl Factors<'_> {
         let failure = LoginFailure::SecondFactorNeeded;
         self.service
             .logins()
-            .failed(caller, Some(user.id), way, failure);
+            .record_failure(caller, Some(user.id), way, failure);
         self.service
             .audit()
             .record_denied_login(caller, user, &denial.to_string());

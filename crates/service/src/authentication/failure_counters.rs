@@ -134,7 +134,7 @@ pub(crate) struct AttemptOrigin {
     pub(crate) source: Option<SourceAddress>,
     /// Whether many users share the client address. Then the address has no counter for wrong
     /// passwords.
-    pub(crate) shared: bool,
+    pub(crate) is_shared: bool,
 }
 
 /// Key of a counter for wrong passwords.
@@ -156,20 +156,20 @@ impl CounterKey {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct WrongPasswordCounterEntry {
+struct Counter {
     failures: u32,
-    last: Instant,
+    last_failure: Instant,
     /// Keyed hash of the last wrong password.
     password: u64,
     /// Revision at which the account was locked. If the account has a later version that is not
     /// locked, somebody has unlocked it.
-    locked: Option<Revision>,
+    locked_at: Option<Revision>,
 }
 
 /// Result of counting a wrong password: the number of wrong passwords so far, and whether the limit
 /// was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct UpdatedWrongPasswordCount {
+pub(crate) struct FailureCount {
     /// Number of wrong passwords in the account's counter.
     pub(crate) failures: u32,
     /// Whether this wrong password reached the limit, so that the account must be locked.
@@ -177,15 +177,15 @@ pub(crate) struct UpdatedWrongPasswordCount {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct WrongPasswordCounterTable {
-    counts: HashMap<CounterKey, WrongPasswordCounterEntry>,
+pub(crate) struct FailureCounters {
+    counts: HashMap<CounterKey, Counter>,
     /// Time of the last successful login for each pair of account and client address.
     familiar: HashMap<(LoginTarget, SourceAddress), Instant>,
     /// Random key for hashing the digests of wrong passwords in memory.
     key: RandomState,
 }
 
-impl WrongPasswordCounterTable {
+impl FailureCounters {
     /// Returns the key of the counter that counts wrong passwords of this login attempt.
     pub(crate) fn counter_key(&self, origin: AttemptOrigin) -> CounterKey {
         if let Some(source) = origin.source
@@ -212,7 +212,7 @@ impl WrongPasswordCounterTable {
         let mut until = now;
         for (key, count) in counts {
             failures = failures.saturating_add(count.failures);
-            until = until.max(count.last + delay_after(key, count.failures, limits));
+            until = until.max(count.last_failure + delay_after(key, count.failures, limits));
         }
         if until > now {
             return Err(until - now);
@@ -221,7 +221,11 @@ impl WrongPasswordCounterTable {
             CounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
             CounterKey::Familiar(..) | CounterKey::Target(_) | CounterKey::Source(_) => {
                 PasswordHashPriority::Unknown {
-                    from: if origin.shared { None } else { origin.source },
+                    from: if origin.is_shared {
+                        None
+                    } else {
+                        origin.source
+                    },
                     failures,
                 }
             }
@@ -242,7 +246,7 @@ impl WrongPasswordCounterTable {
     pub(crate) fn record_lock(&mut self, origin: AttemptOrigin, revision: Revision) {
         let key = self.counter_key(origin);
         if let Some(count) = self.counts.get_mut(&key) {
-            count.locked = Some(revision);
+            count.locked_at = Some(revision);
         }
     }
 
@@ -250,7 +254,7 @@ impl WrongPasswordCounterTable {
     /// `version` is a version of the account in which it is not locked.
     pub(crate) fn reset_if_unlocked(&mut self, origin: AttemptOrigin, version: Revision) {
         let key = self.counter_key(origin);
-        let locked = self.counts.get(&key).and_then(|count| count.locked);
+        let locked = self.counts.get(&key).and_then(|count| count.locked_at);
         if locked.is_some_and(|locked_at| locked_at < version) {
             self.counts.remove(&key);
         }
@@ -282,13 +286,13 @@ impl WrongPasswordCounterTable {
         password: WrongPasswordDigest,
         limits: WrongPasswordLimits,
         now: Instant,
-    ) -> UpdatedWrongPasswordCount {
+    ) -> FailureCount {
         let key = self.counter_key(origin);
         let password = self.key.hash_one(password);
         if let Some(count) = self.count(key, limits, now)
             && count.password == password
         {
-            return UpdatedWrongPasswordCount {
+            return FailureCount {
                 failures: count.failures,
                 reached_limit: false,
             };
@@ -297,7 +301,7 @@ impl WrongPasswordCounterTable {
             self.add(source, password, limits, now);
         }
         let failures = self.add(key, password, limits, now);
-        UpdatedWrongPasswordCount {
+        FailureCount {
             failures,
             reached_limit: failures == limits.failures_max,
         }
@@ -314,17 +318,17 @@ impl WrongPasswordCounterTable {
             .count(key, limits, now)
             .map_or(0, |counter| counter.failures);
         make_room(&mut self.counts, |count| {
-            if now < count.last + limits.lock {
+            if now < count.last_failure + limits.lock {
                 count.failures
             } else {
                 0
             }
         });
-        let count = WrongPasswordCounterEntry {
+        let count = Counter {
             failures: before.saturating_add(1),
-            last: now,
+            last_failure: now,
             password,
-            locked: None,
+            locked_at: None,
         };
         self.counts.insert(key, count);
         count.failures
@@ -335,9 +339,9 @@ impl WrongPasswordCounterTable {
         key: CounterKey,
         limits: WrongPasswordLimits,
         now: Instant,
-    ) -> Option<&WrongPasswordCounterEntry> {
+    ) -> Option<&Counter> {
         let count = self.counts.get(&key)?;
-        (now < count.last + limits.lock).then_some(count)
+        (now < count.last_failure + limits.lock).then_some(count)
     }
 }
 
@@ -346,7 +350,7 @@ impl WrongPasswordCounterTable {
 /// `None` for addresses that many users share.
 fn source_counter_key(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
     match own {
-        CounterKey::Target(_) if !origin.shared => origin.source.map(CounterKey::Source),
+        CounterKey::Target(_) if !origin.is_shared => origin.source.map(CounterKey::Source),
         CounterKey::Target(_) | CounterKey::Familiar(..) | CounterKey::Source(_) => None,
     }
 }
@@ -390,7 +394,7 @@ mod tests {
         AttemptOrigin {
             target: LoginTarget(id),
             source: SourceAddress::parse(&format!("{address}:50000")),
-            shared: false,
+            is_shared: false,
         }
     }
 
@@ -404,7 +408,7 @@ mod tests {
     /// Simulates password guesses as often as the delays allow. Returns the delay before each
     /// guess, in seconds.
     fn guess(
-        guesses: &mut WrongPasswordCounterTable,
+        guesses: &mut FailureCounters,
         origin: AttemptOrigin,
         times: u32,
         now: &mut Instant,
@@ -429,7 +433,7 @@ mod tests {
 
     #[test]
     fn each_wrong_password_doubles_the_delay_until_the_account_is_locked() {
-        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, mut now) = (FailureCounters::default(), Instant::now());
         let waits = guess(&mut guesses, origin(1, "10.0.0.1"), 7, &mut now);
         assert_eq!(waits, [0, 0, 0, 1, 2, 4, 900]);
         let elsewhere = origin(1, "10.0.0.2");
@@ -442,7 +446,7 @@ mod tests {
 
     #[test]
     fn unlocking_an_account_resets_its_counter() {
-        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, mut now) = (FailureCounters::default(), Instant::now());
         let ana = origin(1, "10.0.0.1");
         guess(&mut guesses, ana, 6, &mut now);
         guesses.reset_if_unlocked(ana, Revision(6));
@@ -462,7 +466,7 @@ mod tests {
 
     #[test]
     fn repeating_a_wrong_password_is_not_another_guess() {
-        let (mut guesses, now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, now) = (FailureCounters::default(), Instant::now());
         let ana = origin(1, "10.0.0.1");
         for _ in 0..100 {
             let missed = guesses.record_failure(ana, digest_of(ana, "the old one"), LIMITS, now);
@@ -473,7 +477,7 @@ mod tests {
 
     #[test]
     fn a_known_address_is_not_locked_out_by_others() {
-        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, mut now) = (FailureCounters::default(), Instant::now());
         let (home, elsewhere) = (origin(1, "10.0.0.1"), origin(1, "10.0.0.2"));
         guesses.record_success(home, now);
         guess(&mut guesses, elsewhere, 6, &mut now);
@@ -494,7 +498,7 @@ mod tests {
 
     #[test]
     fn a_login_gives_attackers_no_new_guesses() {
-        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, mut now) = (FailureCounters::default(), Instant::now());
         let stranger = origin(1, "10.0.0.9");
         guess(&mut guesses, stranger, 6, &mut now);
         guesses.record_success(origin(1, "10.0.0.1"), now);
@@ -503,11 +507,11 @@ mod tests {
 
     #[test]
     fn an_address_that_guesses_at_many_accounts_must_wait_unless_it_is_shared() {
-        let (mut guesses, now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, now) = (FailureCounters::default(), Instant::now());
         guesses.record_success(origin(0, "10.0.0.1"), now);
-        for (shared, address) in [(false, "10.0.0.1"), (true, "10.0.0.2")] {
+        for (is_shared, address) in [(false, "10.0.0.1"), (true, "10.0.0.2")] {
             let at = |account| AttemptOrigin {
-                shared,
+                is_shared,
                 ..origin(account, address)
             };
             for account in 1..=21 {
@@ -517,7 +521,10 @@ mod tests {
                 );
                 guesses.record_failure(at(account), digest_of(at(account), "123456"), LIMITS, now);
             }
-            assert_eq!(guesses.check_delay(at(22), LIMITS, now).is_err(), !shared);
+            assert_eq!(
+                guesses.check_delay(at(22), LIMITS, now).is_err(),
+                !is_shared
+            );
         }
         // Logins are not delayed at an address from which the account has logged in before.
         assert_eq!(
@@ -528,7 +535,7 @@ mod tests {
 
     #[test]
     fn the_memory_is_bounded_and_keeps_the_accounts_that_are_guessed_at() {
-        let (mut guesses, mut now) = (WrongPasswordCounterTable::default(), Instant::now());
+        let (mut guesses, mut now) = (FailureCounters::default(), Instant::now());
         let victim = origin(1, "10.0.0.1");
         guess(&mut guesses, victim, 6, &mut now);
         let names = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
@@ -543,7 +550,7 @@ mod tests {
             let other = AttemptOrigin {
                 target: LoginTarget(target),
                 source,
-                shared: false,
+                is_shared: false,
             };
             guesses.record_failure(other, digest_of(other, "123456"), LIMITS, now);
             guesses.record_success(other, now);

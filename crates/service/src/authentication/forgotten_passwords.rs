@@ -76,7 +76,7 @@ impl Passwords<'_> {
         // For client addresses that many users share, only the limit of password links for each
         // account applies.
         if let Some(source) = caller.source()
-            && !self.state.passwords.shares(source)
+            && !self.state.passwords.is_shared(source)
             && !rate_limiter.try_admit(source, Instant::now())
         {
             info!(event = "link_not_mailed", address = %caller.address, "password reset link not \

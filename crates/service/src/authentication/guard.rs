@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use quorid_directory::{
     ClearTextPassword, DirectoryObject, ObjectSelector, PresentedToken, Revision, StoredHash,
 };
-use quorid_node::{AttemptOutcome, PasswordAttemptAtFollower, RaftNode, ThrottleDecision};
+use quorid_node::{AttemptOutcome, PasswordAttempt, RaftNode, ThrottleDecision};
 use quorid_passwords::{HashPool, PasswordHashPriority};
 use quorid_runtime::source::SourceAddress;
 use tokio::time::Instant;
@@ -33,7 +33,7 @@ use tracing::info;
 
 use super::{
     failure_counters::{
-        AttemptOrigin, CounterKey, LoginTarget, WrongPasswordCounterTable, WrongPasswordDigest,
+        AttemptOrigin, CounterKey, FailureCounters, LoginTarget, WrongPasswordDigest,
         WrongPasswordLimits,
     },
     keyed_lock::KeyedLock,
@@ -54,7 +54,7 @@ pub(crate) struct LoginAttempt<'a> {
     pub(crate) verifier: Option<StoredHash>,
     /// Whether the same password was already correct on this connection. Then the login attempt
     /// cannot be a guess.
-    pub(crate) proven: bool,
+    pub(crate) is_proven: bool,
 }
 
 /// Result of checking a password at a login.
@@ -63,7 +63,7 @@ pub(crate) enum PasswordCheckResult {
     Right,
     Wrong {
         /// Whether this wrong password reached the limit, so that the account must be locked.
-        last: bool,
+        reached_limit: bool,
     },
 }
 
@@ -94,7 +94,7 @@ pub struct FailedLoginCounts {
 
 pub(crate) struct PasswordGuessThrottle {
     passwords: Arc<HashPool>,
-    guesses: Mutex<WrongPasswordCounterTable>,
+    guesses: Mutex<FailureCounters>,
     /// Lock that allows one password check at a time for each failure counter. Without it,
     /// simultaneous guesses could exceed the limit before they are counted.
     check_locks: KeyedLock<CounterKey>,
@@ -139,7 +139,7 @@ impl PasswordGuessThrottle {
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
         let is_locked_out =
-            locked && !attempt.proven && matches!(counter_key, CounterKey::Target(_));
+            locked && !attempt.is_proven && matches!(counter_key, CounterKey::Target(_));
         let verifier = if is_locked_out {
             None
         } else {
@@ -147,7 +147,7 @@ impl PasswordGuessThrottle {
         };
         let check_lock = self.check_locks.entry(counter_key);
         let _guard = check_lock.acquire().await;
-        let priority = if attempt.proven {
+        let priority = if attempt.is_proven {
             PasswordHashPriority::Known
         } else {
             self.priority_or_throttle(origin, limits)?
@@ -159,10 +159,10 @@ impl PasswordGuessThrottle {
                 .lock()
                 .has_failures(origin, limits, Instant::now())
         };
-        let asks_leader = leader.is_some() && !attempt.proven && has_failures();
+        let asks_leader = leader.is_some() && !attempt.is_proven && has_failures();
         let leader_to_notify = if asks_leader { leader } else { None };
         if let Some(node) = leader_to_notify {
-            let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
+            let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Unchecked);
             if let Some(decision) = node.count_guess(guess).await
                 && !decision.wait.is_zero()
             {
@@ -200,15 +200,17 @@ impl PasswordGuessThrottle {
             }
         }
         let Some(password) = attempt.passwords.first() else {
-            return Ok(PasswordCheckResult::Wrong { last: false });
+            return Ok(PasswordCheckResult::Wrong {
+                reached_limit: false,
+            });
         };
         let digest =
             unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
         let username = attempt.username();
-        let last = self
+        let reached_limit = self
             .count_failed_login(attempt.caller, &username, (origin, digest), limits, leader)
             .await;
-        Ok(PasswordCheckResult::Wrong { last })
+        Ok(PasswordCheckResult::Wrong { reached_limit })
     }
 
     /// Counts a bind that the source has not answered. Returns true if it reached the limit.
@@ -267,7 +269,7 @@ impl PasswordGuessThrottle {
         if let Some(node) = leader {
             let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(digest.0));
             if let Some(decision) = node.count_guess(guess).await {
-                return decision.last;
+                return decision.must_lock;
             }
         }
         local_count.reached_limit
@@ -277,28 +279,31 @@ impl PasswordGuessThrottle {
     /// has the account, if it exists, and whether it is locked.
     pub(crate) fn count(
         &self,
-        guess: &PasswordAttemptAtFollower,
+        guess: &PasswordAttempt,
         limits: WrongPasswordLimits,
         account: Option<(&DirectoryObject, bool)>,
     ) -> ThrottleDecision {
         let origin = AttemptOrigin {
             target: LoginTarget::from_bytes(guess.target),
             source: SourceAddress::parse(guess.client.as_str()),
-            shared: guess.shared,
+            is_shared: guess.is_shared,
         };
         let now = Instant::now();
         let mut guesses = self.guesses.lock();
-        if guess.familiar {
+        if guess.is_familiar {
             guesses.record_known_address(origin, now);
         }
         if let Some((account, false)) = account {
             guesses.reset_if_unlocked(origin, account.version);
         }
-        let last = match guess.tried {
-            AttemptOutcome::NotYet => {
+        let must_lock = match guess.outcome {
+            AttemptOutcome::Unchecked => {
                 let delay = guesses.check_delay(origin, limits, now);
                 let wait = delay.err().unwrap_or_default();
-                return ThrottleDecision { wait, last: false };
+                return ThrottleDecision {
+                    wait,
+                    must_lock: false,
+                };
             }
             AttemptOutcome::Right => {
                 guesses.record_success(origin, now);
@@ -310,19 +315,19 @@ impl PasswordGuessThrottle {
                     .reached_limit
             }
         };
-        if last && let Some((account, _)) = account {
+        if must_lock && let Some((account, _)) = account {
             // The Raft leader does not propose to lock the account, because the follower that
             // reported the attempt does so.
             guesses.record_lock(origin, account.version);
         }
         ThrottleDecision {
             wait: Duration::ZERO,
-            last,
+            must_lock,
         }
     }
 
     /// Records the revision at which the account was locked on all servers.
-    pub(crate) fn locked(&self, caller: &Caller, target: LoginTarget, at: Revision) {
+    pub(crate) fn record_lock(&self, caller: &Caller, target: LoginTarget, at: Revision) {
         let origin = self.origin(caller, target);
         self.guesses.lock().record_lock(origin, at);
     }
@@ -361,7 +366,7 @@ impl PasswordGuessThrottle {
             .map(drop)
     }
 
-    pub(crate) fn failed(&self) -> FailedLoginCounts {
+    pub(crate) fn failed_logins(&self) -> FailedLoginCounts {
         FailedLoginCounts {
             wrong: self.wrong.load(Ordering::Relaxed),
             throttled: self.throttled.load(Ordering::Relaxed),
@@ -402,17 +407,17 @@ impl PasswordGuessThrottle {
         &self,
         caller: &Caller,
         origin: AttemptOrigin,
-        tried: AttemptOutcome,
-    ) -> PasswordAttemptAtFollower {
-        PasswordAttemptAtFollower {
+        outcome: AttemptOutcome,
+    ) -> PasswordAttempt {
+        PasswordAttempt {
             target: origin.target.bytes(),
             client: caller.address.clone(),
-            familiar: matches!(
+            is_familiar: matches!(
                 self.guesses.lock().counter_key(origin),
                 CounterKey::Familiar(..)
             ),
-            shared: origin.shared,
-            tried,
+            is_shared: origin.is_shared,
+            outcome,
         }
     }
 
@@ -420,12 +425,12 @@ impl PasswordGuessThrottle {
         let source = caller.source();
         // A client with an admin's certificate may check passwords for many users, so its address
         // counts as shared.
-        let shared =
-            caller.admin.is_some() || source.is_some_and(|source| self.passwords.shares(source));
+        let is_shared =
+            caller.admin.is_some() || source.is_some_and(|source| self.passwords.is_shared(source));
         AttemptOrigin {
             target,
             source,
-            shared,
+            is_shared,
         }
     }
 

@@ -12,7 +12,7 @@ use std::sync::{
 use quorid_directory::{
     ClearTextPassword, DirectoryObject, ObjectId, ObjectView as _, Operation, PasswordSource, Time,
 };
-use quorid_node::{IfNotLeader, PasswordAttemptAtFollower, RaftNode, ServerUnavailable};
+use quorid_node::{IfNotLeader, PasswordAttempt, RaftNode, ServerUnavailable};
 use quorid_runtime::{access::AccessDenied, audit::AuditedRequestOutcome, seams::BoxFuture};
 use tokio::runtime::Handle;
 use tracing::info;
@@ -58,7 +58,7 @@ impl SourceCheck<'_> {
         let account = Some(self.account.id);
         service
             .logins()
-            .failed(self.caller, account, LoginWay::Password, failure);
+            .record_failure(self.caller, account, LoginWay::Password, failure);
         service
             .audit()
             .record_denied_login(self.caller, self.account, failure.label());
@@ -120,7 +120,7 @@ impl<'a> Passwords<'a> {
             let is_correct = self.verify_unaudited(attempt).await.inspect_err(|error| {
                 if matches!(error, ServiceError::TooManyFailures { .. }) {
                     let id = account.map(|account| account.id);
-                    logins.failed(caller, id, LoginWay::Password, LoginFailure::Throttled);
+                    logins.record_failure(caller, id, LoginWay::Password, LoginFailure::Throttled);
                 }
             })?;
             if is_correct {
@@ -171,12 +171,16 @@ impl<'a> Passwords<'a> {
         let check = guard.check(attempt, locked, limits, leader, source_check.as_ref());
         match check.await? {
             PasswordCheckResult::Right => Ok(true),
-            PasswordCheckResult::Wrong { last: false } => Ok(false),
-            PasswordCheckResult::Wrong { last: true } => {
+            PasswordCheckResult::Wrong {
+                reached_limit: false,
+            } => Ok(false),
+            PasswordCheckResult::Wrong {
+                reached_limit: true,
+            } => {
                 match account {
                     Some(account) if locked => {
                         let target = LoginTarget::of_account(account);
-                        guard.locked(caller, target, account.version);
+                        guard.record_lock(caller, target, account.version);
                     }
                     Some(account) => drop(tokio::spawn(self.lock(caller, account, limits))),
                     None => {}
@@ -244,7 +248,7 @@ impl<'a> Passwords<'a> {
             let why = match node.propose_anywhere(command).await {
                 Ok(reply) => match reply.outcome.result {
                     Ok(_) => {
-                        guard.locked(&caller, target, reply.outcome.revision);
+                        guard.record_lock(&caller, target, reply.outcome.revision);
                         if let (Some(audit), Some(mut line)) = (audit, line) {
                             line.outcome = AuditedRequestOutcome::Done;
                             line.display_name.clone_from(&username);
@@ -285,7 +289,7 @@ impl DirectoryService {
         // service owns the node.
         let service = Arc::downgrade(self);
         self.node
-            .count_guesses_by(Box::new(move |guess: PasswordAttemptAtFollower| {
+            .set_guess_counter(Box::new(move |guess: PasswordAttempt| {
                 let service = service.upgrade()?;
                 let view = service.node.read().ok()?;
                 let account = view.object(&ObjectId::from_bytes(guess.target)).ok()?;

@@ -193,7 +193,7 @@ impl<'a> Authenticator<'a> {
             account: found.as_ref(),
             passwords: &[password],
             verifier: None,
-            proven: false,
+            is_proven: false,
         };
         let now = self.service.clock.now();
         let account = found.as_ref().filter(|account| account.may_log_in(now));
@@ -240,7 +240,7 @@ impl<'a> Authenticator<'a> {
             verifier: verifier.clone(),
             // Count a password that is outdated at the source as a guess. Otherwise its repeated
             // use would lock the user out there.
-            proven: !has_source && cache.was_verified_on(connection, id, digest),
+            is_proven: !has_source && cache.was_verified_on(connection, id, digest),
             ..attempt
         });
         if !verified.await? {

@@ -73,7 +73,7 @@ impl Passwords<'_> {
             account: found.as_ref().ok(),
             passwords: &[&password],
             verifier: verifier.clone(),
-            proven: false,
+            is_proven: false,
         };
         let is_correct = self.verify_password(attempt).await?;
         let account = match found {
@@ -122,7 +122,7 @@ impl Passwords<'_> {
     /// Returns the numbers of failed logins at this server.
     #[must_use]
     pub fn failed_logins(self) -> FailedLoginCounts {
-        self.state.guard.failed()
+        self.state.guard.failed_logins()
     }
 
     /// Number of passwords that this server is hashing or that wait to be hashed.
@@ -171,7 +171,7 @@ impl Passwords<'_> {
         if caller.dry_run {
             return Ok(self.state.passwords.placeholder());
         }
-        let priority = PasswordHashPriority::at(&caller.address);
+        let priority = PasswordHashPriority::for_new_password(&caller.address);
         let account = context.usernames.join(" ");
         let scope = caller.scope(account.as_bytes());
         Ok(self.state.passwords.hash(password, priority, scope).await?)

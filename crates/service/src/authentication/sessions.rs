@@ -69,7 +69,7 @@ impl Sessions<'_> {
     /// The result includes every logout and revocation that any server acknowledged before. An
     /// invalid session does not count as a wrong password, because browsers also send old session
     /// tokens.
-    pub async fn visitor(
+    pub async fn authenticate(
         self,
         caller: &Caller,
         session: PresentedToken,
@@ -102,10 +102,7 @@ impl Sessions<'_> {
 
     /// Returns the user of a web console session by this server's own state, without counting a use
     /// of the session. This is for pages that update themselves.
-    pub fn visitor_by_own_state(
-        self,
-        session: &PresentedToken,
-    ) -> Result<Option<SessionUser>, ServiceError> {
+    pub fn local_user(self, session: &PresentedToken) -> Result<Option<SessionUser>, ServiceError> {
         Ok(self.session_owner(session)?.map(|(_, visitor)| visitor))
     }
 

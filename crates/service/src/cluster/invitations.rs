@@ -54,7 +54,7 @@ pub struct PendingInviteeRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InvitationStatusForInvitee {
     /// Whether the inviting command is still running.
-    pub held: bool,
+    pub is_open: bool,
     /// Answer to the last request of the invited machine, if there is one yet.
     pub answer: Option<Vec<u8>>,
 }
@@ -84,7 +84,7 @@ struct InvitationStatus {
 
 impl OpenClusterInvitations {
     /// Opens or renews an invitation, and stores the answer to the invited machine if there is one.
-    fn hold(&self, id: InvitationId, message: InviteCommandMessage) -> InvitationStatus {
+    fn renew(&self, id: InvitationId, message: InviteCommandMessage) -> InvitationStatus {
         let mut invitations = self.0.lock();
         let now = Instant::now();
         invitations.retain(|_, invitation| invitation.until > now);
@@ -108,7 +108,7 @@ impl OpenClusterInvitations {
 
     /// Stores a request of the invited machine. Returns the answer if the inviting command has
     /// already sent one.
-    fn take(
+    fn submit(
         &self,
         id: &InvitationId,
         waiting: PendingInviteeRequest,
@@ -123,7 +123,7 @@ impl OpenClusterInvitations {
         let answer = answer.map(|exchange| exchange.answer.clone());
         invitation.waiting = Some(waiting);
         InvitationStatusForInvitee {
-            held: invitation.is_open,
+            is_open: invitation.is_open,
             answer,
         }
     }
@@ -159,7 +159,7 @@ impl Invitations<'_> {
             .authorize_cluster_change(caller)
             .await?;
         let by = principal.actor();
-        let status = self.service.invitations.hold(id, message);
+        let status = self.service.invitations.renew(id, message);
         let audit = self.service.audit();
         if status.is_new {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
@@ -187,7 +187,7 @@ impl Invitations<'_> {
         self.service.node.check_leader()?;
         let from = caller.address.clone();
         let pending = PendingInviteeRequest { request, from };
-        Ok(self.service.invitations.take(id, pending))
+        Ok(self.service.invitations.submit(id, pending))
     }
 }
 
@@ -210,15 +210,18 @@ mod tests {
             is_answered,
             waiting,
         };
-        let taken = |held, answer: Option<&[u8]>| InvitationStatusForInvitee {
-            held,
+        let taken = |is_open, answer: Option<&[u8]>| InvitationStatusForInvitee {
+            is_open,
             answer: answer.map(<[u8]>::to_vec),
         };
-        assert_eq!(all.take(&id, waiting(b"early")), taken(false, None));
+        assert_eq!(all.submit(&id, waiting(b"early")), taken(false, None));
         let nothing = InviteCommandMessage::default();
-        assert_eq!(all.hold(id, nothing.clone()), holding(true, false, None));
-        assert_eq!(all.take(&[2; 32], waiting(b"another")), taken(false, None));
-        assert_eq!(all.take(&id, waiting(b"one")), taken(true, None));
+        assert_eq!(all.renew(id, nothing.clone()), holding(true, false, None));
+        assert_eq!(
+            all.submit(&[2; 32], waiting(b"another")),
+            taken(false, None)
+        );
+        assert_eq!(all.submit(&id, waiting(b"one")), taken(true, None));
 
         let answer = Exchange {
             request: b"one".to_vec(),
@@ -230,27 +233,27 @@ mod tests {
         };
         let one = Some(waiting(b"one"));
         for is_answered in [true, false] {
-            let held = all.hold(id, answered.clone());
-            assert_eq!(held, holding(false, is_answered, one.clone()));
+            let is_open = all.renew(id, answered.clone());
+            assert_eq!(is_open, holding(false, is_answered, one.clone()));
         }
         // The invited machine can fetch a lost answer again, even after the inviting command has
         // ended.
         for last in [false, true] {
-            all.hold(
+            all.renew(
                 id,
                 InviteCommandMessage {
                     last,
                     ..answered.clone()
                 },
             );
-            assert_eq!(all.take(&id, waiting(b"one")), taken(!last, Some(b"yes")));
+            assert_eq!(all.submit(&id, waiting(b"one")), taken(!last, Some(b"yes")));
         }
-        assert_eq!(all.take(&id, waiting(b"two")), taken(false, None));
+        assert_eq!(all.submit(&id, waiting(b"two")), taken(false, None));
         let two = Some(waiting(b"two"));
-        assert_eq!(all.hold(id, nothing.clone()), holding(false, false, two));
+        assert_eq!(all.renew(id, nothing.clone()), holding(false, false, two));
 
         tokio::time::advance(INVITATION_TTL).await;
-        assert_eq!(all.take(&id, waiting(b"one")), taken(false, None));
-        assert_eq!(all.hold(id, nothing), holding(true, false, None));
+        assert_eq!(all.submit(&id, waiting(b"one")), taken(false, None));
+        assert_eq!(all.renew(id, nothing), holding(true, false, None));
     }
 }

@@ -110,7 +110,7 @@ impl Cluster<'_> {
             node.wait_log_applied().await?;
         }
         let level = node.read()?.level()?;
-        let name = CommonName::of_certificate(AUTOMATIC_ACTOR);
+        let name = CommonName::from_certificate(AUTOMATIC_ACTOR);
         let caller = Caller {
             admin: Some(name.clone()),
             if_not_leader: IfNotLeader::Refuse,

@@ -28,7 +28,7 @@ use quorid_runtime::{
 use super::write_path::AcceptedCommand;
 use crate::{
     Caller, DirectoryService, LoginCredentials, ServiceError,
-    permissions::account_authorization::AccountChangeToAuthorize,
+    permissions::account_authorization::AccountChange,
 };
 
 /// Maximum number of attributes or members in one audit line, because a line must fit into a syslog
@@ -295,7 +295,7 @@ impl Audit<'_> {
     pub(crate) fn account_line(
         self,
         principal: &Principal,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
     ) -> AuditLine {
         with_actor(claim_line(claim), self.actor_line(principal))
     }
@@ -366,7 +366,7 @@ pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
 }
 
 /// Creates the audit line for a refused request to change or delete an account.
-pub(crate) fn claim_line(claim: &AccountChangeToAuthorize<'_>) -> AuditLine {
+pub(crate) fn claim_line(claim: &AccountChange<'_>) -> AuditLine {
     AuditLine {
         action: match claim.edits {
             Some(_) => "change",

@@ -35,7 +35,7 @@ impl DirectoryService {
             (_, Some(object)) => object,
             // For a retried request, the server reconstructs the changed object as it was after the
             // request's first execution.
-            (Effect::Object(change), None) => self.node.read()?.first_answer(&change)?,
+            (Effect::Object(change), None) => self.node.read()?.object_after_change(&change)?,
             (Effect::Directory, None) => {
                 let why = "the outcome names no object";
                 return Err(Fault::new("changing an object", why).into());

@@ -255,7 +255,7 @@ impl Delegation<'_> {
     ) -> Result<Vec<GroupSummary>, ServiceError> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        if !delegation::may_ask(&view, now, user)? {
+        if !delegation::may_request(&view, now, user)? {
             return Ok(Vec::new());
         }
         let own_groups = view.groups_of(&user.id)?;

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorid_directory::{
-    AttributeValue, Joining, MAY_JOIN, ObjectId, ObjectView as _, Operation, RequestId, SearchKey,
-    StateView as _, Time, TimedMembers, has_confirmed_factor, has_fresh_factor, latest_end,
+    AttributeValue, MAY_JOIN, ObjectId, ObjectView as _, Operation, RequestId, SearchKey,
+    StateView as _, TemporaryJoin, Time, TimedMembers, has_confirmed_factor, has_fresh_factor,
+    latest_end,
 };
 
 use crate::{AtRevision, Caller, Groups, ServiceError, SessionUser, VisibleObject};
@@ -45,7 +46,7 @@ impl Groups<'_> {
     }
 
     /// Adds the user of a session to a group temporarily, or ends such a membership early.
-    pub async fn join(self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
+    pub async fn join(self, caller: &Caller, joining: TemporaryJoin) -> Result<(), ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         self.service
             .submit(caller, principal, Operation::Join(joining))

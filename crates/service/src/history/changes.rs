@@ -29,7 +29,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 pub(crate) use self::search::last_before;
-pub use self::search::{ChangeSearch, FoundChanges};
+pub use self::search::{ChangeSearch, ChangeSearchPage};
 use crate::{
     AtRevision, Caller, History, ReadConsistency, ServiceError,
     authentication::{bare_password::usable_roles, by_token},
@@ -115,7 +115,7 @@ pub struct ObjectChangesPage {
     /// Position in the object's history at which the next page starts. None on the last page.
     pub next: Option<ObjectHistoryCursor>,
     /// Whether the object had older changes that were deleted from the history.
-    pub older_are_gone: bool,
+    pub is_truncated: bool,
 }
 
 /// Starting point of a subscription to changes of the directory.
@@ -370,7 +370,7 @@ impl History<'_> {
         let page = ObjectChangesPage {
             changes,
             next: history.next,
-            older_are_gone: history.is_truncated,
+            is_truncated: history.is_truncated,
         };
         AtRevision::read_from(&view, page)
     }

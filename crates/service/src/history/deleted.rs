@@ -61,9 +61,9 @@ impl History<'_> {
         for tombstone in tombstones {
             let shown = visibility.show(tombstone.object);
             objects.push(VisibleTombstone {
-                actor: shown.actor_name(&view, &tombstone.deleted)?,
+                actor: shown.actor_name(&view, &tombstone.deletion)?,
                 shown,
-                deleted: tombstone.deleted,
+                deleted: tombstone.deletion,
                 revision: tombstone.revision,
                 until: tombstone.until,
             });

@@ -12,7 +12,7 @@ use quorid_storage::Fault;
 use crate::{
     AtRevision, Caller, ChangeRequest, CreateRequest, DeleteRequest, ObjectWithParentGroups,
     Objects, PasswordChange, ReadConsistency, ServiceError, VisibleObject,
-    permissions::{account_authorization::AccountChangeToAuthorize, visibility::Visibility},
+    permissions::{account_authorization::AccountChange, visibility::Visibility},
 };
 
 // Changes return boxed futures. As `async fn`, each interface would compile the write path again.
@@ -97,11 +97,11 @@ impl<'a> Objects<'a> {
             if change.target.kind() == ObjectKind::Group {
                 return self.service.groups().modify(caller, change).await;
             }
-            let claim = AccountChangeToAuthorize {
+            let claim = AccountChange {
                 account: &change.target,
                 current_password: change.current_password.as_ref(),
                 edits: Some(&change.edits),
-                change: &change.password,
+                password: &change.password,
                 request: change.request,
             };
             let authorization = self
@@ -209,11 +209,11 @@ impl<'a> Objects<'a> {
             if deletion.target.kind() == ObjectKind::Group {
                 return self.service.groups().delete(caller, deletion).await;
             }
-            let claim = AccountChangeToAuthorize {
+            let claim = AccountChange {
                 account: &deletion.target,
                 current_password: deletion.current_password.as_ref(),
                 edits: None,
-                change: &PasswordChange::Keep,
+                password: &PasswordChange::Keep,
                 request: deletion.request,
             };
             let authorization = self

@@ -108,7 +108,7 @@ pub struct RunningDirectorySearch {
 
 impl Objects<'_> {
     /// Returns read access to the directory for a client, after authorizing the client.
-    pub async fn reading(
+    pub async fn reader(
         self,
         caller: &Caller,
         consistency: ReadConsistency,
@@ -143,7 +143,7 @@ impl Objects<'_> {
         consistency: ReadConsistency,
         convert: impl Fn(&VisibleObject) -> A,
     ) -> Result<AtRevision<ListPage<A, AccountCursor>>, ServiceError> {
-        let reader = self.reading(caller, consistency).await?;
+        let reader = self.reader(caller, consistency).await?;
         let mut conditions = vec![SearchFilter::Kinds(kinds)];
         conditions.extend(filter);
         let filter = SearchFilter::And(conditions);
@@ -234,7 +234,7 @@ impl Reader {
     /// Whether the account may log in now: it is not disabled, and the current time is within its
     /// period of validity.
     #[must_use]
-    pub fn lets_in(&self, account: &DirectoryObject) -> bool {
+    pub fn may_log_in(&self, account: &DirectoryObject) -> bool {
         account.may_log_in(self.now)
     }
 
@@ -304,7 +304,7 @@ impl Reader {
             .visibility
             .restrict(&self.view, filter)?
             .resolved(&self.view)?;
-        let is_visible = |attribute| self.visibility.shows_of_all(attribute);
+        let is_visible = |attribute| self.visibility.shows_all_values(attribute);
         Ok(RunningDirectorySearch {
             source: self.view.plan_search(&mut filter, &is_visible)?,
             filter,
@@ -428,7 +428,7 @@ impl Reader {
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         let mut found: Vec<DirectoryObject> = Vec::new();
-        if !self.visibility.shows_of_all(attribute) {
+        if !self.visibility.shows_all_values(attribute) {
             return Ok(found);
         }
         for id in self
@@ -520,7 +520,7 @@ impl Reader {
     /// Returns the username of the account with which the client reads the directory. Returns
     /// none if the client has no account, or if no login was checked because unauthenticated
     /// clients may read the directory.
-    pub fn reader(&self) -> Result<Option<String>, ServiceError> {
+    pub fn own_username(&self) -> Result<Option<String>, ServiceError> {
         match self.visibility.own_id() {
             Some(id) => self.name_of(ObjectKind::User, &id),
             None => Ok(None),
@@ -544,7 +544,7 @@ impl RunningDirectorySearch {
     pub fn is_long(&self) -> bool {
         match &self.source {
             SearchCandidateSource::Ids(ids) => ids.len() > IDS_MAX,
-            SearchCandidateSource::Prefiltered(prefilter) => prefilter.ids_held() > IDS_MAX,
+            SearchCandidateSource::Prefiltered(prefilter) => prefilter.id_count() > IDS_MAX,
             SearchCandidateSource::All | SearchCandidateSource::Indexed(_) => false,
         }
     }
@@ -561,7 +561,7 @@ impl RunningDirectorySearch {
     pub fn is_scan(&self) -> bool {
         match &self.source {
             SearchCandidateSource::All => true,
-            SearchCandidateSource::Prefiltered(prefilter) => prefilter.ids_held() == 0,
+            SearchCandidateSource::Prefiltered(prefilter) => prefilter.id_count() == 0,
             SearchCandidateSource::Indexed(_) | SearchCandidateSource::Ids(_) => false,
         }
     }

@@ -44,12 +44,12 @@ use crate::{
 };
 
 /// Request to change or delete an account, reduced to the parts that the authorization needs.
-pub(crate) struct AccountChangeToAuthorize<'a> {
+pub(crate) struct AccountChange<'a> {
     pub(crate) account: &'a ObjectSelector,
     pub(crate) current_password: Option<&'a ClearTextPassword>,
     /// Requested changes of the account's attributes. None if the request deletes the account.
     pub(crate) edits: Option<&'a [AttributeEdit]>,
-    pub(crate) change: &'a PasswordChange,
+    pub(crate) password: &'a PasswordChange,
     pub(crate) request: Option<RequestId>,
 }
 
@@ -87,7 +87,7 @@ impl Permissions<'_> {
     pub(crate) async fn propose_account_change(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
         principal: Principal,
         operation: impl Fn() -> Operation + Send,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
@@ -114,7 +114,7 @@ impl Permissions<'_> {
     pub(crate) async fn authorize_account_change(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
     ) -> Result<Authorization, ServiceError> {
         let authorization = self.find_change_principal(caller, claim).await;
         self.service
@@ -125,7 +125,7 @@ impl Permissions<'_> {
     async fn find_change_principal(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
     ) -> Result<Authorization, ServiceError> {
         if let Some(name) = &caller.admin {
             return Ok(Authorization::other(Principal::Admin(name.clone())));
@@ -202,7 +202,7 @@ impl Permissions<'_> {
     async fn authorize_by_role(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
         account: &DirectoryObject,
         is_retry: bool,
     ) -> Result<Option<Principal>, ServiceError> {
@@ -221,7 +221,7 @@ impl Permissions<'_> {
         }
         let view = self.service.node.read()?;
         let action = match claim.edits {
-            Some(edits) => Action::Change(account, edits, claim.change.into()),
+            Some(edits) => Action::Change(account, edits, claim.password.into()),
             None => Action::Delete(account),
         };
         match self.check_permission(caller, &view, &principal, action) {
@@ -240,7 +240,7 @@ impl Permissions<'_> {
     fn sent_password<'c>(
         self,
         caller: &'c Caller,
-        claim: &AccountChangeToAuthorize<'c>,
+        claim: &AccountChange<'c>,
         account: &DirectoryObject,
     ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
         if claim.current_password.is_none()
@@ -255,19 +255,16 @@ impl Permissions<'_> {
         Ok(claim.current_password)
     }
 
-    fn load_change_target(
-        self,
-        claim: &AccountChangeToAuthorize<'_>,
-    ) -> Result<Target, ServiceError> {
+    fn load_change_target(self, claim: &AccountChange<'_>) -> Result<Target, ServiceError> {
         let view = self.service.node.read()?;
         if let Some(request) = &claim.request
             && let Some(outcome) = view.outcome(request)?
             && let Ok(Effect::Object(change)) = outcome.result
             && change.change_kind != ObjectChangeKind::Created
         {
-            let account = view.first_answer(&change)?;
+            let account = view.object_after_change(&change)?;
             let removed = change.change_kind == ObjectChangeKind::Deleted
-                || matches!(claim.change, PasswordChange::Remove);
+                || matches!(claim.password, PasswordChange::Remove);
             let verifier = if removed {
                 None
             } else {
@@ -288,14 +285,14 @@ impl Permissions<'_> {
     async fn check_current_password(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
         account: &DirectoryObject,
         verifier: Option<StoredHash>,
         is_retry: bool,
     ) -> Result<(), ServiceError> {
         let current = self.sent_password(caller, claim, account)?;
         // The first attempt of a retried request may have set the new password already.
-        let new = match claim.change {
+        let new = match claim.password {
             PasswordChange::Set(password) if is_retry => Some(password),
             PasswordChange::Set(_)
             | PasswordChange::SetVerifier(_)
@@ -317,7 +314,7 @@ impl Permissions<'_> {
             account: Some(account),
             passwords: &passwords,
             verifier,
-            proven: false,
+            is_proven: false,
         });
         if verified.await? {
             Ok(())
@@ -333,7 +330,7 @@ impl Permissions<'_> {
     async fn authorize_missing_account(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
         why: Rejection,
         revision: Revision,
     ) -> Result<Principal, ServiceError> {
@@ -351,7 +348,7 @@ impl Permissions<'_> {
         // If the account existed, the server would check this password now. A check without a
         // stored hash makes both cases equally slow, even if the login of the client is cached.
         if let Some(LoginCredentials::Password { password, .. }) = &caller.login {
-            let priority = PasswordHashPriority::at(&caller.address);
+            let priority = PasswordHashPriority::for_new_password(&caller.address);
             let account = claim.account.to_string();
             let scope = caller.scope(account.as_bytes());
             let passwords = self.service.passwords();
@@ -367,7 +364,7 @@ impl Permissions<'_> {
     async fn authenticate_reader(
         self,
         caller: &Caller,
-        claim: &AccountChangeToAuthorize<'_>,
+        claim: &AccountChange<'_>,
         account: Option<&DirectoryObject>,
     ) -> Result<Principal, ServiceError> {
         if caller.login.is_some() {
@@ -382,7 +379,7 @@ impl Permissions<'_> {
                     account,
                     passwords: &[password],
                     verifier: None,
-                    proven: false,
+                    is_proven: false,
                 })
                 .await?;
         }

@@ -131,7 +131,7 @@ impl Permissions<'_> {
             let creations = [ObjectChangeKind::Created, ObjectChangeKind::Restored];
             let record = self.service.node.read()?.change(revision)?;
             record
-                .filter(|record| creations.contains(&record.done))
+                .filter(|record| creations.contains(&record.change_kind))
                 .map(|record| record.id)
         } else {
             None

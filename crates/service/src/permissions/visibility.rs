@@ -26,7 +26,7 @@ pub(crate) struct Visibility {
     /// Whether the client may see path and query of webhook URLs.
     secret_paths: bool,
     /// Attributes of other users that the client may see.
-    of_users: VisibleAttributes,
+    user_attributes: VisibleAttributes,
     /// The only groups that the client may see; `None` if it sees all.
     groups: Option<Arc<BTreeSet<ObjectId>>>,
     own: Option<ObjectId>,
@@ -40,7 +40,7 @@ impl Visibility {
             is_staff: true,
             addresses: true,
             secret_paths: false,
-            of_users: VisibleAttributes::ALL,
+            user_attributes: VisibleAttributes::ALL,
             groups: None,
             own: None,
         }
@@ -77,9 +77,9 @@ impl Visibility {
         if account.is_some_and(|account| account.kind == ObjectKind::Service) {
             return Ok(visibility);
         }
-        visibility.of_users =
+        visibility.user_attributes =
             VisibleAttributes(view.setting_in_effect(DirectorySetting::VisibleAttributes)?);
-        if !visibility.of_users.includes_all_groups() {
+        if !visibility.user_attributes.includes_all_groups() {
             let groups = own.map(|id| known_groups(view, &id)).transpose()?;
             visibility.groups = Some(Arc::new(groups.into_iter().flatten().collect()));
         }
@@ -114,13 +114,13 @@ impl Visibility {
         self.is_staff
             || self.schema.by_number(attribute).is_some_and(|row| {
                 row.read_by == ReadAccess::Everyone
-                    && (kind != ObjectKind::User || self.of_users.includes(row))
+                    && (kind != ObjectKind::User || self.user_attributes.includes(row))
             })
     }
 
     /// Whether the client may see every value of this attribute in the directory, so that a search
     /// may use its index.
-    pub(crate) fn shows_of_all(&self, attribute: AttributeNumber) -> bool {
+    pub(crate) fn shows_all_values(&self, attribute: AttributeNumber) -> bool {
         let kinds = self
             .schema
             .by_number(attribute)
@@ -264,7 +264,7 @@ impl Visibility {
 
     fn hides_by_setting(&self, attribute: AttributeNumber) -> bool {
         self.schema.by_number(attribute).is_some_and(|row| {
-            row.kinds.contains(&ObjectKind::User) && !self.of_users.includes(row)
+            row.kinds.contains(&ObjectKind::User) && !self.user_attributes.includes(row)
         })
     }
 

@@ -49,9 +49,12 @@ impl Providers<'_> {
             Ok(()) => return Ok(()),
         };
         let owner = link.owner(&self.service.node.read()?)?;
-        self.service
-            .logins()
-            .failed(caller, owner, LoginWay::Provider, LoginFailure::NotAdmitted);
+        self.service.logins().record_failure(
+            caller,
+            owner,
+            LoginWay::Provider,
+            LoginFailure::NotAdmitted,
+        );
         if let Some(owner) = owner
             && (is_refused_guest || identity.is_excluded(&provider.settings))
         {
@@ -92,12 +95,15 @@ impl Providers<'_> {
             .ok_or(Error::Refused(Refusal::NotLinked))?;
         let account = view
             .object(&owner)?
-            .ok_or(Error::Refused(Refusal::AccountOff))?;
-        if let Some(bar) = account.bar(self.service.clock.now()) {
-            self.service
-                .logins()
-                .failed(caller, Some(owner), LoginWay::Provider, bar.into());
-            return Err(Error::Refused(Refusal::AccountOff));
+            .ok_or(Error::Refused(Refusal::AccountInactive))?;
+        if let Some(bar) = account.login_block(self.service.clock.now()) {
+            self.service.logins().record_failure(
+                caller,
+                Some(owner),
+                LoginWay::Provider,
+                bar.into(),
+            );
+            return Err(Error::Refused(Refusal::AccountInactive));
         }
         Ok(account)
     }

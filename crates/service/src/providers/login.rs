@@ -75,7 +75,7 @@ impl Attempt {
 }
 
 /// A redirect to the provider's login page, with the state that the browser must store.
-pub struct Departure {
+pub struct ProviderRedirect {
     /// URL of the provider's login.
     pub url: String,
     /// The parameter `state`, which the provider sends back.
@@ -91,7 +91,7 @@ pub struct Departure {
 pub enum Outcome {
     /// The provider rejected the code, perhaps because a server redeemed it and then lost the
     /// leader. The browser is sent to the provider once more.
-    Repeat(Departure),
+    Repeat(ProviderRedirect),
     /// The external account is now linked to the account of the browser's session.
     Linked,
     /// The provider has verified the user, in place of a password.
@@ -106,7 +106,7 @@ impl Providers<'_> {
         name: &str,
         intent: Intent<'_>,
         next: &str,
-    ) -> Result<Departure, Error> {
+    ) -> Result<ProviderRedirect, Error> {
         let provider = self.active_provider(caller, name).await?;
         let (linker, is_fresh) = match intent {
             Intent::LogIn { is_fresh, .. } => (None, is_fresh),
@@ -252,7 +252,7 @@ impl Providers<'_> {
         self,
         provider: &Provider,
         mut attempt: Attempt,
-    ) -> Result<Departure, Error> {
+    ) -> Result<ProviderRedirect, Error> {
         let mut long_next = String::new();
         if attempt.next.len() > NEXT_BYTES_MAX {
             long_next = std::mem::take(&mut attempt.next);
@@ -263,7 +263,7 @@ impl Providers<'_> {
         let json = serde_json::to_vec(&attempt).expect("an attempt has texts as names");
         let redirect_uri = self.redirect_uri(&settings.name)?;
         let issuer = self.issuer()?;
-        Ok(Departure {
+        Ok(ProviderRedirect {
             url: attempt
                 .login
                 .authorization_url(settings, metadata, &redirect_uri),

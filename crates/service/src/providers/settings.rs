@@ -230,7 +230,7 @@ impl Providers<'_> {
 /// Explains why testing a provider with this preset and these stored keys sends no request. `None`
 /// if it does send one.
 #[must_use]
-pub fn why_not_fetched(preset: Preset, keys: &str) -> Option<&'static str> {
+pub fn untestable_reason(preset: Preset, keys: &str) -> Option<&'static str> {
     if preset == Preset::Github {
         Some(
             "GitHub publishes no endpoints or keys, so the settings can only be tested by logging \

@@ -51,7 +51,7 @@ impl Providers<'_> {
                 continue;
             }
             let verify =
-                |keys: &_| token.verify(settings, keys, &issuer.issuer, self.service.clock.now().0);
+                |keys: &_| token.verify(settings, keys, &issuer.url, self.service.clock.now().0);
             let source = Source::Provider(&workload.provider);
             match self.with_keys(source, verify).await {
                 Ok(_) => return Ok(workload.id()),

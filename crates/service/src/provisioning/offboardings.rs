@@ -134,7 +134,7 @@ impl Deliveries<'_> {
         // Otherwise a new SCIM target would reopen the offboarding of everyone who ever left.
         let unrelated = Answer::Unasked { is_unrelated: true };
         status.confirmations.retain(|line| line.answer != unrelated);
-        status.by_hand = self.by_hand(open_apps, checklist)?;
+        status.manual_tasks = self.manual_tasks(open_apps, checklist)?;
         Ok((status.open_tasks() > 0).then_some(status))
     }
 
@@ -147,7 +147,7 @@ impl Deliveries<'_> {
             .collect();
         for target in self.views(&view)? {
             versions.push((target.app.id, target.app.version));
-            versions.push((target.app.id, target.target.version));
+            versions.push((target.app.id, target.target.admin_revision));
         }
         Ok(versions)
     }

@@ -3,7 +3,7 @@
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
-    provisioning::{CopyState, Protocol, Step, Wanted},
+    provisioning::{CopyState, DesiredState, Protocol, Step},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_storage::Fault;
@@ -98,7 +98,7 @@ impl TargetView {
         let plans = self
             .plans(ids)?
             .into_iter()
-            .filter(|plan| !plan.is_for_receipt);
+            .filter(|plan| !plan.is_for_checklist);
         for step in plans.flat_map(|plan| plan.steps) {
             if let Some(action) = self.action(&step) {
                 let group = step.item.group.map(|group| self.name(&group)).transpose()?;
@@ -129,18 +129,18 @@ impl TargetView {
     /// The [`Intention::action`] of a step; `None` if it would send nothing.
     fn action(&self, step: &Step) -> Option<&'static str> {
         let copy = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
-        Some(match step.wanted {
-            Wanted::Gone if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,
-            Wanted::Gone => copy
+        Some(match step.desired_state {
+            DesiredState::Purged if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,
+            DesiredState::Purged => copy
                 .filter(|copy| !copy.is_group && copy.state != CopyState::Inactive)
                 .map(|_| "deactivate")?,
-            Wanted::Unmanaged => return None,
+            DesiredState::Unmanaged => return None,
             _ if step.is_confirmed() => return None,
-            Wanted::User(_) => copy.map_or("create", |_| "update"),
-            Wanted::Group(_) => copy.map_or("create_group", |_| "update_group"),
-            Wanted::Inactive { .. } => "deactivate",
-            Wanted::Member(..) => "add_member",
-            Wanted::NoMember => "remove_member",
+            DesiredState::User(_) => copy.map_or("create", |_| "update"),
+            DesiredState::Group(_) => copy.map_or("create_group", |_| "update_group"),
+            DesiredState::Inactive { .. } => "deactivate",
+            DesiredState::Member(..) => "add_member",
+            DesiredState::NoMember => "remove_member",
         })
     }
 

@@ -14,7 +14,8 @@ use quorid_directory::{
     app::is_behind_proxy,
     is_app,
     provisioning::{
-        Checklist, CopyState, Deprovisioning, Line, Pause, Protocol, Question, Step, Tick, has_left,
+        Checklist, CopyState, Deprovisioning, DoneMark, Line, Pause, Protocol, Recheck, Step,
+        has_left,
     },
 };
 use quorid_node::IfNotLeader;
@@ -50,7 +51,7 @@ pub struct DeprovisioningStatus {
     pub confirmations: Vec<Confirmation>,
     /// If the user has left: a line for each app without a SCIM target in which they may have an
     /// account, in the same order.
-    pub by_hand: Vec<Confirmation>,
+    pub manual_tasks: Vec<Confirmation>,
 }
 
 /// One line of a deprovisioning status.
@@ -123,7 +124,7 @@ impl DeprovisioningStatus {
         if !self.has_left {
             return 0;
         }
-        let lines = self.confirmations.iter().chain(&self.by_hand);
+        let lines = self.confirmations.iter().chain(&self.manual_tasks);
         let open = lines.filter(|line| line.tick.is_none() && line.answer.obstacle().is_some());
         open.count()
     }
@@ -153,7 +154,7 @@ impl Deliveries<'_> {
     /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait`
     /// while an answer is pending. With `asks_anew`, earlier answers are ignored, and the SCIM
     /// targets are queried again.
-    pub async fn receipt(
+    pub async fn deprovisioning_status(
         self,
         caller: &Caller,
         account: &ObjectSelector,
@@ -187,13 +188,13 @@ impl Deliveries<'_> {
         };
         if receipt.value.has_left {
             let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
-            receipt.value.by_hand = self.by_hand(&open_apps, checklist)?;
+            receipt.value.manual_tasks = self.manual_tasks(&open_apps, checklist)?;
         }
         Ok(receipt)
     }
 
     /// Marks the offboarding task of a user at an app as done, or reopens it.
-    pub async fn tick_off(
+    pub async fn mark_done(
         self,
         caller: &Caller,
         (account, app): (&ObjectSelector, &ObjectSelector),
@@ -205,7 +206,10 @@ impl Deliveries<'_> {
         let principal = self.service.authorize_auditor(caller, what).await?;
         let wait = Duration::ZERO;
         let asks_anew = false;
-        let receipt = self.receipt(caller, account, wait, asks_anew).await?.value;
+        let receipt = self
+            .deprovisioning_status(caller, account, wait, asks_anew)
+            .await?
+            .value;
         let view = self.service.node.read()?;
         let (user, _) = find_account(&view, account)?;
         let app = or_rejected(&view, view.find(app)?)?;
@@ -216,14 +220,14 @@ impl Deliveries<'_> {
                 "{username} is not a disabled, expired or deleted user"
             ));
         }
-        let mut lines = receipt.confirmations.iter().chain(&receipt.by_hand);
+        let mut lines = receipt.confirmations.iter().chain(&receipt.manual_tasks);
         if !lines.any(|line| line.app_id == app.id) {
             return invalid(format!(
                 "the deprovisioning status of {username} has no entry for {}",
                 app.username()
             ));
         }
-        let tick = Tick {
+        let tick = DoneMark {
             account: user.id,
             app: app.id,
             is_done,
@@ -231,14 +235,16 @@ impl Deliveries<'_> {
         self.service
             .propose_any(caller, principal, request, Operation::MarkDone(tick))
             .await?;
-        Ok(self.receipt(caller, account, wait, asks_anew).await?)
+        Ok(self
+            .deprovisioning_status(caller, account, wait, asks_anew)
+            .await?)
     }
 
     /// Makes the leader query these apps about a user.
     async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
         let service = self.service;
         if !apps.is_empty() {
-            let command = service.own_command(Operation::AskTargets(Question { account, apps }));
+            let command = service.own_command(Operation::AskTargets(Recheck { account, apps }));
             service
                 .propose_command(IfNotLeader::Forward, command)
                 .await?;
@@ -261,7 +267,7 @@ impl Deliveries<'_> {
         let mut checklist = view.checklist(&account.id)?.unwrap_or_default();
         // The user may have left before there were checklists.
         if has_left && checklist.departure.is_none() {
-            checklist.add_present(&view, &account.id, self.service.clock.now())?;
+            checklist.add_current_apps(&view, &account.id, self.service.clock.now())?;
         }
         let mut confirmations = Vec::new();
         for target in self.views(&view)? {
@@ -289,14 +295,14 @@ impl Deliveries<'_> {
             revision,
             has_left,
             confirmations,
-            by_hand: Vec::new(),
+            manual_tasks: Vec::new(),
         };
         Ok((account, AtRevision::read_from(&view, status)?, checklist))
     }
 
     /// The lines for apps without a SCIM target: those on the user's checklist, and those among
     /// `open_apps` that existed when the user left.
-    pub(super) fn by_hand(
+    pub(super) fn manual_tasks(
         self,
         open_apps: &[DirectoryObject],
         mut checklist: Checklist,
@@ -400,7 +406,7 @@ fn confirmation(
     line: Option<&Line>,
 ) -> Result<Confirmation, Fault> {
     let mut tick = None;
-    if let Some(stamp) = line.and_then(|line| line.tick.as_ref())
+    if let Some(stamp) = line.and_then(|line| line.done_mark.as_ref())
         && answer.obstacle().is_some()
     {
         let name = match &stamp.actor {
@@ -425,7 +431,7 @@ impl TargetView {
     /// `None` if the target was added after the change at `revision`.
     fn webhook_answer(&self, revision: Revision) -> Result<Option<Answer>, Fault> {
         let progress = &self.target.progress;
-        if revision <= self.target.since {
+        if revision <= self.target.added_revision {
             return Ok(None);
         }
         let answer = if progress.lost_after < revision && revision <= progress.lost_until {
@@ -450,11 +456,11 @@ impl TargetView {
         let plan = self.scope()?.plan(&account.id)?;
         let progress = &self.target.progress;
         // A step that exists only for the checklist is useless if there is nothing to confirm.
-        let is_needless = plan.is_for_receipt && plan.evidence_after.is_none();
-        let account_step = if is_needless { None } else { plan.own() };
+        let is_needless = plan.is_for_checklist && plan.evidence_after.is_none();
+        let account_step = if is_needless { None } else { plan.own_step() };
         let Some(account_step) = account_step else {
             // Until the target's accounts have been listed, it may have an account for any user.
-            let is_unread = progress.read.is_none() && account.kind == ObjectKind::User;
+            let is_unread = progress.last_listing.is_none() && account.kind == ObjectKind::User;
             return is_unread.then(|| self.unconfirmed_answer(None)).transpose();
         };
         // Before the restore, the cluster may have sent changes that the backup does not record.
@@ -465,14 +471,14 @@ impl TargetView {
             |step: &Step| Some(step.copy.as_ref()?.error.clone()).filter(|error| !error.is_empty());
         if plan.lacks_evidence() && self.stopped().is_none() {
             let is_idle = account_step.copy.as_ref().is_none_or(|copy| {
-                copy.state == CopyState::Inactive && copy.due.is_none_or(|due| due > self.now)
+                copy.state == CopyState::Inactive && copy.retry_at.is_none_or(|due| due > self.now)
             });
             // The sender queries the target anyway once its cursor reaches the user's departure.
             let is_departure_unsent = checklist
                 .departure
                 .is_some_and(|departure| departure.revision > progress.cursor);
             if is_idle && (!is_departure_unsent || self.status(0)?.state != State::Current) {
-                let is_unrelated = plan.is_for_receipt && !had_access;
+                let is_unrelated = plan.is_for_checklist && !had_access;
                 return Ok(Some(Answer::Unasked { is_unrelated }));
             }
         }
@@ -481,7 +487,7 @@ impl TargetView {
                 .unconfirmed_answer(plan.steps.iter().find_map(error_of))
                 .map(Some);
         }
-        let is_deactivated = account_step.wanted.state() == CopyState::Inactive;
+        let is_deactivated = account_step.desired_state.copy_state() == CopyState::Inactive;
         let mut remark = String::new();
         for step in plan.steps.iter().filter(|step| !step.is_confirmed()) {
             match error_of(step) {
@@ -497,7 +503,7 @@ impl TargetView {
             .as_ref()
             .expect("a confirmed step has a copy");
         let status = is_deactivated.then(|| copy.deprovisioning(plan.evidence_after));
-        if copy.due.is_some() {
+        if copy.retry_at.is_some() {
             "an earlier request may still reach the app, so the status is checked again within a minute"
                 .clone_into(&mut remark);
         } else if is_deactivated && copy.id.is_empty() {

@@ -78,7 +78,7 @@ pub struct Outlook {
     /// The changes that are sent ahead of the backlog.
     pub urgent: Vec<(Revision, ChangeRecord)>,
     /// Revision of the last request to query a target for a deprovisioning status.
-    pub asked: Revision,
+    pub last_query: Revision,
 }
 
 impl Deliveries<'_> {
@@ -95,15 +95,15 @@ impl Deliveries<'_> {
             seen: revision,
             changes: 0,
             urgent: Vec::new(),
-            asked: Revision(0),
+            last_query: Revision(0),
         };
         for running in self.views(&view)? {
             if running.stopped().is_none() {
                 let TargetView { app, target, .. } = running;
                 outlook
                     .targets
-                    .push((target.id, target.version.max(app.version)));
-                outlook.asked = outlook.asked.max(target.asked);
+                    .push((target.id, target.admin_revision.max(app.version)));
+                outlook.last_query = outlook.last_query.max(target.recheck_revision);
             }
         }
         if !outlook.targets.is_empty() {
@@ -179,7 +179,7 @@ impl Deliveries<'_> {
             Some(Zeroizing::new(str::from_utf8(&plain).ok()?.to_owned()))
         };
         // The current secret is first, and the one that it has replaced follows.
-        let expiries = [Time::NEVER, stored.secret_set.after(OVERLAP_MS)];
+        let expiries = [Time::NEVER, stored.secret_time.after(OVERLAP_MS)];
         let secrets = stored.secrets.iter().zip(expiries);
         let secrets = secrets.map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
         let header = if stored.header.is_empty() {
@@ -223,7 +223,7 @@ impl Deliveries<'_> {
     /// it first.
     pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
         let service = self.service;
-        let id = report.receiver;
+        let id = report.target;
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
         let accepted = service
             .propose_command(IfNotLeader::Refuse, command)
@@ -331,7 +331,7 @@ impl TargetView {
     }
 
     /// The users with this username or email address.
-    pub fn users_called(&self, name: &str) -> Result<Vec<DirectoryObject>, Fault> {
+    pub fn find_users(&self, name: &str) -> Result<Vec<DirectoryObject>, Fault> {
         let mut users = Vec::new();
         for attribute in [LOGIN_NAME, MAIL] {
             let holder = self.view.holder_of(attribute, &name.to_lowercase())?;
@@ -355,7 +355,7 @@ impl TargetView {
     pub fn copy(&self, id: &ObjectId) -> Result<Option<RemoteCopy>, Fault> {
         Ok(self
             .view
-            .copies_of(self.target.since, id)?
+            .copies_of(self.target.added_revision, id)?
             .remove(&Item::from(*id)))
     }
 
@@ -367,7 +367,7 @@ impl TargetView {
 
     /// Up to `limit` items that are due for a retry, each with its retry time, the earliest first.
     pub fn due(&self, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
-        self.view.due_copies(self.target.since, limit)
+        self.view.due_copies(self.target.added_revision, limit)
     }
 
     /// Returns the next objects after `after` that have copies, or all next objects if
@@ -379,6 +379,6 @@ impl TargetView {
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
         self.view
-            .compared_objects(self.target.since, with_others, after, limit)
+            .compared_objects(self.target.added_revision, with_others, after, limit)
     }
 }

@@ -117,13 +117,13 @@ impl Status {
             State::Disabled => "the app is disabled".to_owned(),
             State::NoSecret => "no secret is set yet".to_owned(),
             State::Failing => self.progress.error.clone(),
-            State::Held if self.progress.held_creations > 0 => format!(
+            State::Held if self.progress.pending_creations > 0 => format!(
                 "{} creations and {} deactivations are awaiting admin approval",
-                self.progress.held_creations, self.progress.held
+                self.progress.pending_creations, self.progress.pending_deactivations
             ),
             State::Held => format!(
                 "{} deactivations are awaiting admin approval",
-                self.progress.held
+                self.progress.pending_deactivations
             ),
             State::Comparing => "all users and groups are being compared".to_owned(),
             State::Behind => format!(
@@ -208,8 +208,8 @@ impl TargetView {
             Ok(false)
         })?;
         let lag_ms = self.now.0.saturating_sub(oldest.0);
-        let is_held = progress.held > progress.allowed
-            || progress.held_creations > progress.allowed_creations;
+        let is_held = progress.pending_deactivations > progress.approved_deactivations
+            || progress.pending_creations > progress.approved_creations;
         let state = match self.stopped() {
             Some(state) => state,
             None if progress.failing_since.is_some() => State::Failing,
@@ -224,13 +224,15 @@ impl TargetView {
             address: self.app.text(target.id.protocol.address()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),
-            lacks: Options::for_app(&self.app).lacks.union(progress.lacks),
+            lacks: Options::for_app(&self.app)
+                .missing_features
+                .union(progress.missing_features),
             namesakes: target.namesakes,
             state,
             lag_ms,
             progress: progress.clone(),
-            accounts: target.accounts,
-            failed: target.failed,
+            accounts: target.active_users,
+            failed: target.failed_copies,
             failed_items: self.failed_items(failed_max)?,
         })
     }
@@ -238,11 +240,13 @@ impl TargetView {
     /// Up to `limit` items with an error, those that are tried next first.
     pub fn failed_items(&self, limit: usize) -> Result<Vec<FailedItem>, Fault> {
         let mut items = Vec::new();
-        if limit == 0 || self.target.failed == 0 {
+        if limit == 0 || self.target.failed_copies == 0 {
             return Ok(items);
         }
         for (retry, item) in self.due(SCANNED_MAX)? {
-            let mut copies = self.view.copies_of(self.target.since, &item.object)?;
+            let mut copies = self
+                .view
+                .copies_of(self.target.added_revision, &item.object)?;
             if let Some(copy) = copies.remove(&item)
                 && !copy.error.is_empty()
             {

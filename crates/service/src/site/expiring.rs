@@ -4,7 +4,7 @@ use quorid_directory::{
     AttributeValue, ClientAddress, CommonName, DirectoryObject, Expiring, HolderName, ObjectKind,
     ObjectView as _, ROLE, Role, SearchFilter, StateView as _, Time, TokenPurpose,
 };
-use quorid_net::certs::facts;
+use quorid_net::certs::parse_details;
 use quorid_saml::Certificate;
 
 use super::ClusterCertificates;
@@ -44,7 +44,7 @@ impl ClusterCertificates<'_> {
         }
         let configuration = view.sso_configuration()?;
         for key in configuration.into_iter().flat_map(|sso| sso.saml_keys) {
-            let Ok(facts) = facts(&key.public) else {
+            let Ok(facts) = parse_details(&key.public) else {
                 continue;
             };
             all.push(Expiring {
@@ -92,17 +92,17 @@ impl ClusterCertificates<'_> {
             SearchFilter::Or(memberships.collect()),
         ]);
         let mut admins = reader.all(filter, ADMINS_MAX).await?;
-        admins.retain(|admin| reader.lets_in(admin));
+        admins.retain(|admin| reader.may_log_in(admin));
         Ok(admins)
     }
 
     /// Returns a reader of this server's state that sees everything.
     async fn reader(self) -> Result<Reader, ServiceError> {
         let mut caller = Caller::new(ClientAddress::server());
-        caller.admin = Some(CommonName::of_certificate("server"));
+        caller.admin = Some(CommonName::from_certificate("server"));
         self.service
             .objects()
-            .reading(&caller, ReadConsistency::Stale)
+            .reader(&caller, ReadConsistency::Stale)
             .await
     }
 }

@@ -125,9 +125,9 @@ fn narrowed_flows(view: &ReadView) -> Result<Vec<String>, Fault> {
         let mut losing = Vec::new();
         for narrowing in &narrowings {
             let name = narrowing.app.name();
-            if narrowing.lost.contains(&flow) {
+            if narrowing.lost_flows.contains(&flow) {
                 losing.push(name);
-            } else if narrowing.kept.contains(&flow) {
+            } else if narrowing.kept_flows.contains(&flow) {
                 effects.push(format!(
                     "{name} keeps the {flow} flow; list it in `flows` if a file defines the app"
                 ));

@@ -179,7 +179,7 @@ stored_oneof! {
 
 stored_oneof! {
     InvitationStep as invitation_step::Step in InvitationStep.step, required as "invitations.step" {
-        Request { accounts, again } => Request(proto::RequestInvitations { accounts, again }),
+        Request { accounts, resend } => Request(proto::RequestInvitations { accounts, again: resend }),
         Cancel(accounts) => Cancel(proto::CancelInvitations { accounts }),
         Issue(links) => Issue(proto::IssueInvitations { links }),
         Report(deliveries) => Report(proto::ReportInvitations { deliveries }),

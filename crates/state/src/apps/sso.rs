@@ -95,7 +95,7 @@ fn notice(key: &[u8], value: &[u8]) -> Result<BackchannelLogout, Fault> {
         session,
         app,
         account: object_id(&message.account)?,
-        since: Time(message.since_ms),
+        ended_at: Time(message.since_ms),
         subject: match message.subject {
             None => NoticeSubject::Unrecorded,
             Some(subject) if subject.is_empty() => NoticeSubject::Several,
@@ -110,7 +110,7 @@ pub(crate) fn put_notice(
 ) -> Result<(), Fault> {
     let value = proto::LogoutNotice {
         account: notice.account.as_bytes().to_vec(),
-        since_ms: notice.since.0,
+        since_ms: notice.ended_at.0,
         subject: match &notice.subject {
             NoticeSubject::Unrecorded => None,
             NoticeSubject::Several => Some(String::new()),
@@ -167,7 +167,10 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
         let icons = icons.map(|icon| Ok((object_id(&icon.app)?, icon.image)));
         let texts = message.texts.into_iter().map(|text| {
             let unknown = || Fault::new(READING, "a text has an unknown name");
-            Ok((SiteText::named(&text.name).ok_or_else(unknown)?, text.value))
+            Ok((
+                SiteText::from_name(&text.name).ok_or_else(unknown)?,
+                text.value,
+            ))
         });
         Ok(Self {
             site: message.site.map(load).transpose()?.unwrap_or_default(),
@@ -208,7 +211,7 @@ stored! {
     Option<BucketRole> as String:
         |role| role.map_or("", BucketRole::as_str).to_owned(),
         |name| (!name.is_empty())
-            .then(|| BucketRole::named(&name).ok_or_else(|| Fault::new(READING, "a bucket has an unknown role")))
+            .then(|| BucketRole::from_name(&name).ok_or_else(|| Fault::new(READING, "a bucket has an unknown role")))
             .transpose();
     Box<SsoConfiguration> as proto::SsoConfiguration: |sso| SsoConfiguration::store(sso), |field| Ok(Self::new(load(field)?));
 }

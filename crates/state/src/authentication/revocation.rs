@@ -32,8 +32,8 @@ fn key(holder: &HolderName) -> String {
 fn decode(key: &[u8], value: &[u8]) -> Result<(HolderName, Time), Fault> {
     let key = str::from_utf8(key).or_fault(READING)?;
     let holder = match key.split_once('/') {
-        Some(("server", name)) => HolderName::Server(CommonName::of_certificate(name)),
-        Some(("operator", name)) => HolderName::Admin(CommonName::of_certificate(name)),
+        Some(("server", name)) => HolderName::Server(CommonName::from_certificate(name)),
+        Some(("operator", name)) => HolderName::Admin(CommonName::from_certificate(name)),
         Some(_) | None => {
             let why = format!("`{key}` does not name a certificate holder");
             return Err(Fault::new(READING, why));

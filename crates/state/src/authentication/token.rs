@@ -142,15 +142,16 @@ row_bytes! { AccountToken: |token| encode_as::<proto::Token>(token); }
 
 stored_struct! {
     AccountToken as Token {
-        id, account, purpose, scope, label, digest, created, expires as expires_ms, used as used_ms, idle_max_ms,
+        id, account, purpose, scope, label, digest, created, expires as expires_ms, used_at as used_ms, idle_max_ms,
         grant, api, login, credential, epoch, is_trusted, provider,
     }
 }
 
 stored_struct! {
     OauthAppGrant as AppGrant {
-        app, session, scopes, logged_in as logged_in_ms, previous, state, changed as changed_ms, device, subject,
-        further_apis, acr, is_transient, indexes_session,
+        app, session, scopes, logged_in as logged_in_ms, previous_digest as previous, state,
+        changed_at as changed_ms, device, subject, additional_apis as further_apis, acr,
+        is_transient, indexes_session,
     }
 }
 

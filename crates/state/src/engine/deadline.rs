@@ -1,8 +1,8 @@
 //! Tables of deadlines and of membership expiry times.
 
 use quorid_directory::{
-    Deadline, DueTask, EndChange, GroupMembership, Joining, ObjectId, Revision, RulePass,
-    RulePassKind, Time, TimedMembers,
+    Deadline, DueTask, EndChange, GroupMembership, ObjectId, Revision, RulePass, RulePassKind,
+    TemporaryJoin, Time, TimedMembers,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTableReader, TableWriteBatch,
@@ -162,5 +162,5 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
 
 row_bytes! { Deadline: |deadline| key(deadline); }
 stored_struct! { TimedMembers as TimedMembers { group, expected_version, members, duration_ms, reason } }
-stored_struct! { Joining as Joining { group, duration_ms, reason } }
+stored_struct! { TemporaryJoin as Joining { group, duration_ms, reason } }
 stored_struct! { EndChange as EndChange { member, before as before_ms, after as after_ms } }

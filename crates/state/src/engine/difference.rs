@@ -62,9 +62,9 @@ impl ReadView {
             (&token::OF_ACCOUNT, model.tokens().len()),
             (&account_invitation::TABLE.raw, model.invitations().len()),
             (&tombstone::TABLE.raw, model.tombstones().len()),
-            (&tombstone::FORMER.raw, model.all_former().len()),
+            (&tombstone::FORMER.raw, model.all_former_memberships().len()),
             (&expirations::RESERVED.raw, model.reserved().len()),
-            (&expirations::TABLE.raw, model.all_due().len()),
+            (&expirations::TABLE.raw, model.expiries().len()),
             (&change::MENTIONS, model.all_mentions().len()),
             (&redaction::TABLE.raw, model.deferred_redactions().len()),
             (&last_login::TABLE.raw, model.last_logins().len()),
@@ -195,7 +195,7 @@ impl ReadView {
             ensure(matches, "the expiry time of a reservation differs")?;
         }
         let expirations = self.next_expirations(usize::MAX)?;
-        let matches = expirations.iter().eq(model.all_due());
+        let matches = expirations.iter().eq(model.expiries());
         let difference = "the expiry times of tombstones and reservations differ";
         ensure(matches, difference)?;
         Ok(())

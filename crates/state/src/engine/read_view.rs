@@ -117,7 +117,10 @@ impl ReadView {
 
     /// Returns an account or group as it was right after a change, for the response to a retried
     /// request. If records of later changes were deleted, returns the object as it is now.
-    pub fn first_answer(&self, change: &ObjectChangeSummary) -> Result<DirectoryObject, Fault> {
+    pub fn object_after_change(
+        &self,
+        change: &ObjectChangeSummary,
+    ) -> Result<DirectoryObject, Fault> {
         object_in_first_answer(self, change)
     }
 
@@ -168,7 +171,9 @@ impl ReadView {
             let record = self.change(revision)?;
             if cursor.own == Some(revision) {
                 is_truncated = record.is_none();
-                cursor.own = record.as_ref().and_then(|record| record.previous_of(id));
+                cursor.own = record
+                    .as_ref()
+                    .and_then(|record| record.previous_version(id));
             }
             if cursor.mention == Some(revision) {
                 cursor.mention = self.mentions(id, Some(revision), 1)?.pop();

@@ -11,8 +11,8 @@ use crate::{
 
 stored_oneof! {
     Rejection as rejection::Rejection in Rejection.rejection, required as "rejection" {
-        ValueTaken { attribute, value, kind, holder, held } =>
-            ValueTaken(proto::ValueTaken { attribute, value, kind, holder, held }),
+        ValueTaken { attribute, value, kind, holder, ownership } =>
+            ValueTaken(proto::ValueTaken { attribute, value, kind, holder, held: ownership }),
         SchemaViolation { attribute, violation } => SchemaViolation(proto::SchemaViolation { attribute, violation }),
         ReferenceInvalid { attribute, value } => ReferenceInvalid(proto::ReferenceInvalid { attribute, value }),
         ChangedSince { revision, id, kind, attribute, later } =>
@@ -21,8 +21,8 @@ stored_oneof! {
         NotPermitted { attribute, role } => NotPermitted(proto::NotPermitted { attribute, role }),
         WrongKind { id, expected, actual } => WrongKind(proto::WrongKind { id, expected, actual }),
         GroupCycle { group, member } => GroupCycle(proto::GroupCycle { group, member }),
-        FeatureLevel { needed, is } => FeatureLevel(proto::FeatureLevel { needed, is }),
-        LevelTooLow { to, is } => LevelTooLow(proto::LevelTooLow { to, is }),
+        FeatureLevel { needed, current } => FeatureLevel(proto::FeatureLevel { needed, is: current }),
+        LevelTooLow { to, current } => LevelTooLow(proto::LevelTooLow { to, is: current }),
         VersionMismatch { account, expected, actual } =>
             VersionMismatch(proto::VersionMismatch { account, expected, actual }),
         RequestExpired { seen, oldest } => RequestExpired(proto::RequestExpired { seen, oldest }),

@@ -218,5 +218,5 @@ pub(crate) fn put_sweep_cursor(
     batch.set_value(SWEEP_CURSOR, &encode_as::<proto::SweepCursor>(cursor))
 }
 
-stored_struct! { SweepCursor as SweepCursor { revision, passes, account, passed as passed_ms } }
+stored_struct! { SweepCursor as SweepCursor { revision, passes, account, last_pass_end as passed_ms } }
 stored_struct! { Restore as Restore { revision, lost_since as lost_since_ms, time as time_ms, is_drill } }

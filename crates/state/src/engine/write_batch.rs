@@ -340,9 +340,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 provisioning::TABLE.put(self.batch, &target.id, target)
             }
             StateChangeEvent::TargetRemoved(id) => provisioning::TABLE.remove(self.batch, id),
-            StateChangeEvent::CopySet { since, item, copy } => {
-                provisioning::set_copy(self.batch, *since, item, copy.as_ref())
-            }
+            StateChangeEvent::CopySet {
+                target_revision,
+                item,
+                copy,
+            } => provisioning::set_copy(self.batch, *target_revision, item, copy.as_ref()),
             StateChangeEvent::MembershipRequestStored(request) => {
                 delegation::insert(self.batch, request)
             }
@@ -383,19 +385,21 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 self.next_expiry = None;
                 tombstone::remove(self.batch, id)
             }
-            StateChangeEvent::FormerMembershipStored { gone, membership } => {
-                tombstone::FORMER.insert(self.batch, &(*gone, *membership))
-            }
-            StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
-                tombstone::FORMER.remove(self.batch, &(*gone, *membership))
-            }
-            StateChangeEvent::NameReserved { reserved, until } => {
+            StateChangeEvent::FormerMembershipStored {
+                deleted_id,
+                membership,
+            } => tombstone::FORMER.insert(self.batch, &(*deleted_id, *membership)),
+            StateChangeEvent::FormerMembershipRemoved {
+                deleted_id,
+                membership,
+            } => tombstone::FORMER.remove(self.batch, &(*deleted_id, *membership)),
+            StateChangeEvent::NameReserved { reservation, until } => {
                 self.next_expiry = None;
-                expirations::reserve(self.batch, reserved, *until)
+                expirations::reserve(self.batch, reservation, *until)
             }
-            StateChangeEvent::ReservationEnded { reserved } => {
+            StateChangeEvent::ReservationEnded { reservation } => {
                 self.next_expiry = None;
-                expirations::end_reservation(self.batch, reserved)
+                expirations::end_reservation(self.batch, reservation)
             }
             StateChangeEvent::AttributeDefined(row) => {
                 self.schema = self.schema.with(row.clone());

@@ -208,7 +208,7 @@ pub fn command(number: u64, operation: Operation) -> Command {
         request: RequestId::new(Revision(0), number),
         time,
         client: ClientAddress::parse("192.0.2.1:40000").expect("an address"),
-        principal: Principal::Admin(CommonName::of_certificate("olga")),
+        principal: Principal::Admin(CommonName::from_certificate("olga")),
         operation,
     }
 }

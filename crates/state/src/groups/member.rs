@@ -273,7 +273,7 @@ pub(crate) fn membership(key: &[u8]) -> Result<GroupMembership, Fault> {
     let (kind, member) = rest.split_first().unwrap_or((&0, &[]));
     Ok(GroupMembership {
         group: ObjectId::from_bytes(sixteen(group, "group id")?),
-        kind: ObjectKind::of_byte(*kind).ok_or_else(|| missing("kind of a member"))?,
+        kind: ObjectKind::from_byte(*kind).ok_or_else(|| missing("kind of a member"))?,
         member: ObjectId::from_bytes(sixteen(member, "member id")?),
     })
 }

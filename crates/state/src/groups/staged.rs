@@ -126,7 +126,7 @@ fn decode_member(key: &[u8], value: &[u8]) -> Result<GroupMemberChange, Fault> {
         return Err(missing("staged member"));
     };
     Ok(GroupMemberChange {
-        kind: ObjectKind::of_byte(*kind).ok_or_else(|| missing("kind of a staged member"))?,
+        kind: ObjectKind::from_byte(*kind).ok_or_else(|| missing("kind of a staged member"))?,
         member: object_id(member)?,
         added: *added == 1,
     })

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeValuesChange, ChangeRecord, ClosedApp, DirectoryWideChange,
-    DirectoryWideHistoryRecord, GroupMemberChange, GroupWithChangedMembers, HistoryRecord,
-    HistoryRecordSummary, ObjectId, ObjectStamps, PasswordEffect, Revision, SettingDiff,
+    AttributeNumber, AttributeValuesChange, ChangeRecord, ChangedGroup, ClosedApp, DirectoryRecord,
+    DirectoryWideChange, GroupMemberChange, HistoryRecord, HistoryRecordSummary, ObjectId,
+    ObjectStamps, PasswordEffect, Revision, SettingDiff,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -283,7 +283,7 @@ fn message(record: &ChangeRecord) -> proto::ChangeRecord {
     });
     proto::ChangeRecord {
         stamp: record.stamp.store(),
-        done: record.done.store(),
+        done: record.change_kind.store(),
         id: record.id.store(),
         kind: record.kind.store(),
         name: record.name.store(),
@@ -315,7 +315,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
     let stamp = load(message.stamp)?;
     if let Some(change) = message.directory {
         let change = load(change)?;
-        let record = DirectoryWideHistoryRecord { stamp, change };
+        let record = DirectoryRecord { stamp, change };
         return Ok(HistoryRecord::Directory(record));
     }
     let mut attributes = BTreeMap::new();
@@ -327,7 +327,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
     }
     Ok(HistoryRecord::Object(ChangeRecord {
         stamp,
-        done: load(message.done)?,
+        change_kind: load(message.done)?,
         id: load(message.id)?,
         kind: load(message.kind)?,
         name: message.name,
@@ -374,7 +374,7 @@ stored_struct! { SettingDiff as SettingRecord { setting, before, after } }
 
 stored_struct! { GroupMemberChange as MemberChange { kind, member, added } }
 
-stored_struct! { GroupWithChangedMembers as GroupLeft { group, previous, joined_by_rule } }
+stored_struct! { ChangedGroup as GroupLeft { group, previous, joined_by_rule } }
 
 stored_struct! { ClosedApp as ClosedApp { app, previous, before } }
 

@@ -134,4 +134,8 @@ fn decode(bytes: &[u8]) -> Result<Tombstone, Fault> {
 }
 
 row_bytes! { Tombstone: |tombstone| encode(tombstone); }
-stored_struct! { Tombstone as Tombstone { object, verifier, factors, deleted, revision, until as until_ms } }
+stored_struct! {
+    Tombstone as Tombstone {
+        object, verifier, factors, deletion as deleted, revision, until as until_ms,
+    }
+}

@@ -37,7 +37,7 @@ pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
         if schema.name_holder(&row.name).is_some() {
             return Err(Fault::new(READING, "two attributes have the same name"));
         }
-        if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
+        if schema.custom_attributes().len() == DirectoryLimit::SiteAttributes.max() {
             return Err(Fault::new(READING, "there are too many attributes"));
         }
         schema = schema.with(row);
@@ -49,7 +49,7 @@ pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
 /// Returns the current schema. Reads it only if `cached` has a different number of attributes than
 /// the directory.
 pub(crate) fn as_of(rows: &impl StateTableReader, cached: Schema) -> Result<Schema, Fault> {
-    if rows.count(&TABLE)? == cached.site_attributes().len() as u64 {
+    if rows.count(&TABLE)? == cached.custom_attributes().len() as u64 {
         Ok(cached)
     } else {
         read(rows)
@@ -68,7 +68,7 @@ pub(crate) fn for_object(
     }
     let mut schema = Schema::default();
     let numbers = object.attributes.keys();
-    for number in numbers.filter(|number| number.is_site_attribute()) {
+    for number in numbers.filter(|number| number.is_custom()) {
         let key = number.0.to_be_bytes();
         if let Some(row) = rows.get(&TABLE, &key, |value| decode(&key, value))? {
             schema = schema.with(row);
@@ -85,7 +85,7 @@ pub(crate) fn put(batch: &mut TableWriteBatch<'_>, row: &SchemaAttribute) -> Res
 fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
     let number = key.try_into().or_fault(READING)?;
     let number = AttributeNumber(u32::from_be_bytes(number));
-    if !number.is_site_attribute() {
+    if !number.is_custom() {
         let why = format!("{} is not the number of a custom attribute", number.0);
         return Err(Fault::new(READING, why));
     }

@@ -4,7 +4,7 @@
 use prost::Message as _;
 use quorid_directory::{
     ObjectId, Time,
-    provisioning::{Checklist, Departure, Line, Tick},
+    provisioning::{Checklist, Departure, DoneMark, Line},
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
@@ -54,5 +54,9 @@ fn decode(bytes: &[u8]) -> Result<Checklist, Fault> {
 row_bytes! { Checklist: |checklist| encode_as::<proto::Checklist>(checklist); }
 stored_struct! { Checklist as Checklist { departure, lines } }
 stored_struct! { Departure as Departure { revision, time as time_ms } }
-stored_struct! { Line as ChecklistLine { app, has_login, checks_name, last_opened as last_opened_ms, tick } }
-stored_struct! { Tick as Tick { account, app, is_done } }
+stored_struct! {
+    Line as ChecklistLine {
+        app, has_login, checks_name, last_opened as last_opened_ms, done_mark as tick,
+    }
+}
+stored_struct! { DoneMark as Tick { account, app, is_done } }

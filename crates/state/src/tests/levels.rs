@@ -73,13 +73,13 @@ fn a_command_above_the_feature_level_is_refused_and_changes_nothing() {
     .encode_to_vec();
     newer.extend([0xfa, 0x3e, 2, 8, 1]); // Protobuf field 1007, with a value of two bytes.
     let outcome = store.write(|state| state.command(at(2), &newer));
-    let (needed, is) = (NEWER, FeatureLevel::SUPPORTED);
+    let (needed, current) = (NEWER, FeatureLevel::SUPPORTED);
     assert_eq!(
         outcome.expect("no fault").outcome,
         CommandOutcome {
             fingerprint: RequestFingerprint::from_bytes([0; 16]),
             revision: Revision(2),
-            result: Err(Rejection::FeatureLevel { needed, is }),
+            result: Err(Rejection::FeatureLevel { needed, current }),
         }
     );
     let after = store.read().expect("a view");

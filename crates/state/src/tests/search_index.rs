@@ -5,10 +5,10 @@ use proptest::{
     test_runner::{RngAlgorithm, TestRng},
 };
 use quorid_directory::{
-    AttributeEdit, AttributeNumber, AttributeValue, DEPARTMENT, DESCRIPTION,
-    DerivedAttributeTextRule, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, GroupMemberEdits, HashChange,
-    LOGIN_NAME, MAIL, ObjectId, ObjectKind, ObjectSelector, Operation, REAL_NAME, Revision, Schema,
-    SearchFilter, Time, WildcardTextPattern,
+    AttributeEdit, AttributeNumber, AttributeValue, DEPARTMENT, DESCRIPTION, FAMILY_NAME,
+    GIVEN_NAME, GROUP_NAME, GroupMemberEdits, HashChange, LOGIN_NAME, MAIL, ObjectId, ObjectKind,
+    ObjectSelector, Operation, REAL_NAME, Revision, Schema, SearchFilter, TextDerivation, Time,
+    WildcardTextPattern,
 };
 use quorid_storage::{RaftLogPosition, StateStoreOptions};
 use tempfile::TempDir;
@@ -216,11 +216,11 @@ impl Writer {
                     _ => WildcardTextPattern::new("", &[&text], ""),
                 };
                 let like = like.derived_by(self.pick(&[
-                    DerivedAttributeTextRule::Unchanged,
-                    DerivedAttributeTextRule::Unchanged,
-                    DerivedAttributeTextRule::LastWord,
-                    DerivedAttributeTextRule::WithoutLastWord,
-                    DerivedAttributeTextRule::WithPrefix("an"),
+                    TextDerivation::Unchanged,
+                    TextDerivation::Unchanged,
+                    TextDerivation::LastWord,
+                    TextDerivation::WithoutLastWord,
+                    TextDerivation::WithPrefix("an"),
                 ]));
                 SearchFilter::Like { attribute, like }
             }

@@ -73,7 +73,7 @@ fn a_snapshot_carries_the_whole_state_and_survives_a_restart() {
             digest
         );
         assert_eq!(receiver.schema(), sender.schema());
-        assert_eq!(receiver.schema().site_attributes().len(), 1);
+        assert_eq!(receiver.schema().custom_attributes().len(), 1);
     }
     let receiver = store(&to);
     let view = receiver.read().expect("view");

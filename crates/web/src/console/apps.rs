@@ -23,7 +23,7 @@ use quorid_directory::{
     ObjectSelector, Role, TokenPurpose,
     access::OpenTo,
     app::{App, Kind, Protocol, uses_saml},
-    client::usual_id,
+    client::primary_id,
     is_api, is_app,
 };
 use quorid_oidc::{
@@ -225,11 +225,11 @@ fn settings(
         let steps = presets::chosen_saml(visit).map_or("", |preset| preset.steps);
         return Ok((saml::settings(section.lead(steps), &sso, app), None));
     }
-    let issuer = &sso.issuer;
+    let issuer = &sso.url;
     let mut section = section
         .setting("Issuer", issuer.as_str())
         .setting("Discovery URL", issuer.url(OPENID_CONFIGURATION_PATH))
-        .setting("Client ID", usual_id(app));
+        .setting("Client ID", primary_id(app));
     if let Some(secret) = secret {
         section = section.setting("Client secret", secret);
     }
@@ -270,7 +270,7 @@ pub(super) async fn page(
     if visit.query.get("done") == "created" {
         page.badges.push(catalog::step(3));
     }
-    if !reader.lets_in(&app) {
+    if !reader.may_log_in(&app) {
         page.badges.push(Tone::Bad.badge("disabled"));
     }
     if !app.text(APP_ADDRESS).is_empty() {

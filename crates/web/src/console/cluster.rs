@@ -49,7 +49,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let own = overview
         .members
         .iter()
-        .find(|member| member.member.id == overview.cluster.this);
+        .find(|member| member.member.id == overview.cluster.own_id);
     if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|member| &member.status_report) {
         let directory = PageSection::new("The directory")
             .fact("Objects", status.accounts + status.groups)
@@ -170,8 +170,9 @@ fn card(overview: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> C
         ),
         format!("Version {}", status.version),
     ];
-    lines
-        .extend((server.member.id == overview.cluster.this).then(|| "Serves this page".to_owned()));
+    lines.extend(
+        (server.member.id == overview.cluster.own_id).then(|| "Serves this page".to_owned()),
+    );
     let badge = tone.badge(role(overview, server, status));
     Card { link, badge, lines }
 }
@@ -277,7 +278,7 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
 /// Web console page with the status of one server.
 pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceError> {
     let overview = visit.web.all_servers().await?;
-    let Some(member) = overview.named(name) else {
+    let Some(member) = overview.member(name) else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     let server = &member.member.server;

@@ -196,7 +196,7 @@ impl EventStream {
         let Some(LoginCredentials::Token { token, .. }) = self.visit.caller.login() else {
             return false;
         };
-        let visitor = self.visit.service().sessions().visitor_by_own_state(token);
+        let visitor = self.visit.service().sessions().local_user(token);
         match visitor {
             Ok(Some(visitor)) => {
                 self.visit.visitor = visitor;

@@ -7,7 +7,7 @@ use http::StatusCode;
 use quorid_directory::ObjectSelector;
 use quorid_service::{
     ReadConsistency, ServiceError,
-    providers::{Error, Preset, State, Status, why_not_fetched},
+    providers::{Error, Preset, State, Status, untestable_reason},
 };
 use strum::{Display, EnumString};
 
@@ -207,7 +207,7 @@ fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
         .lead("Users without another login method are locked out, and the provider's workloads can no longer get \
             tokens. Existing sessions continue.")
         .form(remove.danger());
-    let is_fetched = why_not_fetched(status.settings.preset, &status.settings.keys).is_none();
+    let is_fetched = untestable_reason(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)
         .with_success(match visit.query.get("done") {
             "saved" => "The provider was saved.",

@@ -262,7 +262,7 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
     }
     if protocol == Protocol::Scim {
         let compared = progress
-            .read
+            .last_listing
             .map_or("not yet".to_owned(), |time| visit.time(time));
         section = section
             .fact("Active users", status.accounts)
@@ -309,8 +309,8 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
 fn action_table(status: &Status) -> HtmlTable {
     let app = status.id.app;
     let protocol = status.id.protocol;
-    let deactivations = status.progress.held;
-    let creations = status.progress.held_creations;
+    let deactivations = status.progress.pending_deactivations;
+    let creations = status.progress.pending_creations;
     let pending = deactivations + creations;
     let approval = match creations {
         0 => format!("Deactivates {pending} users in the app. The dry run lists them."),

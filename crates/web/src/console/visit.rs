@@ -140,7 +140,7 @@ impl Visit {
     /// the session check has already waited for all changes acknowledged before the request.
     pub(super) async fn reader(&self) -> Result<Reader, ServiceError> {
         let objects = self.service().objects();
-        objects.reading(&self.caller, ReadConsistency::Stale).await
+        objects.reader(&self.caller, ReadConsistency::Stale).await
     }
 
     /// Changes an object with the visitor's permissions.

@@ -7,7 +7,7 @@ use quorid_directory::providers::Refusal;
 use quorid_languages::Language;
 use quorid_service::{
     Caller, CurrentIssuer,
-    providers::{Attempt, Departure, Error, Intent, ProtocolError},
+    providers::{Attempt, Error, Intent, ProtocolError, ProviderRedirect},
 };
 use tokio::time::Instant;
 
@@ -47,7 +47,7 @@ pub(super) fn for_login(forms: &LoginForms<'_>) -> Option<PageSection> {
     let query = query(&forms.next, forms.is_fresh);
     buttons(forms.web, forms.language, |name| {
         let path = Url::ProviderLogin(name).with_query(&query);
-        format!("{}{path}", sso.issuer)
+        format!("{}{path}", sso.url)
     })
 }
 
@@ -93,7 +93,7 @@ pub(crate) async fn depart(
 
 /// Returns the `Set-Cookie` values that store a new attempt and delete surplus older ones.
 pub(crate) fn set_cookies(
-    departure: &Departure,
+    departure: &ProviderRedirect,
     headers: &HeaderMap,
 ) -> Result<Vec<String>, Error> {
     let long_next = utf8_percent_encode(&departure.long_next, SEPARATORS).to_string();
@@ -207,15 +207,15 @@ pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
         Error::Service(error) => {
             return page.error(problem::status(error), super::error_text(language, error));
         }
-        Error::Unknown | Error::Refused(Refusal::ProviderOff) => "providers-off",
+        Error::Unknown | Error::Refused(Refusal::ProviderInactive) => "providers-off",
         Error::Unreachable(_) => "providers-unreachable",
         Error::Protocol(ProtocolError::Denied(_)) => "providers-denied",
         Error::Protocol(ProtocolError::NotAdmitted(_)) => "providers-not-admitted",
         Error::Protocol(_) | Error::Refused(Refusal::NotAllowed) => "providers-failed",
         Error::Refused(Refusal::NotLinked | Refusal::Privileged) => "providers-not-linked",
-        Error::Refused(Refusal::AccountOff) => "providers-account-off",
-        Error::Refused(Refusal::LinkedOtherwise) => "providers-linked-otherwise",
-        Error::Refused(Refusal::LastWayIn) => "providers-last-way",
+        Error::Refused(Refusal::AccountInactive) => "providers-account-off",
+        Error::Refused(Refusal::AlreadyLinked) => "providers-linked-otherwise",
+        Error::Refused(Refusal::LastLoginMethod) => "providers-last-way",
         Error::Refused(Refusal::Bound) => "providers-bound",
         Error::Refused(Refusal::UnconfirmedName) => "providers-unconfirmed-name",
         Error::NameTaken(_) => "providers-name-taken",

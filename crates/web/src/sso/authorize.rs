@@ -10,7 +10,7 @@ use quorid_oidc::{
     OauthAuthorizationRequest, OauthError, OauthErrorCode, OauthRedirectTarget,
     OidcPromptParameter, PendingAuthorization,
 };
-use quorid_saml::Unmet;
+use quorid_saml::UnmetRequest;
 use quorid_service::{CurrentIssuer, GrantError, LoginApi, LoginFailure, ServiceError, SsoApp};
 
 use super::{
@@ -74,7 +74,7 @@ pub(super) async fn record_first_redirect_uri(
 ) -> Result<Option<BrowserReply>, ServiceError> {
     let sso = request.service().sso();
     if !sso
-        .list_address(&request.caller, client_id, AddressKind::Login, sent)
+        .record_rejected_url(&request.caller, client_id, AddressKind::Login, sent)
         .await?
     {
         return Ok(None);
@@ -247,7 +247,7 @@ fn error_for_app(
     target: &OauthRedirectTarget,
     error: &OauthError,
 ) -> BrowserReply {
-    BrowserReply::response(target.failure(&request.sso.issuer, error))
+    BrowserReply::response(target.failure(&request.sso.url, error))
 }
 
 /// Sends an error to the app. With SAML, the user gets it instead, unless the request was passive.
@@ -554,7 +554,7 @@ async fn grant(
         apis,
     );
     Ok(BrowserReply::response(
-        authorization.target.success(&request.sso.issuer, &code),
+        authorization.target.success(&request.sso.url, &code),
     ))
 }
 
@@ -566,7 +566,7 @@ fn unmet_level(
 ) -> BrowserReply {
     let authorization = &pending.request;
     if authorization.saml.is_some() {
-        let why = Unmet::Context(authorization.levels.join(", "));
+        let why = UnmetRequest::Context(authorization.levels.join(", "));
         return saml::unmet(request, app, authorization, &why);
     }
     let text = "The login meets none of the requested authentication levels.";
@@ -593,7 +593,7 @@ fn with_exit_links(
         language.text("login-other-account"),
         login::path(request, pending, true),
     );
-    let back = pending.request.target.failure(&request.sso.issuer, error);
+    let back = pending.request.target.failure(&request.sso.url, error);
     if let AuthorizationResponse::Redirect { location } = back {
         let name = language.format("login-back-to-app", &[("app", &app.registration.name)]);
         page = page.link(&name, location);
@@ -633,7 +633,7 @@ pub(super) async fn refused_with_advice(
     if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = cause {
         let client_id = app.saml_entity().unwrap_or(&app.registration.client_id);
         let sso = request.service().sso();
-        sso.list_address(&request.caller, client_id, AddressKind::Login, sent)
+        sso.record_rejected_url(&request.caller, client_id, AddressKind::Login, sent)
             .await?;
     }
     let visitor = login::visitor(request).await?;

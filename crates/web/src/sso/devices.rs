@@ -37,7 +37,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     let audit = |error: &_| apps::audit(request, ACTION, &params.client.client_id, error);
     let (user_code, device_code) = codes.await.inspect_err(audit)?;
     Ok(device_authorization_response(
-        &request.sso.issuer,
+        &request.sso.url,
         &device_code,
         &user_code,
         OauthAppGrant::DEVICE_CODE_MS / 1_000,

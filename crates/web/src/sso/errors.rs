@@ -34,7 +34,7 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
             | Refusal::NoUser
             | Refusal::ApiDisabled
             | Refusal::ClientDisabled
-            | Refusal::Barred(_)
+            | Refusal::Blocked(_)
             | Refusal::Stranger
             | Refusal::NotInGroup
             | Refusal::NoSubject

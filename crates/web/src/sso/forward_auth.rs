@@ -52,7 +52,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
         return Ok((StatusCode::BAD_REQUEST, text).into_response());
     };
     let redirect_uris = &app.registration.redirect_uris;
-    target.restore_host(&request.sso.issuer.url("/"), redirect_uris);
+    target.restore_host(&request.sso.url.url("/"), redirect_uris);
     let Some(callback) = target.callback(redirect_uris) else {
         let name = &app.login_name;
         let callback = target.root_callback();
@@ -168,7 +168,7 @@ fn begin(
         .append_pair("nonce", &forward_auth.nonce(&secret, &state))
         .append_pair("state", &state)
         .finish();
-    let location = format!("{}?{query}", request.sso.issuer.url(AUTHORIZE_PATH));
+    let location = format!("{}?{query}", request.sso.url.url(AUTHORIZE_PATH));
     let status = if target.passes_redirects {
         StatusCode::FOUND
     } else {

@@ -88,8 +88,7 @@ pub(super) async fn session_check(request: &SsoHttpRequest) -> Result<Response, 
     request.barrier().await?;
     // Do not record this as use of the session, or an open tab would prevent the idle timeout.
     let sessions = request.service().sessions();
-    let user =
-        session::token(&request.headers).map(|(cookie, _)| sessions.visitor_by_own_state(&cookie));
+    let user = session::token(&request.headers).map(|(cookie, _)| sessions.local_user(&cookie));
     let session = user
         .transpose()?
         .flatten()

@@ -54,7 +54,7 @@ pub(super) async fn visitor(request: &SsoHttpRequest) -> Result<Option<Visitor>,
     };
     let service = request.service();
     let (_, caller) = request.barrier().await?;
-    let visitor = service.sessions().visitor(caller, token).await?;
+    let visitor = service.sessions().authenticate(caller, token).await?;
     Ok(visitor.map(|(caller, user)| Visitor {
         user,
         caller,

@@ -51,7 +51,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let client_id = client_id.unwrap_or_default().to_owned();
     if let Err(Refusal::Unregistered { address, .. }) = &next {
         let sso = request.service().sso();
-        sso.list_address(&request.caller, &client_id, AddressKind::Logout, address)
+        sso.record_rejected_url(&request.caller, &client_id, AddressKind::Logout, address)
             .await?;
     }
     let audit = || {
@@ -78,7 +78,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let service = request.service();
     let caller = &request.caller;
     request.barrier().await?;
-    let user = cookie.map(|(cookie, _)| service.sessions().visitor_by_own_state(&cookie));
+    let user = cookie.map(|(cookie, _)| service.sessions().local_user(&cookie));
     let user = user.transpose()?.flatten();
     let language = request.language(user.as_ref().map(|user| &user.account));
     let mut logout = SamlLogout::default();

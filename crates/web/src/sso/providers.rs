@@ -145,7 +145,7 @@ fn unknown_attempt(request: &SsoHttpRequest) -> Page {
     let cause = format!(
         "The state in the response matches no cookie in this browser. A login must start at {}, in the same browser, \
          and finish within 30 minutes.",
-        request.sso.issuer
+        request.sso.url
     );
     let page = Page::translated(language, "problem-title-login")
         .error(

@@ -12,7 +12,7 @@ use quorid_oidc::{
     AuthorizationRequest, NonRedirectableError, OidcPromptParameter, PendingAuthorization,
     STATE_BYTES_MAX, SamlLogin, closest_redirect_uri,
 };
-use quorid_saml::{AuthnRequest, Certificate, Status, Unmet, identity_provider};
+use quorid_saml::{AuthnRequest, Certificate, Status, UnmetRequest, identity_provider};
 use quorid_service::{GrantError, SamlError, ServiceError, SessionUser, SsoApp};
 
 use super::{SsoHttpRequest, apps, authorize, pages::BrowserReply};
@@ -49,7 +49,7 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
     let xml = if certificates.is_empty() {
         None
     } else {
-        let issuer = request.sso.issuer.as_str();
+        let issuer = request.sso.url.as_str();
         identity_provider(issuer, &certificates, settings.as_ref()).ok()
     };
     Ok(document("application/samlmetadata+xml", xml))
@@ -186,7 +186,7 @@ async fn log_in(
         subject: demands.subject,
     };
     let mut authorization =
-        AuthorizationRequest::of_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
+        AuthorizationRequest::for_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
     let prompts = [
         (authn_request.forces_login, OidcPromptParameter::Login),
         (authn_request.is_passive, OidcPromptParameter::None),
@@ -278,7 +278,7 @@ pub(super) fn unmet(
     request: &SsoHttpRequest,
     app: &SsoApp,
     authorization: &AuthorizationRequest,
-    why: &Unmet,
+    why: &UnmetRequest,
 ) -> BrowserReply {
     request.audit_denial("issue_token", &app.login_name, why);
     let text = problem::sentence(&why.to_string());
@@ -291,7 +291,7 @@ pub(super) fn unmet(
     }
     let name = &app.login_name;
     let mut advice = PageSection::new("For admins");
-    if matches!(why, Unmet::NameFormat { .. }) {
+    if matches!(why, UnmetRequest::NameFormat { .. }) {
         let command = format!("quorid app modify {name} --subject id|mail");
         advice = advice.setting("To send the app a different NameID", command);
     }

@@ -2,7 +2,7 @@
 //! to the app that has begun the logout.
 
 use quorid_oidc::STATE_BYTES_MAX;
-use quorid_saml::{LogoutRequest, QuerySignature, Signed, reports_logout};
+use quorid_saml::{LogoutRequest, QuerySignature, SignedMessage, reports_logout};
 use quorid_service::{SamlLogout, ServiceError};
 
 use super::{SsoHttpRequest, login, logout::confirmation_page, pages::BrowserReply, saml::refused};
@@ -92,7 +92,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     }
     let sso = service.sso();
     let caller = &request.caller;
-    let url = keys.issuer.url(request.uri.path());
+    let url = keys.url.url(request.uri.path());
     let verified_sessions =
         match sso.sessions_to_end(keys, &url, &app, &logout_request, signature.as_ref())? {
             Ok(sessions) => sessions,
@@ -114,7 +114,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
             // The confirmation is not signed, so the verified sessions end now.
             sso.log_out(caller, None, &verified_sessions, &mut logout)
                 .await?;
-            let user = service.sessions().visitor_by_own_state(&cookie)?;
+            let user = service.sessions().local_user(&cookie)?;
             let language = request.language(user.as_ref().map(|user| &user.account));
             let lead = language.format("logout-by-app", &[("app", &app.registration.name)]);
             let target = (Url::SamlLogout, &FORWARDED_PARAMETERS[..]);
@@ -171,8 +171,8 @@ pub(super) async fn proceed(
     let reply = match message {
         // Use a page instead of a redirect, so that many apps do not exceed the browser's redirect
         // limit.
-        Some(Signed::Url(url)) => BrowserReply::Next(url),
-        Some(Signed::Form(action, fields)) => BrowserReply::AppForm { action, fields },
+        Some(SignedMessage::Url(url)) => BrowserReply::Next(url),
+        Some(SignedMessage::Form(action, fields)) => BrowserReply::AppForm { action, fields },
         None => match logout.next {
             Some(next) => BrowserReply::Next(next),
             None => BrowserReply::Page(

@@ -98,7 +98,9 @@ impl DirectoryModelFromCommittedLog {
             .changes
             .range(..=revision)
             .filter_map(|(_, record)| record.object());
-        records.any(|record| record.done == ObjectChangeKind::Purged && record.id.to_string() == id)
+        records.any(|record| {
+            record.change_kind == ObjectChangeKind::Purged && record.id.to_string() == id
+        })
     }
 
     fn explains_change(
@@ -334,7 +336,7 @@ mod tests {
             revision: Revision(3),
             result: Err(Rejection::FeatureLevel {
                 needed: FeatureLevel(14),
-                is: FeatureLevel(1),
+                current: FeatureLevel(1),
             }),
         };
         let accepted = ModelCommandOutcome {

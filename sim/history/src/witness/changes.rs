@@ -12,7 +12,7 @@ use quorid_api::{
     proto::{EndChange, MemberChange, TokenChange, change},
 };
 use quorid_directory::{
-    AttributeValue, ChangeRecord, DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord,
+    AttributeValue, ChangeRecord, DirectoryRecord, DirectoryWideChange, HistoryRecord,
     ObjectChangeKind, ObjectId, ObjectKind, ObjectView as _, PasswordEffect, Schema,
     StateChangeEvent,
 };
@@ -38,7 +38,9 @@ impl DirectoryModelFromCommittedLog {
         let records: Vec<&HistoryRecord> = events.iter().filter_map(recorded).collect();
         let holds = match (events.iter().any(changes), &records[..]) {
             (true, [_]) | (false, []) => true,
-            (false, [HistoryRecord::Object(record)]) => record.done == ObjectChangeKind::Purged,
+            (false, [HistoryRecord::Object(record)]) => {
+                record.change_kind == ObjectChangeKind::Purged
+            }
             (false, [HistoryRecord::Directory(record)]) => match record.change {
                 DirectoryWideChange::Settings(_) | DirectoryWideChange::NameFreed { .. } => true,
                 DirectoryWideChange::AttributeDefined(_)
@@ -189,7 +191,7 @@ fn expected_change(revision: u64, recorded: &HistoryRecord, schema: &Schema) -> 
     }
 }
 
-fn told_of_directory(revision: u64, record: &DirectoryWideHistoryRecord) -> Change {
+fn told_of_directory(revision: u64, record: &DirectoryRecord) -> Change {
     let value = |attribute: &str, before: Option<String>, after: Option<String>| AttributeChange {
         attribute: attribute.to_owned(),
         before: before.into_iter().collect(),
@@ -278,7 +280,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
         .iter()
         .map(|membership| format!("groups/{}", membership.group))
         .collect();
-    let (groups_left, groups_joined) = match record.done {
+    let (groups_left, groups_joined) = match record.change_kind {
         ObjectChangeKind::Restored => (Vec::new(), groups),
         ObjectChangeKind::Created
         | ObjectChangeKind::Changed
@@ -299,7 +301,7 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
             .address()
             .map(ToString::to_string)
             .unwrap_or_default(),
-        done: match record.done {
+        done: match record.change_kind {
             ObjectChangeKind::Created => change::Done::Created,
             ObjectChangeKind::Changed => change::Done::Changed,
             ObjectChangeKind::Deleted => change::Done::Deleted,

@@ -110,7 +110,7 @@ impl DeletedObjectRetentionModel {
         }
         if let StateChangeEvent::ChangeRecorded { record, .. } = event
             && let Some(record) = record.object()
-            && record.done == ObjectChangeKind::Purged
+            && record.change_kind == ObjectChangeKind::Purged
         {
             self.deleted.remove(&record.id);
             self.reserved.retain(|_, (owner, _)| *owner != record.id);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorid_plans::app::{
     batch::Batch,
-    plan::{Mode, Plan, Planned},
+    plan::{Mode, Plan, PlannedNames},
 };
 
 use crate::shared::{
@@ -38,7 +38,7 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     let batch = Batch::new(
         &apps,
         Mode::Replace,
-        Planned::default(),
+        PlannedNames::default(),
         client,
         &LocalFiles,
     )

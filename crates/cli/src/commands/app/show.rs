@@ -61,7 +61,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let secrets = secrets::list(&app, read, context).await?;
     let url = values(&app, APP_ADDRESS).first();
     let url = url
-        .and_then(|url| spec::address(url).ok())
+        .and_then(|url| spec::parse_url(url).ok())
         .unwrap_or_default();
     let presets = presets(&app, &url, args.preset.as_deref())?;
     // Reading the issuer requires an admin and a quorum. Everything else is shown without them.
@@ -109,7 +109,7 @@ fn presets(
     requested: Option<&str>,
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
-    let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), requested);
+    let mut presets = SsoAppPreset::matching(name, url, values(app, REDIRECT_URI), requested);
     if uses_saml(&to_service(app)) {
         presets.clear();
     }

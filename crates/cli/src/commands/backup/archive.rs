@@ -18,7 +18,7 @@ use quorid_server::{
     },
     restore::{
         LaterRevocations,
-        rebuild::{Progress, Rebuild, RebuildError, Rebuilt, Until},
+        rebuild::{Progress, Rebuild, RebuildError, RebuildTarget, RebuiltState},
     },
 };
 
@@ -39,7 +39,7 @@ pub(crate) struct ArchiveOptions {
     /// Restore the state at this time, such as 2027-01-04T09:30:00Z, or at this revision [default:
     /// the latest point]
     #[arg(long, value_name = "TIME|REVISION", value_parser = until)]
-    until: Option<Until>,
+    until: Option<RebuildTarget>,
     /// Cluster to restore if the location holds backups of several clusters; `quorid backup list`
     /// shows them
     #[arg(long, value_name = "ID")]
@@ -54,7 +54,7 @@ pub(crate) struct ClusterArchive {
     lineage: Lineage,
     /// The labels of the cluster's timelines before a rollback.
     earlier_timelines: Vec<String>,
-    until: Until,
+    until: RebuildTarget,
 }
 
 /// Opens a bucket or a directory, and lists its content.
@@ -140,7 +140,7 @@ impl ArchiveOptions {
         });
         let why = match (lineages.pop(), lineages.len()) {
             (Some(lineage), 0) => {
-                let until = self.until.unwrap_or(Until::Latest);
+                let until = self.until.unwrap_or(RebuildTarget::Latest);
                 let earlier_timelines = abandoned
                     .into_iter()
                     .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
@@ -170,7 +170,7 @@ impl ClusterArchive {
         keys: &BackupDecryptionKeys,
         directory: &Path,
         out: CliOutputWriter,
-    ) -> CommandResult<Rebuilt> {
+    ) -> CommandResult<RebuiltState> {
         let end = self.lineage.end();
         let spinner = ProgressBar::new_spinner();
         let last_progress = Cell::new(Instant::now());
@@ -245,7 +245,7 @@ impl ClusterArchive {
                 "--cluster {label} has an earlier timeline, with changes that a rollback undid"
             ));
         }
-        report_later_revocations(&rebuilt.later, out);
+        report_later_revocations(&rebuilt.revocations, out);
         if !self.lineage.has_log() {
             out.warn(
                 "this location has no archived log for the cluster, so only the backup was restored",
@@ -279,15 +279,17 @@ impl ClusterArchive {
     }
 }
 
-fn until(text: &str) -> Result<Until, &'static str> {
+fn until(text: &str) -> Result<RebuildTarget, &'static str> {
     const EXPECTED: &str =
         "expected a revision, or a time such as 2027-01-04T09:30:00Z or 2027-01-04T10:30:00+01:00";
     if let Ok(revision) = text.parse() {
-        return Ok(Until::Revision(revision));
+        return Ok(RebuildTarget::Revision(revision));
     }
     let time = access::parse_end(text).map_err(|_| EXPECTED)?;
     let ms = time.seconds.saturating_mul(1000) + i64::from(time.nanos / 1_000_000);
-    Ok(Until::Time(Time(u64::try_from(ms).map_err(|_| EXPECTED)?)))
+    Ok(RebuildTarget::Time(Time(
+        u64::try_from(ms).map_err(|_| EXPECTED)?,
+    )))
 }
 
 /// Reports which later revocations stay in effect, and which the admin must review.

@@ -1,10 +1,7 @@
 //! Shows the result of a benchmark that compares two kinds of requests, as text or JSON.
 
 use quorid_lab::{
-    compare::{
-        BenchmarkRelativeCostLimit, ComparisonBenchmarkOptions, ComparisonBenchmarkResult,
-        ComparisonKind,
-    },
+    compare::{ComparisonBenchmarkOptions, ComparisonBenchmarkResult, ComparisonKind, CostLimit},
     load::latency_us,
     table::TextTable,
 };
@@ -28,7 +25,7 @@ pub(super) fn show(
     }
     out.line(format!(
         "{}, {} rounds of {} requests of each kind",
-        compared.setting,
+        compared.description,
         compared.ratios.len(),
         options.requests
     ))?;
@@ -49,7 +46,7 @@ fn to_json(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> Value 
             })
         });
     json!({
-        "setting": compared.setting,
+        "setting": compared.description,
         "sides": sides.collect::<Vec<_>>(),
         "ratios": compared.ratios,
         "ratio": compared.ratio(),
@@ -87,10 +84,10 @@ fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String
     )
 }
 
-fn bound_text(bound: BenchmarkRelativeCostLimit) -> String {
+fn bound_text(bound: CostLimit) -> String {
     match bound {
-        BenchmarkRelativeCostLimit::Ratio(max) => format!("a ratio of at most {max:.1}"),
-        BenchmarkRelativeCostLimit::Extra(max) => {
+        CostLimit::Ratio(max) => format!("a ratio of at most {max:.1}"),
+        CostLimit::Extra(max) => {
             format!("at most {} ms longer", max.as_millis())
         }
     }
@@ -117,7 +114,7 @@ mod tests {
         ComparisonBenchmarkResult {
             sides,
             ratios: vec![1.4, 1.5, 1.8],
-            setting: "a group of 10 members".to_owned(),
+            description: "a group of 10 members".to_owned(),
         }
     }
 

@@ -109,9 +109,11 @@ pub(super) async fn wait_for_next_second(revoked_ms: u64) {
 fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
     let chain = pem::certificates("the --except certificate", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;
-    let issued = chain.first().and_then(tls::issued);
+    let issued = chain.first().and_then(tls::issuance_of);
     match issued {
-        Some(issued) if issued.holder.to_string() == holder => Ok(issued.at.0.saturating_sub(1)),
+        Some(issued) if issued.holder.to_string() == holder => {
+            Ok(issued.issued_at.0.saturating_sub(1))
+        }
         Some(issued) => Err(CommandFailure::usage(format!(
             "{} is the certificate of {}, not of {holder}",
             file.display(),

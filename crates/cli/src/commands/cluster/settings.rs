@@ -6,7 +6,7 @@ use quorid_api::{Setting, SettingChange};
 use quorid_lab::table::{TextColumn, TextTable};
 use quorid_plans::{
     requirement::Warnings,
-    settings::{parse, shown},
+    settings::{format_value, parse},
 };
 use serde_json::json;
 
@@ -36,8 +36,10 @@ pub(crate) struct SettingsArgs {
 
 const COLUMNS: &[TextColumn<Setting>] = &[
     ("setting", |setting| setting.name.clone()),
-    ("value", |setting| shown(setting, setting.value)),
-    ("default", |setting| shown(setting, setting.default_value)),
+    ("value", |setting| format_value(setting, setting.value)),
+    ("default", |setting| {
+        format_value(setting, setting.default_value)
+    }),
     ("meaning", |setting| setting.description.clone()),
 ];
 
@@ -45,7 +47,7 @@ pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult 
     let mut settings = context.client.settings().await?;
     if !(args.set.is_empty() && args.reset.is_empty()) {
         let changes = changes(args, &settings)?;
-        let warnings = Warnings::of_settings(&context.client, &changes).await;
+        let warnings = Warnings::for_settings(&context.client, &changes).await;
         settings = context.client.change_settings(changes, None).await?;
         context.out.warn_all(warnings.0);
     }
@@ -122,7 +124,7 @@ mod tests {
                 .iter()
                 .find(|setting| setting.name == name)
                 .expect("known");
-            assert_eq!(shown(of, value), again);
+            assert_eq!(format_value(of, value), again);
         }
         for (name, text) in [
             ("time", "30"),

@@ -58,7 +58,7 @@ impl<'a> LdifExporter<'a> {
         schema: &'static Schema,
         base: &str,
     ) -> CommandResult<Self> {
-        let tree = LdapTreeLayout::below(base).map_err(|why| {
+        let tree = LdapTreeLayout::new(base).map_err(|why| {
             let why = format!("`{base}` is not a distinguished name: {why}");
             CommandFailure::usage(why).hint("--base dc=example,dc=org")
         })?;
@@ -220,10 +220,10 @@ impl<'a> LdifExporter<'a> {
             self.text.attribute(name, value);
         }
         for (name, value) in filled_in {
-            self.text.filled_in(name, value);
+            self.text.placeholder(name, value);
         }
         for (name, value) in custom {
-            self.text.own(name, value);
+            self.text.quorid_attribute(name, value);
         }
         self.text.end();
     }
@@ -277,7 +277,7 @@ impl<'a> LdifExporter<'a> {
             LdapValueFormat::Flag => Some(value.to_uppercase()),
             LdapValueFormat::Time => Some(value.replace(['-', ':', 'T'], "")),
             LdapValueFormat::Account => self.referenced(value).await?,
-            LdapValueFormat::Alike => Some(value.to_owned()),
+            LdapValueFormat::Text => Some(value.to_owned()),
         })
     }
 

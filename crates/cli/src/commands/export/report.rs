@@ -12,11 +12,11 @@ use quorid_api::{
     proto::{AccessQuery, ListAccessRequest},
 };
 use quorid_directory::{
-    AccountBar, DEPARTMENT, DISABLED, EXPIRES, HOLDS, Hold, MAIL, ROLE, SECOND_FACTORS, Schema,
+    DEPARTMENT, DISABLED, EXPIRES, HOLDS, Hold, LoginBlock, MAIL, ROLE, SECOND_FACTORS, Schema,
     TITLE,
 };
 use quorid_plans::{
-    access::{Question, Table},
+    access::{Query, Table},
     names::{is_set, values},
 };
 use quorid_runtime::seams::{Clock as _, SystemClock};
@@ -139,7 +139,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
         page_size: 1,
         ..AccessQuery::default()
     });
-    let question = Question::Entries(ListAccessRequest {
+    let question = Query::Entries(ListAccessRequest {
         query,
         ..ListAccessRequest::default()
     });
@@ -177,12 +177,12 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
 fn status(user: &Account, schema: &Schema) -> String {
     let values_of = |number| values(&user.attributes, &schema.name(number).name);
     let text = |number| values_of(number).first().map_or("", String::as_str);
-    match AccountBar::evaluate(text, SystemClock.now()) {
+    match LoginBlock::evaluate(text, SystemClock.now()) {
         None if text(EXPIRES).is_empty() => "active".to_owned(),
         None => format!("active (until {})", text(EXPIRES)),
-        Some(AccountBar::Expired) => "expired".to_owned(),
-        Some(AccountBar::NotYetValid) => "not started".to_owned(),
-        Some(AccountBar::Disabled) => {
+        Some(LoginBlock::Expired) => "expired".to_owned(),
+        Some(LoginBlock::NotYetValid) => "not started".to_owned(),
+        Some(LoginBlock::Disabled) => {
             let stored = values_of(HOLDS).iter().map(String::as_str);
             let holds = Hold::list(is_set(values_of(DISABLED)), stored);
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();

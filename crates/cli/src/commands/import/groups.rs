@@ -84,7 +84,7 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
         };
         match line.content {
             Ok(line) => groups.push(LdifGroup {
-                other_name: String::new(),
+                sam_name: String::new(),
                 key: String::new(),
                 position,
                 line,

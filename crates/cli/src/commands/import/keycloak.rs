@@ -281,7 +281,9 @@ async fn write_users(
             let mut unread = IgnoredLdifItemCounts::default();
             let read = export.users(|_, position, user| {
                 let mut user = rules.translate(&user);
-                user.unread.drain(..).for_each(|what| unread.value(what));
+                user.unread
+                    .drain(..)
+                    .for_each(|what| unread.count_value(what));
                 let sent = sender.blocking_send((position, user));
                 sent.map_err(|_| CommandFailure::interrupted())
             });

@@ -6,7 +6,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use quorid_api::{AccountName, proto::SourceRun};
 use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
 use quorid_plans::import::{
-    report::{Effect, GROUP, Gain, Imported, Loss, NO_LINE, Rejection, Report},
+    report::{Effect, GROUP, Gain, ImportResult, Loss, NO_LINE, Rejection, Report},
     sync::Outcome,
 };
 use serde::Serialize;
@@ -399,7 +399,7 @@ impl Report for ImportReporter {
     type Error = CommandFailure;
 
     /// A dry run also prints what importing the line would do.
-    fn done(&mut self, position: FilePosition, object: Imported) -> CommandResult {
+    fn done(&mut self, position: FilePosition, object: ImportResult) -> CommandResult {
         self.count(position, object.effect);
         if !self.is_dry_run || (self.hides_unchanged && object.effect == Effect::Unchanged) {
             return Ok(());
@@ -515,7 +515,7 @@ struct ReportLine {
     message: String,
 }
 
-fn planned_text(unit: Noun, number: u64, object: &Imported) -> String {
+fn planned_text(unit: Noun, number: u64, object: &ImportResult) -> String {
     let fields = object.fields.join(", ");
     let what = match object.effect {
         Effect::Created => format!("would be created with {fields}"),

@@ -7,7 +7,7 @@ use std::{
 };
 
 use clap::Args;
-use quorid_formats::{encoding::Encoding, format_of, text::TextDecodingReader};
+use quorid_formats::{detect_format, encoding::Encoding, text::TextDecodingReader};
 
 use super::{AccountFileFormat, SourceInfo, report::LINES};
 use crate::shared::{
@@ -67,7 +67,7 @@ pub(super) fn open(
         .or_failure(CommandFailure::input, &origin.name)?;
     let format = match args.format.or_else(|| AccountFileFormat::from_path(path)) {
         Some(format) => format,
-        None => format_of(&mut input)
+        None => detect_format(&mut input)
             .or_cannot_read(&origin.name)?
             .unwrap_or(default_format),
     };

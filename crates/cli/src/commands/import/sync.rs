@@ -114,7 +114,7 @@ async fn plan_and_apply(
     let mut planner = Planner::new(import, source).await?;
     planner.has_referrals = options.has_referrals;
     if mode == Mode::Migration {
-        planner.read_groups(lines.others.take().unwrap_or_default());
+        planner.read_groups(lines.remainder.take().unwrap_or_default());
     }
     // Read in a separate thread, so that Ctrl-C works even while standard input blocks.
     let (running, ended) = oneshot::channel::<()>();

@@ -14,7 +14,7 @@ use quorid_server::{
     backup::{BackupDecryptionKeys, BackupFileError, VerifiedBackupSummary},
     restore::{
         BackupRestoreError, BackupRestoreSummary, RestoreOptions, Revocations, open_verified,
-        rebuild::Rebuilt, restore,
+        rebuild::RebuiltState, restore,
     },
 };
 use zeroize::Zeroizing;
@@ -80,7 +80,7 @@ pub(super) struct Source<'a> {
     keys: BackupDecryptionKeys,
     summary: VerifiedBackupSummary,
     /// The state, if the source is a bucket or a directory.
-    rebuilt: Option<Rebuilt>,
+    rebuilt: Option<RebuiltState>,
     pub(super) is_drill: bool,
     wants_new_ca: bool,
 }

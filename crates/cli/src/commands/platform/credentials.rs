@@ -53,7 +53,7 @@ pub(super) fn issue_server(
 /// hosts.
 pub(super) fn is_current(pem: &str, dir: &Path, hosts: &[String]) -> bool {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
-    let Some(leaf) = der.and_then(|der| certs::facts(&der).ok()) else {
+    let Some(leaf) = der.and_then(|der| certs::parse_details(&der).ok()) else {
         return false;
     };
     let cas = certs::inspect(&CertPaths::authority(dir).certificate).unwrap_or_default();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use quorid_api::Error;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_plans::domain::Stranded;
+use quorid_plans::domain::StrandedUsers;
 use serde_json::json;
 use tokio::{net::lookup_host, time::timeout};
 
@@ -59,7 +59,7 @@ pub(super) async fn confirm(
     if !dry_run && !replaces_issuer {
         return Ok(None);
     }
-    let stranded = Stranded::at(url, &context.client).await?;
+    let stranded = StrandedUsers::find(url, &context.client).await?;
     context.out.warn_all(stranded.warnings());
     let should_prompt = !yes && can_ask();
     if let Some(new) = new
@@ -93,7 +93,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
     if issuer.is_empty() {
         return Err(CommandFailure::usage("single sign-on is not set up"));
     }
-    let stranded = Stranded::at(&issuer, &context.client).await?;
+    let stranded = StrandedUsers::find(&issuer, &context.client).await?;
     if stranded.locked_out.is_empty() && stranded.invitations.is_empty() {
         context
             .out

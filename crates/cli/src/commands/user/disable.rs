@@ -130,7 +130,7 @@ pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandRe
         }
         _ => Vec::new(),
     };
-    for hold in holds.iter().filter(|hold| hold.comes_back()) {
+    for hold in holds.iter().filter(|hold| hold.is_reapplied()) {
         context.out.warn(&format!(
             "{hold} had disabled {}, and will do so again unless you change the user's status in that system",
             account.login_name

@@ -85,7 +85,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     change.password = password;
     change.etag = args.etag;
     let scope = Scope::App(change.account.clone());
-    let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
+    let warnings = Warnings::for_edits(&context.client, &change.edits, scope).await;
     let client = context.client(args.dry_run);
     let send = async |password| {
         let mut change = change.clone();

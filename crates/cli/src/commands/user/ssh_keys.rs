@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use clap::Args;
 use quorid_api::{Account, AccountName};
 use quorid_directory::is_true;
-use quorid_formats::entries::normal_name;
+use quorid_formats::entries::stored_username;
 use quorid_plans::names::values;
 
 use crate::shared::{consistency::ConsistencyOptions, context::Context, errors::CommandResult};
@@ -35,7 +35,7 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
     // The host treats `admin` and `admİn` as different users, so return no keys for another
     // spelling that finds the same account.
     let is_other_spelling =
-        matches!(&name, AccountName::Login(login) if normal_name(login) != account.login_name);
+        matches!(&name, AccountName::Login(login) if stored_username(login) != account.login_name);
     let keys = if may_log_in(&account, &now) && !is_other_spelling {
         values(&account.attributes, "ssh_public_key")
     } else {

@@ -135,7 +135,11 @@ impl AppRecord {
         let service = to_service(&account);
         let mut flags = Flags::read(&service);
         flags.set(NEEDS_PKCE, client::needs_pkce(&service));
-        let tried = |kind: AddressKind| kind.waiting(&service).map(str::to_owned).collect();
+        let tried = |kind: AddressKind| {
+            kind.pending_addresses(&service)
+                .map(str::to_owned)
+                .collect()
+        };
         let mut attributes = by_name(account.attributes);
         let mut all = |name: &str| attributes.remove(name).unwrap_or_default();
         let mut first = |name: &str| all(name).into_iter().next().unwrap_or_default();

@@ -6,7 +6,7 @@ use quorid_plans::{
     app::{
         attribute::{API_ADDRESS, REDIRECT_URI, WORKLOAD},
         groups::{AppGroups, Grants},
-        plan::{Outcome, Plan, Registered},
+        plan::{Outcome, Plan, RegisteredApp},
         stored::{call_names, client_id, to_service, values},
     },
 };
@@ -160,7 +160,12 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
 }
 
 impl AppSettings {
-    pub(crate) fn new(issuer: &Issuer, plan: &Plan, access: &AppGroups, app: Registered) -> Self {
+    pub(crate) fn new(
+        issuer: &Issuer,
+        plan: &Plan,
+        access: &AppGroups,
+        app: RegisteredApp,
+    ) -> Self {
         let account = &app.account;
         let apis = &app.called_apis;
         let secret = app.secret.unwrap_or_default();

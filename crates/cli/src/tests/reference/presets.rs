@@ -142,7 +142,7 @@ fn saml(preset: &SamlPreset) -> Section {
 
 fn provisioning(preset: &ScimPreset) -> Section {
     let name = preset.name;
-    let user_name = if preset.needs_address {
+    let user_name = if preset.needs_email {
         "email address"
     } else {
         "username"

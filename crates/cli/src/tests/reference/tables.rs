@@ -9,7 +9,7 @@ use quorid_directory::{
     DirectorySetting, ObjectKind, Schema, SettingValueUnit, VisibleAttributes, app_options::flags,
 };
 use quorid_frontend::metrics::Metrics;
-use quorid_plans::settings::span;
+use quorid_plans::settings::format_duration;
 
 use super::{assert_current, code_list, config_keys, inline, page, path, table};
 use Cell::{Fact, Prose};
@@ -72,7 +72,7 @@ fn the_table_of_the_configuration_is_current() {
 fn the_table_of_settings_is_current() {
     let rows = DirectorySetting::offered().map(|setting| {
         let show = |value: u64| match setting.unit() {
-            SettingValueUnit::Milliseconds => span(value),
+            SettingValueUnit::Milliseconds => format_duration(value),
             SettingValueUnit::Bytes | SettingValueUnit::Count => value.to_string(),
             SettingValueUnit::Categories => VisibleAttributes(value).to_string(),
         };

@@ -155,7 +155,7 @@ async fn a_check_sees_each_setting() {
                 "cluster",
                 "settings",
                 "--set",
-                &format!("{known}={}", settings::shown(setting, value)),
+                &format!("{known}={}", settings::format_value(setting, value)),
             ]);
             assert_eq!(
                 directory.exit_of_check(&before),

@@ -114,10 +114,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn change_invitations(self, step: &InvitationStep) -> RuleResult<V> {
         let mut events = Vec::new();
         match step {
-            InvitationStep::Request { accounts, again } => {
+            InvitationStep::Request { accounts, resend } => {
                 self.check_permissions(Action::Invite)?;
                 for account in self.find_each(accounts)? {
-                    events.extend(self.request_invitation(&account, *again)?);
+                    events.extend(self.request_invitation(&account, *resend)?);
                 }
             }
             InvitationStep::Cancel(accounts) => {

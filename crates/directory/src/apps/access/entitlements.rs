@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use super::Applicant;
 use crate::{
-    apps::client::usual_id,
+    apps::client::primary_id,
     model::{
         object::DirectoryObject,
         schema::{DEFAULT_SCOPE, FIXED_ROLE, OPTIONAL_SCOPE, ROLE_FILTER, TOKEN_AUDIENCE},
@@ -73,7 +73,7 @@ impl Entitlements {
             .collect();
         if audiences.remove(ROLE_OWNERS) {
             let owners = roles.iter().filter_map(|role| role.client.clone());
-            audiences.extend(owners.filter(|id| id != usual_id(client)));
+            audiences.extend(owners.filter(|id| id != primary_id(client)));
         }
         Self {
             scopes,

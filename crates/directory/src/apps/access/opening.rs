@@ -112,7 +112,9 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     };
     // A restored group listed its services before its deletion. If one of them is now open to
     // everybody, it was opened later and must stay open.
-    if view.level()? < FeatureLevel::STATED_ACCESS || record.done == ObjectChangeKind::Restored {
+    if view.level()? < FeatureLevel::STATED_ACCESS
+        || record.change_kind == ObjectChangeKind::Restored
+    {
         return Ok(events);
     }
     let [before, after] = [&change.before, &change.after]

@@ -102,7 +102,7 @@ impl Index {
     fn add_change(&mut self, revision: Revision, record: &ChangeRecord) {
         self.memberships.add(revision, record, |_, _| true);
         if record.kind.is_account()
-            || record.done != ObjectChangeKind::Changed
+            || record.change_kind != ObjectChangeKind::Changed
             || !record.attributes.is_empty()
         {
             self.edits.push((record.id, revision));
@@ -128,7 +128,7 @@ impl Index {
                 }
             }
         }
-        if record.done == ObjectChangeKind::Deleted {
+        if record.change_kind == ObjectChangeKind::Deleted {
             let earlier = self.deletions.remove(&record.id).into_iter();
             let deletion = Deletion {
                 kind: record.kind,

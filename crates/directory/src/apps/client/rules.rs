@@ -68,7 +68,7 @@ pub(crate) fn check_change<O: ObjectView>(
                 value: AttributeValue::Text(id.to_owned()),
                 kind: holder.kind,
                 holder: holder.id,
-                held: OwnershipReason::Current,
+                ownership: OwnershipReason::Current,
             });
         }
     }

@@ -50,7 +50,7 @@ impl AddressKind {
     pub const ALL: [Self; 2] = [Self::Login, Self::Logout];
 
     /// The attribute with the registered addresses.
-    pub const fn registered(self) -> AttributeNumber {
+    pub const fn registered_attribute(self) -> AttributeNumber {
         match self {
             Self::Login => REDIRECT_URI,
             Self::Logout => LOGOUT_URI,
@@ -58,7 +58,7 @@ impl AddressKind {
     }
 
     /// The attribute with the tried addresses.
-    pub const fn listed(self) -> AttributeNumber {
+    pub const fn tried_attribute(self) -> AttributeNumber {
         match self {
             Self::Login => TRIED_REDIRECT_URI,
             Self::Logout => TRIED_LOGOUT_URI,
@@ -66,9 +66,11 @@ impl AddressKind {
     }
 
     /// The tried addresses that no admin has accepted yet.
-    pub fn waiting(self, app: &DirectoryObject) -> impl Iterator<Item = &str> {
-        app.texts(self.listed())
-            .filter(move |tried| app.texts(self.registered()).all(|known| known != *tried))
+    pub fn pending_addresses(self, app: &DirectoryObject) -> impl Iterator<Item = &str> {
+        app.texts(self.tried_attribute()).filter(move |tried| {
+            app.texts(self.registered_attribute())
+                .all(|known| known != *tried)
+        })
     }
 
     /// Whether an earlier identity server would have accepted the address.
@@ -90,12 +92,14 @@ impl TriedAddress {
     pub fn is_due(&self, app: &DirectoryObject) -> bool {
         let Self { kind, address, .. } = self;
         let parsed = AttributeSyntax::RedirectUri.parse(address);
-        let mut known = app.texts(kind.registered()).chain(app.texts(kind.listed()));
+        let mut known = app
+            .texts(kind.registered_attribute())
+            .chain(app.texts(kind.tried_attribute()));
         kind.was_accepted(app, address)
             && address.len() <= ADDRESS_BYTES_MAX
             && parsed.is_ok_and(|value| value.as_text() == Some(address))
             && known.all(|known| known != address)
-            && kind.waiting(app).count() < Self::LISTED_MAX
+            && kind.pending_addresses(app).count() < Self::LISTED_MAX
     }
 }
 
@@ -106,10 +110,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         if !tried.is_due(&app) {
             return Ok(Execution::unchanged(app));
         }
-        let addresses = tried.kind.waiting(&app).chain([tried.address.as_str()]);
+        let addresses = tried
+            .kind
+            .pending_addresses(&app)
+            .chain([tried.address.as_str()]);
         let values = addresses.map(|address| AttributeValue::Text(address.to_owned()));
         let edits = [AttributeEdit {
-            attribute: tried.kind.listed(),
+            attribute: tried.kind.tried_attribute(),
             action: EditAction::Replace(values.collect()),
         }];
         self.change(app, &ObjectEdits::attributes(&edits))

@@ -22,15 +22,15 @@ pub struct Narrowing {
     /// The app's service account.
     pub app: DirectoryObject,
     /// The flows that show signs of use, and are therefore stored.
-    pub kept: Vec<Flow>,
+    pub kept_flows: Vec<Flow>,
     /// The other flows.
-    pub lost: Vec<Flow>,
+    pub lost_flows: Vec<Flow>,
 }
 
 impl Narrowing {
     /// The values to store in `client_flow`; `None` if the default is enough.
     pub fn stated_flows(&self) -> Option<Vec<Flow>> {
-        (!self.kept.is_empty()).then(|| [&Flow::OF_BROWSER[..], &self.kept].concat())
+        (!self.kept_flows.is_empty()).then(|| [&Flow::BROWSER_FLOWS[..], &self.kept_flows].concat())
     }
 }
 
@@ -54,7 +54,7 @@ pub fn narrowings<V: StateView>(view: &V) -> Result<Vec<Narrowing>, V::Error> {
             // M2M tokens are not stored, so infer their use: only they need the app to be in
             // groups.
             let uses_m2m = !view.groups_of(&app.id)?.is_empty() || app.has(WORKLOAD);
-            let (kept, lost): (Vec<_>, Vec<_>) = flows(&app, level)
+            let (kept_flows, lost_flows): (Vec<_>, Vec<_>) = flows(&app, level)
                 .filter(|flow| flow.check(&app, FeatureLevel::SAFE_DEFAULTS).is_err())
                 .partition(|flow| match flow {
                     Flow::DeviceCode => with_devices.contains(&app.id),
@@ -62,8 +62,12 @@ pub fn narrowings<V: StateView>(view: &V) -> Result<Vec<Narrowing>, V::Error> {
                     // Only an app that was set up as an API and calls another can exchange tokens.
                     Flow::TokenExchange | Flow::AuthorizationCode | Flow::RefreshToken => true,
                 });
-            if !kept.is_empty() || !lost.is_empty() {
-                narrowings.push(Narrowing { app, kept, lost });
+            if !kept_flows.is_empty() || !lost_flows.is_empty() {
+                narrowings.push(Narrowing {
+                    app,
+                    kept_flows,
+                    lost_flows,
+                });
             }
         }
     }

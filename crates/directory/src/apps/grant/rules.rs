@@ -52,7 +52,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if grant.state == GrantState::Approved {
             return reject(Rejection::TokenEnded { token: *id });
         }
-        let is_repeated = grant.previous == Some(*presented) && token.digest == *next;
+        let is_repeated = grant.previous_digest == Some(*presented) && token.digest == *next;
         let events = if token.digest == *presented {
             let mut events = Vec::new();
             if token.last_use().day() != now.day()
@@ -63,8 +63,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 events.extend(login_event(self.view, account.id, now)?);
             }
             token.digest = *next;
-            token.used = Some(token.rounded_use_time(now));
-            grant.previous = Some(*presented);
+            token.used_at = Some(token.rounded_use_time(now));
+            grant.previous_digest = Some(*presented);
             if has_grant_states {
                 grant.enter(GrantState::Rotated, now);
             }

@@ -28,12 +28,12 @@ pub struct SweepCursor {
     /// Account after which the running pass continues.
     pub account: ObjectId,
     /// End of the last pass.
-    pub passed: Time,
+    pub last_pass_end: Time,
 }
 
 /// Accounts that may have stale logins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Concerned {
+pub enum AffectedAccounts {
     /// One account.
     Account(ObjectId),
     /// The members of a group at any depth, including suspended ones.
@@ -42,7 +42,7 @@ pub enum Concerned {
     Everybody,
 }
 
-impl Concerned {
+impl AffectedAccounts {
     /// The accounts for which a member of a group stands.
     pub fn member(kind: ObjectKind, id: ObjectId) -> Self {
         if kind.is_account() {
@@ -54,18 +54,20 @@ impl Concerned {
 }
 
 /// Returns the accounts that the change at `revision` affects. The view may be of a later revision.
-pub fn concerned_by<O: ObjectView>(
+pub fn affected_accounts<O: ObjectView>(
     view: &O,
     revision: Revision,
     record: &HistoryRecord,
-) -> Result<Vec<Concerned>, O::Error> {
+) -> Result<Vec<AffectedAccounts>, O::Error> {
     let affects_everybody = match record {
         HistoryRecord::Object(record) => match record.kind {
             ObjectKind::Group => return concerned_by_group(view, record),
-            ObjectKind::User | ObjectKind::Service if record.done == ObjectChangeKind::Created => {
+            ObjectKind::User | ObjectKind::Service
+                if record.change_kind == ObjectChangeKind::Created =>
+            {
                 false
             }
-            ObjectKind::User => return Ok(vec![Concerned::Account(record.id)]),
+            ObjectKind::User => return Ok(vec![AffectedAccounts::Account(record.id)]),
             // It may be an app, an API or a provider. A change of its secrets or its tried
             // addresses ends no login.
             ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
@@ -86,7 +88,7 @@ pub fn concerned_by<O: ObjectView>(
             | DirectoryWideChange::Revoked(_) => false,
         },
     };
-    let everybody = affects_everybody.then_some(Concerned::Everybody);
+    let everybody = affects_everybody.then_some(AffectedAccounts::Everybody);
     Ok(everybody.into_iter().collect())
 }
 
@@ -94,32 +96,33 @@ pub fn concerned_by<O: ObjectView>(
 fn concerned_by_group<O: ObjectView>(
     view: &O,
     record: &ChangeRecord,
-) -> Result<Vec<Concerned>, O::Error> {
+) -> Result<Vec<AffectedAccounts>, O::Error> {
     let members = record
         .members
         .iter()
-        .map(|change| Concerned::member(change.kind, change.member));
+        .map(|change| AffectedAccounts::member(change.kind, change.member));
     let mut concerned: Vec<_> = members.collect();
     if !record.attributes.is_empty() {
-        concerned.push(Concerned::Members(record.id));
+        concerned.push(AffectedAccounts::Members(record.id));
     }
     // The first group of an app closes it to all others.
     let apps = record.attributes.get(&OPENS_APP);
     let lists_new_app =
         apps.is_some_and(|apps| apps.after.iter().any(|app| !apps.before.contains(app)));
-    let is_deleted = record.done == ObjectChangeKind::Deleted;
+    let is_deleted = record.change_kind == ObjectChangeKind::Deleted;
     let is_erased = record.is_redacted() || (is_deleted && view.tombstone(&record.id)?.is_none());
     // The timed memberships of a deleted group end without a record, so its list of members may be
     // incomplete by now.
     let gave_access =
         apps.is_some() || record.attributes.contains_key(&GRANTS) || !record.groups.is_empty();
     if lists_new_app || is_erased || (is_deleted && gave_access) {
-        concerned.push(Concerned::Everybody);
+        concerned.push(AffectedAccounts::Everybody);
     }
     if is_deleted {
         let former = view.former_memberships(&record.id)?.into_iter();
-        concerned
-            .extend(former.map(|membership| Concerned::member(membership.kind, membership.member)));
+        concerned.extend(
+            former.map(|membership| AffectedAccounts::member(membership.kind, membership.member)),
+        );
     }
     Ok(concerned)
 }

@@ -140,7 +140,7 @@ fn use_factor<E>(
     mut factor: AccountToken,
     proof: &SecondFactorProof,
 ) -> Result<StateChangeEvent, ExecutionError<E>> {
-    factor.used = Some(factor.rounded_use_time(now));
+    factor.used_at = Some(factor.rounded_use_time(now));
     let (TokenPurpose::SecondFactor(kind), Some(credential)) =
         (factor.purpose, &mut factor.credential)
     else {

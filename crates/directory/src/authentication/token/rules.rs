@@ -27,7 +27,7 @@ use crate::{
     model::{
         ChangeAuthor, ChangeMetadata, Time,
         id::ObjectId,
-        object::{AccountBar, DirectoryObject, ObjectKind, SchemaViolation},
+        object::{DirectoryObject, LoginBlock, ObjectKind, SchemaViolation},
         schema::DISABLED,
     },
     provisioning::note_login,
@@ -61,8 +61,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             {
                 crate::sources::check_local_password(self.view, &account)?;
             }
-            let bar = account.bar(self.stamp.time);
-            if matches!(bar, Some(AccountBar::Disabled | AccountBar::Expired))
+            let bar = account.login_block(self.stamp.time);
+            if matches!(bar, Some(LoginBlock::Disabled | LoginBlock::Expired))
                 && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
             {
                 return reject_violation(
@@ -119,7 +119,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = token.account;
         let purpose = token.purpose;
         let app = token.app().copied();
-        token.used = Some(token.rounded_use_time(now));
+        token.used_at = Some(token.rounded_use_time(now));
         let mut events = vec![token.into_event()];
         if [
             TokenPurpose::Program,

@@ -78,7 +78,7 @@ impl PresentedToken {
 
     /// The token that stores a client secret which an admin has chosen for an app. `None` if the
     /// text cannot be one.
-    pub fn chosen(app: &ObjectId, secret: &str) -> Option<Self> {
+    pub fn from_chosen_secret(app: &ObjectId, secret: &str) -> Option<Self> {
         let derive = |purpose: &str| {
             Sha256::new_with_prefix(purpose)
                 .chain_update(app.as_bytes())

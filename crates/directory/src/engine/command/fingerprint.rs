@@ -132,7 +132,7 @@ impl Command {
             Operation::ListAddress(tried) => hash
                 .tag(52)
                 .bytes(tried.app.as_bytes())
-                .number(tried.kind.listed().0.into())
+                .number(tried.kind.tried_attribute().0.into())
                 .bytes(tried.address.as_bytes()),
             Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
             Operation::DeleteUnusedInvitation { account } => hash.tag(26).bytes(account.as_bytes()),
@@ -223,7 +223,7 @@ impl Command {
                 .tag(49)
                 .number(cursor.revision.0)
                 .number(cursor.passes.into())
-                .number(cursor.passed.0)
+                .number(cursor.last_pass_end.0)
                 .bytes(cursor.account.as_bytes()),
             Operation::PassDeadline => hash.tag(43),
             Operation::ControlTarget(control) => {
@@ -241,7 +241,7 @@ impl Command {
                     Control::SetHeader(_) => hash.tag(7),
                 }
             }
-            Operation::ReportDeliveries(report) => hash.tag(45).number(report.after.0),
+            Operation::ReportDeliveries(report) => hash.tag(45).number(report.base_revision.0),
             Operation::AskTargets(question) => hash.tag(50).bytes(question.account.as_bytes()),
             Operation::MarkDone(tick) => hash
                 .tag(51)
@@ -391,7 +391,7 @@ impl RequestFieldHasher {
             }
             hash.text(&grant.scopes).number(grant.logged_in.0)
         });
-        let further = grant.iter().flat_map(|grant| &grant.further_apis);
+        let further = grant.iter().flat_map(|grant| &grant.additional_apis);
         self.each(api.iter().chain(further), |hash, api| {
             hash.bytes(api.api.as_bytes()).flag(api.is_optional);
             hash.list(&api.scopes, |hash, scope| hash.text(scope))
@@ -400,8 +400,8 @@ impl RequestFieldHasher {
 
     fn invitations(&mut self, step: &InvitationStep) -> &mut Self {
         match step {
-            InvitationStep::Request { accounts, again } => {
-                self.tag(1).selectors(accounts).flag(*again)
+            InvitationStep::Request { accounts, resend } => {
+                self.tag(1).selectors(accounts).flag(*resend)
             }
             InvitationStep::Cancel(accounts) => self.tag(2).selectors(accounts),
             InvitationStep::Issue(links) => self

@@ -150,7 +150,7 @@ impl MemoryState {
                 let record = self.changes.get(&revision).and_then(HistoryRecord::object);
                 let record = record.expect("the change that made this version");
                 assert!(record.changed(id), "{revision} is no change of {id}");
-                version = record.previous_of(id);
+                version = record.previous_version(id);
                 assert!(version.is_none_or(|before| before < revision));
             }
         }

@@ -166,7 +166,7 @@ pub fn offered_apps<O: ObjectView>(
 }
 
 /// Whether an account can request memberships and have its requests approved.
-pub fn may_ask<V: StateView>(
+pub fn may_request<V: StateView>(
     view: &V,
     now: Time,
     account: &DirectoryObject,
@@ -249,7 +249,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if self.principal.account() == Some(user.id) {
             return refuse(Refusal::OwnMembership);
         }
-        if !may_ask(view, now, &user)? {
+        if !may_request(view, now, &user)? {
             return refuse(Refusal::NotRequestable);
         }
         if view.groups_of(&user.id)?.contains(&group.id) {
@@ -284,7 +284,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let user = find_account(view, account)?;
         self.check_permissions(Action::Change(&user, &[], PasswordAction::Keep))?;
         match group.find_in(view, |id| view.object(id))? {
-            Ok(group) if takes_requests(&group) && may_ask(view, self.stamp.time, &user)? => {
+            Ok(group) if takes_requests(&group) && may_request(view, self.stamp.time, &user)? => {
                 Ok(RequestKey {
                     account,
                     group: group.id,
@@ -320,7 +320,7 @@ pub(super) fn follow<V: StateView>(
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let stopped_accepting =
         record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
-    if record.done == ObjectChangeKind::Deleted || stopped_accepting {
+    if record.change_kind == ObjectChangeKind::Deleted || stopped_accepting {
         let requests = view.membership_requests(&object.id)?;
         return Ok(requests.iter().flat_map(Request::remove).collect());
     }

@@ -1,6 +1,6 @@
 //! Text patterns, and the rules by which they compare text.
 
-use super::{DerivedAttributeTextRule, lower, matching, merge_sigmas};
+use super::{TextDerivation, lower, matching, merge_sigmas};
 
 /// Maximum number of words that a search box compares. More would hardly narrow the result.
 const WORDS_MAX: usize = 8;
@@ -9,7 +9,7 @@ const WORDS_MAX: usize = 8;
 /// in the form in which the pattern compares text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WildcardTextPattern {
-    pub(super) derivation: DerivedAttributeTextRule,
+    pub(super) derivation: TextDerivation,
     pub(super) prefix: String,
     pub(super) middle: Vec<String>,
     pub(super) suffix: String,
@@ -37,7 +37,7 @@ impl WildcardTextPattern {
     pub fn new(prefix: &str, middle: &[&str], suffix: &str) -> Self {
         let folded = |text: &str| lower(text).collect();
         Self {
-            derivation: DerivedAttributeTextRule::Unchanged,
+            derivation: TextDerivation::Unchanged,
             prefix: folded(prefix),
             middle: middle.iter().map(|text| folded(text)).collect(),
             suffix: folded(suffix),
@@ -100,7 +100,7 @@ impl WildcardTextPattern {
 
     /// Returns this pattern, changed to match a text that is derived from the stored attribute,
     /// such as its last word, instead of the stored text.
-    pub fn derived_by(self, derivation: DerivedAttributeTextRule) -> Self {
+    pub fn derived_by(self, derivation: TextDerivation) -> Self {
         Self { derivation, ..self }
     }
 

@@ -7,8 +7,8 @@
 //! the object's [`key_variants`] matches the condition's [`KeyTerm`].
 
 use super::{
-    Comparison, DerivedAttributeTextRule, SearchFilter, ascii_prefix, has_text_keys, lower,
-    matching, merge_sigmas, plain_form,
+    Comparison, SearchFilter, TextDerivation, ascii_prefix, has_text_keys, lower, matching,
+    merge_sigmas, plain_form,
 };
 use crate::model::{
     object::DirectoryObject,
@@ -85,12 +85,10 @@ impl SearchFilter {
             (attribute, vec![term(folded.as_str(), TermPosition::Whole)])
         } else if let Self::Like { attribute, like } = self {
             let position = match like.derivation {
-                DerivedAttributeTextRule::Unchanged if like.is_whole => TermPosition::Whole,
-                DerivedAttributeTextRule::Unchanged | DerivedAttributeTextRule::WithoutLastWord => {
-                    TermPosition::Start
-                }
-                DerivedAttributeTextRule::LastWord => TermPosition::Anywhere,
-                DerivedAttributeTextRule::WithPrefix(_) => return None,
+                TextDerivation::Unchanged if like.is_whole => TermPosition::Whole,
+                TextDerivation::Unchanged | TextDerivation::WithoutLastWord => TermPosition::Start,
+                TextDerivation::LastWord => TermPosition::Anywhere,
+                TextDerivation::WithPrefix(_) => return None,
             };
             let mut terms = vec![term(like.indexed(&like.prefix), position)];
             for part in like.middle.iter().chain([&like.suffix]) {

@@ -184,7 +184,7 @@ impl<'t> Parser<'t> {
         let attribute = if self.is_verbatim {
             self.schema.by_name(name)?
         } else {
-            self.schema.by_spelling(name)?
+            self.schema.by_name_or_alias(name)?
         };
         let pattern = self.pattern()?;
         let number = attribute.number;

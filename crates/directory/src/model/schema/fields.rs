@@ -73,7 +73,7 @@ impl Section {
 impl SchemaAttribute {
     /// The attribute's row among the fields of users, groups and service accounts.
     pub fn field(&self) -> Option<&'static Field> {
-        let name = self.usual_name()?;
+        let name = self.builtin_name()?;
         FIELDS.iter().find(|field| field.name == name)
     }
 
@@ -86,7 +86,7 @@ impl SchemaAttribute {
 
     /// The attribute's section, and its rank within it. `None` if the attribute is internal.
     pub fn form_position(&self) -> Option<(Section, usize)> {
-        let Some(name) = self.usual_name() else {
+        let Some(name) = self.builtin_name() else {
             return Some((Section::Other, usize::MAX));
         };
         let fields = FIELDS.iter().map(|field| (field.name, field.section));

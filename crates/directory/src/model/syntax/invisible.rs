@@ -9,7 +9,7 @@ use crate::model::value::AttributeValue;
 impl ValueError {
     /// Returns the text as a value to search for if it was rejected only for such a character,
     /// otherwise this error.
-    pub fn unless_searched(self, text: &str) -> Result<AttributeValue, Self> {
+    pub fn or_search_value(self, text: &str) -> Result<AttributeValue, Self> {
         if matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
             Ok(AttributeValue::Text(text.trim().to_owned()))
         } else {
@@ -19,7 +19,7 @@ impl ValueError {
 
     /// Returns the stored value that equals the rejected text, otherwise this error. So clients can
     /// send a value back, or delete it.
-    pub fn unless_among(
+    pub fn or_stored_value(
         self,
         stored: &[AttributeValue],
         text: &str,
@@ -102,12 +102,12 @@ mod tests {
         for text in ["Head\u{a0}office", "Caf\u{fffd}"] {
             let error = || AttributeSyntax::GroupName.parse(text).expect_err(text);
             let stored = AttributeValue::Text(text.to_owned());
-            assert_eq!(error().unless_searched(text).as_ref(), Ok(&stored));
+            assert_eq!(error().or_search_value(text).as_ref(), Ok(&stored));
             assert_eq!(
-                error().unless_among(std::slice::from_ref(&stored), text),
+                error().or_stored_value(std::slice::from_ref(&stored), text),
                 Ok(stored)
             );
-            assert_eq!(error().unless_among(&[], text), Err(error()));
+            assert_eq!(error().or_stored_value(&[], text), Err(error()));
         }
     }
 }

@@ -56,7 +56,7 @@ fn users_are_members_of_their_primary_group() {
         groups(&found),
         ["Domain Users|ben+ana||", "Contractors|ben||"]
     );
-    let ignored = &found.others.passed_over.values;
+    let ignored = &found.others.ignored.values;
     assert_eq!(ignored["primary groups outside --base or --groups"], 1);
 
     let found = read(&entries, &["primaryGroupID"]);
@@ -98,7 +98,7 @@ fn system_accounts_computers_and_contacts_are_neither_users_nor_errors() {
         ["Administrator|Administrator|source_password_time=7"]
     );
     assert_eq!(groups(&found), ["Inner|||", "Outer|Administrator|Inner|"]);
-    assert_eq!(found.others.passed_over.entries, 6);
+    assert_eq!(found.others.ignored.entries, 6);
 
     let found = read(&entries[6..7], &["mail=login_name"]);
     assert_eq!(

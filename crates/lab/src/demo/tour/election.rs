@@ -25,7 +25,7 @@ pub(super) async fn start(
          leader, which puts them in order. A server without a leader becomes a candidate and asks \
          for votes. The candidate with a majority becomes the leader, in a term that increases \
          with every election. The following events are from the servers' logs.",
-        cluster.what()
+        cluster.platform()
     ))?;
     let began = ClockReading::now();
     cluster.start_all().await?;

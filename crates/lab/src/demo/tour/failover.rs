@@ -6,7 +6,7 @@ use super::{ClockReading, PAUSE_MAX, Timeline, TourState, whole_ms};
 use crate::{
     demo::{narrator::ms, watcher::LeaderReport, writers::WriteResults},
     error::LabResult,
-    testbed::ParsedServerLogLine,
+    testbed::LogEvent,
 };
 
 /// Data about the replacement of a failed leader by another server.
@@ -21,7 +21,7 @@ pub(super) struct Failover {
     pub(super) old: usize,
     pub(super) new: usize,
     /// Log events of the servers during the change of leader.
-    pub(super) events: Vec<ParsedServerLogLine>,
+    pub(super) events: Vec<LogEvent>,
     /// First message that informed a client about the new leader.
     pub(super) report: LeaderReport,
 }
@@ -48,7 +48,7 @@ impl Failover {
     /// Checks that the servers elected a new leader, that a client was informed, and that writes
     /// continued.
     pub(super) fn check(&self, tour: &mut TourState<'_>, writes: &WriteResults) -> LabResult {
-        let is_survivor = |event: &&ParsedServerLogLine| event.server != self.old;
+        let is_survivor = |event: &&LogEvent| event.server != self.old;
         let elected = self.events.iter().filter(is_survivor);
         let elected = elected.rev().find(|event| event.is("elected"));
         let term = elected.and_then(|event| event.number("term")).unwrap_or(0);

@@ -8,7 +8,7 @@ use super::{ClockReading, EVENT_TIMEOUT, NETWORK_EVENTS, Timeline, TourState, le
 use crate::{
     demo::narrator::ms,
     error::LabResult,
-    testbed::{ParsedServerLogLine, PartitionKind},
+    testbed::{LogEvent, PartitionKind},
 };
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
@@ -48,7 +48,7 @@ pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
     let writes = tour.stop_writers(writers, CREATES).await?;
 
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
-    let follows = |event: &ParsedServerLogLine| event.server == follower && event.is("follows");
+    let follows = |event: &LogEvent| event.server == follower && event.is("follows");
     let follows_again = events
         .iter()
         .any(|event| event.at >= healed.wall && follows(event));

@@ -103,7 +103,10 @@ pub(super) async fn verify(tour: &mut TourState<'_>) -> LabResult {
     let digests = tour.cluster.digests(EVENT_TIMEOUT).await?;
     tour.narrator
         .figures(json!({"states_equal": digests.equal()}));
-    let digest = digests.of.first().map_or("", |(_, digest)| digest.as_str());
+    let digest = digests
+        .digests
+        .first()
+        .map_or("", |(_, digest)| digest.as_str());
     tour.narrator.check(
         digests.equal(),
         format!("the states of {} are identical", tour.running()),

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::{
     demo::{narrator::TimelineEvent, start_time::ClockReading, watcher::LeaderReport},
-    testbed::{ParsedServerLogLine, Testbed},
+    testbed::{LogEvent, Testbed},
 };
 
 /// Events of a time line, not yet sorted by time.
@@ -17,12 +17,8 @@ pub(super) struct Timeline {
 
 impl Timeline {
     /// Creates a time line that begins at `start`, with events from the servers' logs.
-    pub(super) fn new(
-        cluster: &Testbed,
-        start: ClockReading,
-        logged: &[ParsedServerLogLine],
-    ) -> Self {
-        let event = |line: &ParsedServerLogLine| {
+    pub(super) fn new(cluster: &Testbed, start: ClockReading, logged: &[LogEvent]) -> Self {
+        let event = |line: &LogEvent| {
             let who = cluster.name(line.server);
             let what = line.message.trim_start_matches(&format!("{who}: "));
             TimelineEvent {

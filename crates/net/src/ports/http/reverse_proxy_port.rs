@@ -29,7 +29,7 @@ use tracing::{debug, warn};
 use super::{
     BUFFER_BYTES_MAX, CLOSING_TIMEOUT, IDLE, InFlightGuard,
     forwarded::{client_address, is_trusted, is_without_tls},
-    unread_responses::{UnreadResponseLimits, in_pieces, until_taken},
+    unread_responses::{UnreadResponseLimits, hold_until_sent, in_pieces},
 };
 use crate::{
     ports::{
@@ -81,7 +81,7 @@ pub struct ReverseProxyPortConfig {
     pub threads: Arc<dyn Executor>,
     /// Connection slots, of which each running request occupies one. The ports for direct clients
     /// may share them.
-    pub places: Arc<ConnectionSlotPool>,
+    pub slots: Arc<ConnectionSlotPool>,
     /// Maximum number of running requests. Should be the number of slots in `places`.
     pub requests_max: usize,
     /// Metric for the number of open connections.
@@ -101,7 +101,7 @@ pub async fn serve_reverse_proxies(
     let port = Arc::new(PortState {
         router: config.router,
         proxies: config.proxies,
-        places: config.places,
+        slots: config.slots,
         connections: config.connections,
         refused: config.refused,
         lines: LineLimit::default(),
@@ -152,7 +152,7 @@ pub async fn serve_reverse_proxies(
 struct PortState {
     router: Router,
     proxies: Vec<IpNetwork>,
-    places: Arc<ConnectionSlotPool>,
+    slots: Arc<ConnectionSlotPool>,
     connections: IntGauge,
     refused: IntCounter,
     lines: LineLimit,
@@ -315,7 +315,7 @@ impl PortState {
             proxy
         });
         let lost = Arc::clone(&connection.lost);
-        let slot = match self.places.take_for_request(address, lost) {
+        let slot = match self.slots.take_for_request(address, lost) {
             Ok(slot) => slot,
             Err(full) => {
                 self.refuse(address, &full.to_string());
@@ -335,7 +335,7 @@ impl PortState {
             flooded: Arc::default(),
         });
         let response = self.router.clone().oneshot(request).await?;
-        Ok(response.map(|body| in_pieces(until_taken(body, (running, slot)), Arc::default())))
+        Ok(response.map(|body| in_pieces(hold_until_sent(body, (running, slot)), Arc::default())))
     }
 
     fn refuse(&self, address: SocketAddr, reason: &str) {
@@ -374,7 +374,7 @@ mod tests {
                 .route("/hang", get(std::future::pending::<()>)),
             proxies: vec!["127.0.0.0/8".parse().expect("a network")],
             threads: Arc::new(CallerThreadExecutor),
-            places: Arc::new(ConnectionSlotPool::new(PLACES)),
+            slots: Arc::new(ConnectionSlotPool::new(PLACES)),
             requests_max: PLACES,
             connections: IntGauge::with_opts(Opts::new("open", "open")).expect("valid"),
             refused: IntCounter::new("refused", "refused").expect("valid"),

@@ -146,7 +146,7 @@ impl Remote {
     }
 
     /// Waits until a long response can be sent, and returns the slots that the response occupies.
-    pub async fn room(&self, all: &LargeResponseLimit) -> LargeResponsePermits {
+    pub async fn reserve_response(&self, all: &LargeResponseLimit) -> LargeResponsePermits {
         // `acquire_owned` fails only if a semaphore is closed, and the semaphore of a connection is
         // never closed.
         let own = Arc::clone(&self.unread.long).acquire_owned().await.ok();
@@ -165,15 +165,15 @@ impl Remote {
 
     /// Creates a long response once there is a slot for it. If the client does not read the
     /// response in time, its connection is closed.
-    pub async fn answer_at_length(
+    pub async fn large_response(
         &self,
         all: &LargeResponseLimit,
         answer: impl Future<Output = Response>,
     ) -> Response {
-        let room = self.room(all).await;
+        let room = self.reserve_response(all).await;
         let response = answer.await;
         let deadline = self.deadline();
-        response.map(|body| until_taken(body, (room, deadline)))
+        response.map(|body| hold_until_sent(body, (room, deadline)))
     }
 
     /// Creates a response from a stream of parts. If the client does not read a part in time, its
@@ -244,7 +244,7 @@ impl HttpBody for ReadTrackingResponseBody {
 
 /// Wraps a response body so that a value, such as a slot, is kept until the last chunk of the
 /// response has been sent.
-pub fn until_taken<K: Send + Unpin + 'static>(body: Body, kept: K) -> Body {
+pub fn hold_until_sent<K: Send + Unpin + 'static>(body: Body, kept: K) -> Body {
     Body::new(GuardedBody { body, _kept: kept })
 }
 

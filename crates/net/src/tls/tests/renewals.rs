@@ -6,7 +6,7 @@ use quorid_api::pem;
 
 use super::*;
 use crate::certs::{
-    CertError, CertOptions, CertificateAuthority, facts, make_admin, make_ca, make_server,
+    CertError, CertOptions, CertificateAuthority, make_admin, make_ca, make_server, parse_details,
 };
 
 const DAY: u64 = 86_400;
@@ -77,7 +77,7 @@ fn a_server_has_a_certificate_with_months_left_until_its_ca_expires() {
         let now = after_days(day);
         let renewal = tls.loaded().current_renewal(tls.revoked(), now);
         assert_eq!(renewal.is_some(), day > 730, "day {day}");
-        let facts = facts(renewal.as_ref().unwrap_or(&site.original)).unwrap();
+        let facts = parse_details(renewal.as_ref().unwrap_or(&site.original)).unwrap();
         assert!(
             facts.not_after.cast_unsigned() > now.as_secs() + 90 * DAY,
             "day {day}"
@@ -90,26 +90,29 @@ fn a_server_has_a_certificate_with_months_left_until_its_ca_expires() {
 #[test]
 fn every_revocation_of_a_server_covers_its_future_renewals() {
     let site = Site::new();
-    let name = CommonName::of_certificate("s1");
-    let original = issued(&site.original).unwrap();
+    let name = CommonName::from_certificate("s1");
+    let original = issuance_of(&site.original).unwrap();
     let tls = site.load(&site.renewals);
     for (list, covers_original) in [
         (
-            revoking(HolderName::Server(name.clone()), original.at),
+            revoking(HolderName::Server(name.clone()), original.issued_at),
             true,
         ),
-        (revoking(HolderName::all_servers(), original.at), true),
+        (
+            revoking(HolderName::all_servers(), original.issued_at),
+            true,
+        ),
         (revoking(HolderName::renewals_of(&name), SIGNED), false),
     ] {
         assert_eq!(list.has(&original), covers_original);
         assert!(
             site.renewals
                 .iter()
-                .all(|renewal| list.has(&issued(renewal).unwrap()))
+                .all(|renewal| list.has(&issuance_of(renewal).unwrap()))
         );
         assert_eq!(tls.loaded().current_renewal(&list, after_days(1_000)), None);
     }
-    let older = revoking(HolderName::Server(name), Time(original.at.0 - 1));
+    let older = revoking(HolderName::Server(name), Time(original.issued_at.0 - 1));
     assert!(
         tls.loaded()
             .current_renewal(&older, after_days(1_000))

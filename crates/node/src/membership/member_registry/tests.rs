@@ -74,7 +74,7 @@ async fn a_server_that_has_less_than_it_acknowledged_must_stop() {
     assert_eq!(judged, Err(PeerRefusal::OwnDataLost));
     assert!(matches!(
         own.wait_membership_end().await,
-        StartRefusal::Forgot { .. }
+        StartRefusal::DataLost { .. }
     ));
 }
 

@@ -70,7 +70,7 @@ impl Outcomes {
             EmailError::Server { .. }
             | EmailError::Timeout(..)
             | EmailError::Token(_)
-            | EmailError::Lacks(_)
+            | EmailError::Unsupported(_)
             | EmailError::Tls(_)
             | EmailError::File { .. }
             | EmailError::Pem(_) => DeliveryOutcome::Deferred(why),

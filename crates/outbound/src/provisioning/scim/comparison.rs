@@ -85,7 +85,7 @@ impl Comparison {
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         self.others.is_requested |= std::mem::take(&mut sender.needs_comparison);
         let now = sender.worker.now();
-        let last_read = sender.worker.progress.read;
+        let last_read = sender.worker.progress.last_listing;
         let is_scan_due = last_read.is_none_or(|time| time.after(DAY_MS) <= now);
         if self.lists.is_none() && self.no_lists_before <= now && is_scan_due {
             self.lists = Some(Lists::new());
@@ -115,8 +115,8 @@ impl Comparison {
             let progress = &mut sender.worker.progress;
             let app = &sender.worker.app;
             if std::mem::take(&mut progress.is_comparing) {
-                progress.allowed = 0;
-                progress.allowed_creations = 0;
+                progress.approved_deactivations = 0;
+                progress.approved_creations = 0;
                 progress.is_synchronized = true;
                 info!(
                     event = "receiver_compared",
@@ -130,7 +130,7 @@ impl Comparison {
 
     fn find_leavers(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         for (id, plan) in self.leavers.next(sender, false)? {
-            if plan.is_outside && plan.steps.iter().any(Step::deactivates) {
+            if plan.lacks_access && plan.steps.iter().any(Step::deactivates) {
                 self.leaver_ids.push(id);
             } else if plan.steps.iter().any(Step::revokes) {
                 self.leavers.queue.push_back(Task::exempt(id));
@@ -149,12 +149,12 @@ impl Comparison {
                 leaver_ids.push(id);
             }
         }
-        let accounts = view.target.accounts;
+        let accounts = view.target.active_users;
         let count = leaver_ids.len() as u64;
         let progress = &mut sender.worker.progress;
         let app = &sender.worker.app;
-        if exceeds_threshold(count, accounts) && count > progress.allowed {
-            if std::mem::replace(&mut progress.held, count) != count {
+        if exceeds_threshold(count, accounts) && count > progress.approved_deactivations {
+            if std::mem::replace(&mut progress.pending_deactivations, count) != count {
                 warn!(
                     event = "deactivations_held",
                     app,
@@ -163,11 +163,11 @@ impl Comparison {
                      admin approval"
                 );
             }
-            progress.allowed = 0;
+            progress.approved_deactivations = 0;
         } else {
             // An approval survives a failover, but must not cover additional users later.
-            progress.held = 0;
-            progress.allowed = progress.allowed.min(count);
+            progress.pending_deactivations = 0;
+            progress.approved_deactivations = progress.approved_deactivations.min(count);
             self.leavers
                 .queue
                 .extend(leaver_ids.into_iter().map(Task::exempt));
@@ -187,7 +187,7 @@ impl Comparison {
         for (id, plan) in self.others.next(sender, true)? {
             if plan.activates() && sender.limits_creation() {
                 self.arrivals.push(id);
-            } else if !plan.is_for_receipt && plan.steps.iter().any(differs) {
+            } else if !plan.is_for_checklist && plan.steps.iter().any(differs) {
                 self.others.queue.push_back(Task::changed(id));
             }
         }
@@ -200,11 +200,11 @@ impl Comparison {
     fn decide_on_arrivals(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         let arrivals = std::mem::take(&mut self.arrivals);
         let count = arrivals.len() as u64;
-        let accounts = sender.worker.view()?.target.accounts;
+        let accounts = sender.worker.view()?.target.active_users;
         let progress = &mut sender.worker.progress;
         let app = &sender.worker.app;
-        if exceeds_threshold(count, accounts) && count > progress.allowed_creations {
-            if std::mem::replace(&mut progress.held_creations, count) != count {
+        if exceeds_threshold(count, accounts) && count > progress.approved_creations {
+            if std::mem::replace(&mut progress.pending_creations, count) != count {
                 warn!(
                     event = "creations_held",
                     app,
@@ -213,10 +213,10 @@ impl Comparison {
                      admin approval"
                 );
             }
-            progress.allowed_creations = 0;
+            progress.approved_creations = 0;
         } else {
-            progress.held_creations = 0;
-            progress.allowed_creations = progress.allowed_creations.min(count);
+            progress.pending_creations = 0;
+            progress.approved_creations = progress.approved_creations.min(count);
             self.others
                 .queue
                 .extend(arrivals.into_iter().map(Task::exempt));

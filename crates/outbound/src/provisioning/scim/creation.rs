@@ -63,8 +63,8 @@ impl Sender<'_> {
             mail: local_user.mail.clone(),
         });
         let mut namesakes = Vec::new();
-        if !copy.claim.is_empty() && copy.claim != name {
-            namesakes = self.remote.find_by_name(kind, &copy.claim).await?;
+        if !copy.claimed_name.is_empty() && copy.claimed_name != name {
+            namesakes = self.remote.find_by_name(kind, &copy.claimed_name).await?;
         }
         let mut holders = self.remote.find_by_name(kind, name).await?;
         let mut predecessors = Vec::new();
@@ -84,12 +84,12 @@ impl Sender<'_> {
             self.check_holders(desired.object, &holders, copy)?;
             self.check_predecessors(names, &predecessors, copy).await?;
         }
-        let had_claim = copy.claim == name;
+        let had_claim = copy.claimed_name == name;
         self.claim(desired, is_free, step, copy).await?;
         let mut failure = match self.create(desired).await {
             Ok((created, _))
                 if predecessors.iter().any(|(id, _)| *id == created.id)
-                    || copy.others.contains(&created.id) =>
+                    || copy.other_ids.contains(&created.id) =>
             {
                 let failure = self.undo_takeover(created, &predecessors, copy).await;
                 return Err(failure.into());
@@ -106,7 +106,7 @@ impl Sender<'_> {
         // late.
         let may_be_own_conflict = had_claim && failure.is(StatusCode::CONFLICT);
         if failure.is_refusal() && !may_be_own_conflict {
-            copy.claim.clear();
+            copy.claimed_name.clear();
         }
         if !failure.is(StatusCode::CONFLICT) {
             return Err(failure.into());
@@ -139,12 +139,12 @@ impl Sender<'_> {
             && self.remote.keeps_external_id
             && !self.remote.is_lacking(Feature::ExternalIdFilter);
         if !is_free || is_marked {
-            copy.claim.clear();
-        } else if copy.claim != desired.name {
-            desired.name.clone_into(&mut copy.claim);
+            copy.claimed_name.clear();
+        } else if copy.claimed_name != desired.name {
+            desired.name.clone_into(&mut copy.claimed_name);
             let unknown = RemoteCopy {
                 state: CopyState::Unknown,
-                due: Some(self.worker.now()),
+                retry_at: Some(self.worker.now()),
                 ..copy.clone()
             };
             let change = CopyChange {
@@ -181,11 +181,11 @@ impl Sender<'_> {
     ) -> Result<(), Failure> {
         take_over(copy, &created.id, true);
         let is_ignored = |edit: &&Edit| edit.value.is_empty() || created.contradicts(edit);
-        copy.unowned = bits(values.iter().filter(is_ignored));
+        copy.unmanaged_bits = bits(values.iter().filter(is_ignored));
         if desired.kind == Kind::Group {
             return Ok(());
         }
-        copy.sent = digests(values);
+        copy.sent_digests = digests(values);
         self.remote.keeps_external_id |= created.belongs_to(desired.object);
         if let Some((addresses, _)) = &mut self.creations.listed {
             addresses.extend(created.addresses().map(|address| digest(&address)));
@@ -327,7 +327,7 @@ impl Sender<'_> {
                     .iter()
                     .any(|name| Filter::Name(name).matches(Kind::User, &user)),
                 // An earlier create request has reactivated this account.
-                Lookup::Absent => copy.others.contains(id),
+                Lookup::Absent => copy.other_ids.contains(id),
                 Lookup::Unreadable => true,
             };
             if has_names {
@@ -348,8 +348,8 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
     ) -> Failure {
         let id = account.id.clone();
-        copy.claim.clear();
-        copy.record(Observation::Unseen(&id));
+        copy.claimed_name.clear();
+        copy.record(Observation::Unlisted(&id));
         if !predecessors.contains(&(id.clone(), false))
             && let Err(failure) = self.deactivate(&id, Some(account), &[]).await
         {
@@ -360,7 +360,7 @@ impl Sender<'_> {
     }
 
     fn advice(&self) -> &'static str {
-        if self.remote.options.adopts {
+        if self.remote.options.adopts_existing {
             "; a match that is inactive or belongs to someone else is not adopted, so rename or delete it in the app"
         } else {
             "; to adopt the existing entry with this name, set scim_adopts; this works only if a search in the app \
@@ -372,6 +372,6 @@ impl Sender<'_> {
 /// The digests of the username and the address that a user's account was last sent.
 fn sent_names(copy: &RemoteCopy) -> impl Iterator<Item = u64> {
     let names = [Attribute::UserName, Attribute::Email].into_iter();
-    let names = names.filter_map(|attribute| copy.sent.get(attribute as usize).copied());
+    let names = names.filter_map(|attribute| copy.sent_digests.get(attribute as usize).copied());
     names.filter(|name| *name != 0)
 }

@@ -58,9 +58,9 @@ pub(in crate::provisioning) async fn examine(
 
     let unreadable = |fault: quorid_service::Fault| Failure::new(Blame::Target, fault.to_string());
     let mut findings = Findings {
-        lacks: remote.lacks.union(remote.options.lacks),
+        lacks: remote.lacks.union(remote.options.missing_features),
         namesakes: Vec::new(),
-        is_whole: listing.is_whole,
+        is_complete: listing.is_whole,
         advice: Vec::new(),
     };
     let refuses_group_patch = refuses_group_patch(&mut remote).await;
@@ -68,7 +68,7 @@ pub(in crate::provisioning) async fn examine(
         let configured = &remote.options;
         let is_named_by_address =
             !users.is_empty() && users.iter().all(Resource::is_named_by_address);
-        let hides_users = users.is_empty() && listing.is_whole && view.target.accounts > 0;
+        let hides_users = users.is_empty() && listing.is_whole && view.target.active_users > 0;
         for (applies, why, option) in [
             (
                 is_named_by_address && configured.user_name == UserName::LoginName,
@@ -81,7 +81,7 @@ pub(in crate::provisioning) async fn examine(
                 "--add scim_lacks=patch",
             ),
             (
-                hides_users && !configured.lacks.contains(Feature::Read),
+                hides_users && !configured.missing_features.contains(Feature::Read),
                 "it returns none of the users that were provisioned to it",
                 "--add scim_lacks=read --add scim_lacks=patch",
             ),

@@ -190,7 +190,7 @@ impl Remote {
                 .any(|edit| edit.attribute != Attribute::ExternalId),
             (Form::Put, Kind::User) => {
                 // If the target has no `PATCH`, earlier `PUT`s have already replaced everything.
-                let configured_missing = self.options.lacks;
+                let configured_missing = self.options.missing_features;
                 let allows_blind_put = configured_missing.contains(Feature::Read)
                     && (!update.deactivates() || configured_missing.contains(Feature::Patch));
                 update.current.is_some() || allows_blind_put
@@ -199,7 +199,7 @@ impl Remote {
             (Form::Paths | Form::Pathless, _) => true,
         };
         let mut forms = vec![Form::Paths, Form::Pathless, Form::Put, Form::Singly];
-        forms.retain(|form| is_safe(*form) && !needs_any(*form, self.options.lacks));
+        forms.retain(|form| is_safe(*form) && !needs_any(*form, self.options.missing_features));
         forms.sort_by_key(|form| *form == Form::Singly || needs_any(*form, self.lacks));
         forms
     }

@@ -7,7 +7,7 @@
 use http::StatusCode;
 use quorid_directory::{
     ObjectId,
-    provisioning::{Observation, RemoteCopy, ScimUser, Step, Wanted},
+    provisioning::{DesiredState, Observation, RemoteCopy, ScimUser, Step},
 };
 use quorid_service::Fault;
 
@@ -122,42 +122,49 @@ impl Sender<'_> {
     ) -> Result<(), Error> {
         let object = step.item.object;
         // A late request may have made a second resource.
-        let is_repetition = step.copy.as_ref().is_some_and(|copy| copy.due.is_some());
-        let desired = match &step.wanted {
-            Wanted::User(local_user) if local_user.user_name.is_empty() => {
+        let is_repetition = step
+            .copy
+            .as_ref()
+            .is_some_and(|copy| copy.retry_at.is_some());
+        let desired = match &step.desired_state {
+            DesiredState::User(local_user) if local_user.user_name.is_empty() => {
                 let why = "the user has no email address, which the app uses as the username";
                 return Err(Failure::object(why).into());
             }
-            Wanted::User(local_user) => Desired {
+            DesiredState::User(local_user) => Desired {
                 object,
                 kind: Kind::User,
                 name: &local_user.user_name,
                 local_user: Some(local_user),
             },
-            Wanted::Group(name) => Desired {
+            DesiredState::Group(name) => Desired {
                 object,
                 kind: Kind::Group,
                 name,
                 local_user: None,
             },
-            Wanted::Inactive { names, is_admitted } => {
+            DesiredState::Inactive { names, is_admitted } => {
                 // Otherwise anybody could deactivate an account at the target by choosing its
                 // username.
-                let adopts = self.remote.options.adopts && (*is_admitted || copy.has_conflict);
+                let adopts =
+                    self.remote.options.adopts_existing && (*is_admitted || copy.has_conflict);
                 return self
                     .deprovision(object, names, adopts, copy, is_repetition)
                     .await;
             }
-            Wanted::Gone if self.remote.options.deletes => {
+            DesiredState::Purged if self.remote.options.deletes_purged => {
                 return self.delete(object, copy).await;
             }
-            Wanted::Gone if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
+            DesiredState::Purged if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
                 copy.forget_others();
                 return self
                     .deprovision(object, &[], false, copy, is_repetition)
                     .await;
             }
-            Wanted::Gone | Wanted::Unmanaged | Wanted::Member(..) | Wanted::NoMember => {
+            DesiredState::Purged
+            | DesiredState::Unmanaged
+            | DesiredState::Member(..)
+            | DesiredState::NoMember => {
                 return Ok(());
             }
         };
@@ -189,7 +196,7 @@ impl Sender<'_> {
         let Some(first) = own.next() else {
             let result = self.create_or_adopt(desired, step, copy).await;
             if let Some(id) = unseen_id.filter(|id| *id != copy.id) {
-                copy.record(Observation::Unseen(&id));
+                copy.record(Observation::Unlisted(&id));
             }
             return result;
         };
@@ -247,9 +254,9 @@ impl Sender<'_> {
         {
             values.retain(|edit| !is_targets_choice(edit, current, copy));
         }
-        let unowned = copy.unowned;
+        let unowned = copy.unmanaged_bits;
         // Even if the request fails, the target may now have these values.
-        copy.unowned &= !bits(values.iter().filter(|edit| !edit.value.is_empty()));
+        copy.unmanaged_bits &= !bits(values.iter().filter(|edit| !edit.value.is_empty()));
         let filters = desired.filters();
         let update = |values| Update {
             kind: desired.kind,
@@ -262,13 +269,13 @@ impl Sender<'_> {
         let mut updated = self.remote.update(update(&values)).await;
         let completed = desired.with_family_name(&values, &updated);
         if let Some(values) = &completed {
-            copy.unowned &= !Attribute::FamilyName.bit();
+            copy.unmanaged_bits &= !Attribute::FamilyName.bit();
             updated = self.remote.update(update(values)).await;
         }
         let ignored = updated?;
-        copy.sent = sent.unwrap_or_default();
+        copy.sent_digests = sent.unwrap_or_default();
         let values = completed.as_ref().unwrap_or(&values);
-        copy.unowned |= ignored | bits(values.iter().filter(|edit| edit.value.is_empty()));
+        copy.unmanaged_bits |= ignored | bits(values.iter().filter(|edit| edit.value.is_empty()));
         Ok(())
     }
 
@@ -287,7 +294,7 @@ impl Sender<'_> {
             if desired.owns(&resource, copy) {
                 return Ok(Some(resource));
             }
-            if self.remote.options.adopts && resource.is_active() {
+            if self.remote.options.adopts_existing && resource.is_active() {
                 adoptable.get_or_insert(resource);
             }
         }
@@ -323,7 +330,7 @@ impl Sender<'_> {
         let is_group = resource.get(Attribute::UserName).is_empty();
         let mut others = if is_group { view.groups()? } else { Vec::new() };
         for name in resource.names() {
-            let users = view.users_called(&name)?;
+            let users = view.find_users(&name)?;
             others.extend(users.into_iter().map(|user| user.id));
         }
         for other in others.into_iter().filter(|other| *other != object) {
@@ -361,8 +368,8 @@ impl Sender<'_> {
 /// Whether a resource has the name under which a creation with an unknown outcome was sent.
 /// Somebody else may have made it.
 pub(super) fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> bool {
-    !copy.claim.is_empty()
-        && resource.has_name(kind, &copy.claim)
+    !copy.claimed_name.is_empty()
+        && resource.has_name(kind, &copy.claimed_name)
         && resource.get(Attribute::ExternalId).is_empty()
 }
 
@@ -373,10 +380,10 @@ pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
         copy.namesake.clear();
     }
     id.clone_into(&mut copy.id);
-    copy.claim.clear();
-    copy.others.retain(|other| other != id);
-    copy.sent.clear();
-    copy.unowned = if is_created { 0 } else { u32::MAX };
+    copy.claimed_name.clear();
+    copy.other_ids.retain(|other| other != id);
+    copy.sent_digests.clear();
+    copy.unmanaged_bits = if is_created { 0 } else { u32::MAX };
 }
 
 pub(super) fn bits<'a>(edits: impl Iterator<Item = &'a Edit>) -> u32 {

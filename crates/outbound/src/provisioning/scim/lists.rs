@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     DirectoryObject, ObjectId, Revision,
-    provisioning::{CopyChange, CopyState, Feature, Item, Observation, Plan, RemoteCopy, Wanted},
+    provisioning::{
+        CopyChange, CopyState, DesiredState, Feature, Item, Observation, Plan, RemoteCopy,
+    },
 };
 use quorid_service::{Fault, provisioning::TargetView};
 use tracing::warn;
@@ -83,7 +85,7 @@ impl Lists {
                 let view = sender.worker.view()?;
                 let ids = view.objects(false, *after, PAGE)?;
                 if ids.is_empty() {
-                    sender.worker.progress.read = Some(sender.worker.now());
+                    sender.worker.progress.last_listing = Some(sender.worker.now());
                     self.report_namesakes(sender);
                     return Ok(true);
                 }
@@ -189,10 +191,10 @@ impl Lists {
             return None;
         }
         self.seen.insert(id);
-        let differs = match (copy.state, plan.own().map(|step| &step.wanted)) {
+        let differs = match (copy.state, plan.own_step().map(|step| &step.desired_state)) {
             _ if copy.id.is_empty() => user.is_active() && !is_unknown,
-            (CopyState::Active(_), Some(Wanted::User(local_user))) => {
-                user.differs_from(local_user, copy.unowned)
+            (CopyState::Active(_), Some(DesiredState::User(local_user))) => {
+                user.differs_from(local_user, copy.unmanaged_bits)
             }
             (CopyState::Inactive, _) => user.is_active(),
             (CopyState::Active(_) | CopyState::Unknown, _) => false,
@@ -215,12 +217,12 @@ impl Lists {
         let before = copy.unwrap_or_else(RemoteCopy::absent);
         let is_first = self.namesakes.insert(id);
         let is_known =
-            before.namesake == user.id || (!is_first && before.others.contains(&user.id));
+            before.namesake == user.id || (!is_first && before.other_ids.contains(&user.id));
         if is_known {
             return None;
         }
         let mut copy = RemoteCopy {
-            checked: Revision(0),
+            check_revision: Revision(0),
             ..before
         };
         copy.record(Observation::Names(&user.names()));
@@ -262,7 +264,8 @@ impl Lists {
                         self.groups.insert(id, (copy.id.clone(), group.members()));
                     }
                     let name = Attribute::DisplayName;
-                    copy.unowned & name.bit() == 0 && step.wanted != Wanted::Group(group.get(name))
+                    copy.unmanaged_bits & name.bit() == 0
+                        && step.desired_state != DesiredState::Group(group.get(name))
                 }
                 Ok(Lookup::Absent) => true,
                 Ok(Lookup::Unreadable) => false,
@@ -337,7 +340,7 @@ pub(super) fn namesake_of(
 ) -> Result<Option<DirectoryObject>, Fault> {
     let mut local_users = Vec::new();
     for name in user.names() {
-        local_users.extend(view.users_called(&name)?);
+        local_users.extend(view.find_users(&name)?);
     }
     for local_user in &local_users {
         let is_managed = |copy: RemoteCopy| copy.id == user.id;

@@ -66,7 +66,10 @@ impl Remote {
         users: &[&str],
     ) -> Result<(), Failure> {
         let mut failure = None;
-        let must_remove_by_value = self.options.lacks.contains(Feature::MemberFilter);
+        let must_remove_by_value = self
+            .options
+            .missing_features
+            .contains(Feature::MemberFilter);
         if !must_remove_by_value {
             match self.patch_members(group, by_filter(users)).await {
                 Ok(answer) => {
@@ -194,7 +197,7 @@ impl Remote {
             && !self.proven.contains(Feature::MemberList);
         if may_hide
             || self.is_lacking(Feature::MemberList)
-            || self.options.lacks.contains(Feature::Put)
+            || self.options.missing_features.contains(Feature::Put)
         {
             return Err(unsafe_put_error());
         }
@@ -250,7 +253,7 @@ impl Remote {
         group: &str,
         operations: Vec<Value>,
     ) -> Result<Value, Failure> {
-        if self.options.lacks.contains(Feature::Patch) {
+        if self.options.missing_features.contains(Feature::Patch) {
             let why = "scim_lacks includes patch, and the group cannot be read";
             return Err(Failure::object(why).with_status(StatusCode::METHOD_NOT_ALLOWED));
         }

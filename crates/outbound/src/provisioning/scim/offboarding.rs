@@ -40,8 +40,12 @@ impl Sender<'_> {
         if own_name.is_none() || is_repetition {
             found = self.find_by_external_id(Kind::User, object).await?;
         }
-        if !copy.claim.is_empty() {
-            found.extend(self.remote.find_by_name(Kind::User, &copy.claim).await?);
+        if !copy.claimed_name.is_empty() {
+            found.extend(
+                self.remote
+                    .find_by_name(Kind::User, &copy.claimed_name)
+                    .await?,
+            );
         }
         let is_deactivated = own_name.is_some();
         let known = copy.other_accounts();
@@ -165,7 +169,7 @@ impl Sender<'_> {
             Kind::User
         };
         let mut ids = vec![copy.id.clone()];
-        if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.due.is_some() {
+        if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.retry_at.is_some() {
             let marked = self.find_by_external_id(kind, object).await?;
             ids.extend(marked.into_iter().map(|resource| resource.id));
             ids.dedup();

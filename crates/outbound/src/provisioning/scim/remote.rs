@@ -103,7 +103,7 @@ impl Remote {
             address: target.address.trim_end_matches('/').to_owned(),
             login,
             options: target.options,
-            lacks: progress.lacks,
+            lacks: progress.missing_features,
             shows_by_id: progress.shows_by_id,
             shows_in_lists: progress.shows_in_lists,
             proven: Features::default(),
@@ -115,14 +115,17 @@ impl Remote {
 
     /// Copies what was learnt about the target, for later tasks.
     pub(super) fn save(&self, progress: &mut Progress) {
-        progress.lacks = self.lacks;
+        progress.missing_features = self.lacks;
         progress.shows_by_id = self.shows_by_id;
         progress.shows_in_lists = self.shows_in_lists;
     }
 
     /// Whether the admin or an earlier request says that the target lacks a feature.
     pub(super) fn is_lacking(&self, feature: Feature) -> bool {
-        self.options.lacks.union(self.lacks).contains(feature)
+        self.options
+            .missing_features
+            .union(self.lacks)
+            .contains(feature)
     }
 
     pub(super) fn prove(&mut self, feature: Feature) {

@@ -373,11 +373,11 @@ pub(super) fn digest(value: &str) -> u64 {
 /// until the directory's value changes. A username that the target derives from the email address
 /// is never replaced, because that could also replace the address.
 pub(super) fn is_targets_choice(edit: &Edit, current: &Resource, copy: &RemoteCopy) -> bool {
-    let is_unchanged = copy.sent.get(edit.attribute as usize) == Some(&digest(&edit.value));
+    let is_unchanged = copy.sent_digests.get(edit.attribute as usize) == Some(&digest(&edit.value));
     let is_address = edit.attribute == Attribute::UserName
         && current.is_named_by_address()
         && !edit.value.contains('@');
-    copy.unowned & edit.attribute.bit() != 0
+    copy.unmanaged_bits & edit.attribute.bit() != 0
         && current.contradicts(edit)
         && (is_unchanged || is_address)
 }

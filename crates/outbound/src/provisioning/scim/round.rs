@@ -12,7 +12,7 @@ use std::{
 
 use quorid_directory::{
     ChangeRecord, ObjectId, PlantedBug, Revision, Time, is_planted,
-    provisioning::{CopyChange, CopyState, Feature, Item, RemoteCopy, Step, Wanted},
+    provisioning::{CopyChange, CopyState, DesiredState, Feature, Item, RemoteCopy, Step},
 };
 use tokio::{sync::mpsc, time::sleep_until};
 use tracing::warn;
@@ -168,11 +168,11 @@ impl<'a> Sender<'a> {
         let mut needed_steps = Vec::new();
         for (mut plan, task) in plans.into_iter().zip(tasks) {
             let is_held_back = !task.is_exempt && plan.activates() && self.limits_creation();
-            if is_held_back && self.worker.progress.held_creations == 0 {
+            if is_held_back && self.worker.progress.pending_creations == 0 {
                 self.needs_comparison = true;
                 self.worker.progress.is_comparing = true;
             }
-            let is_for_comparison = plan.is_outside || plan.is_for_receipt || is_held_back;
+            let is_for_comparison = plan.lacks_access || plan.is_for_checklist || is_held_back;
             let is_allowed = task.is_exempt || !is_for_comparison;
             let needs_evidence = task.is_exempt && plan.lacks_evidence();
             plan.steps.retain(|step| {
@@ -187,12 +187,12 @@ impl<'a> Sender<'a> {
     /// Stores the copies as unknown, then recomputes the plan. This ensures that the state being
     /// sent is at least as recent as any deprovisioning status that was read earlier.
     async fn announce(&mut self, tasks: &[Task], round: &mut Round) -> Result<(), Stop> {
-        let due = Some(self.worker.now());
+        let retry_at = Some(self.worker.now());
         let unknown = |step: &Step| CopyChange {
             item: step.item,
             copy: Some(RemoteCopy {
                 state: CopyState::Unknown,
-                due,
+                retry_at,
                 ..copy_with_ids(step)
             }),
         };
@@ -200,11 +200,12 @@ impl<'a> Sender<'a> {
             .report(round.open.values().map(unknown).collect())
             .await?;
         let steps = self.needed_steps(tasks)?.into_iter().flatten();
-        let mut wanted: BTreeMap<_, _> = steps.map(|step| (step.item, step.wanted)).collect();
+        let mut wanted: BTreeMap<_, _> =
+            steps.map(|step| (step.item, step.desired_state)).collect();
         for (item, mut step) in std::mem::take(&mut round.open) {
             match wanted.remove(&item) {
                 Some(wanted) => {
-                    step.wanted = wanted;
+                    step.desired_state = wanted;
                     round.open.insert(item, step);
                 }
                 None => drop(round.results.insert(item, step.copy)),
@@ -243,7 +244,7 @@ impl<'a> Sender<'a> {
             } else if is_new && !previous_id.is_empty() {
                 // The memberships still refer to the old id. If this task stops before updating
                 // them, the scheduled repeat does.
-                copy.due = Some(self.repeat_time());
+                copy.retry_at = Some(self.repeat_time());
                 round.requeue.push(step.item.object);
             }
             self.creations.note(step.item.object, &copy);
@@ -307,15 +308,17 @@ impl<'a> Sender<'a> {
                 None => self.worker.view()?.copy(&own.object)?,
             };
             let user = user.unwrap_or_default();
-            if let (Wanted::Member(_, id), false) = (&mut step.wanted, user.id.is_empty()) {
+            if let (DesiredState::Member(_, id), false) =
+                (&mut step.desired_state, user.id.is_empty())
+            {
                 id.clone_from(&user.id);
             }
             let mut copy = copy_with_ids(&step);
             if copy.id.is_empty() {
                 copy.id.clone_from(&user.id);
             }
-            let is_added = step.wanted != Wanted::NoMember;
-            if step.wanted == Wanted::Unmanaged {
+            let is_added = step.desired_state != DesiredState::NoMember;
+            if step.desired_state == DesiredState::Unmanaged {
                 self.finish(round, &step, copy, Ok(()));
             } else if !copy.id.is_empty() && !copy.group.is_empty() {
                 batches
@@ -347,7 +350,7 @@ impl<'a> Sender<'a> {
                         None => None,
                     };
                     let is_adopted =
-                        group_copy.is_some_and(|copy| copy.unowned & FOREIGN_MEMBERS != 0);
+                        group_copy.is_some_and(|copy| copy.unmanaged_bits & FOREIGN_MEMBERS != 0);
                     let interruption = self.interruption(false);
                     tokio::select! {
                         biased;
@@ -441,16 +444,16 @@ impl<'a> Sender<'a> {
         match sent {
             Ok(()) => {
                 let repeats = was_unknown && !is_planted(PlantedBug::LateRequestStays);
-                copy.due = if repeats {
+                copy.retry_at = if repeats {
                     Some(self.repeat_time())
                 } else {
-                    copy.due.filter(|due| *due > now)
+                    copy.retry_at.filter(|due| *due > now)
                 };
-                copy.state = step.wanted.state();
+                copy.state = step.desired_state.copy_state();
                 copy.failures = 0;
                 copy.error = String::new();
-                let is_deactivated = matches!(step.wanted, Wanted::Inactive { .. });
-                copy.checked = if is_deactivated {
+                let is_deactivated = matches!(step.desired_state, DesiredState::Inactive { .. });
+                copy.check_revision = if is_deactivated {
                     round.revision
                 } else {
                     Revision(0)
@@ -473,13 +476,17 @@ impl<'a> Sender<'a> {
                 } else {
                     LONGEST_PAUSE
                 };
-                copy.due = Some(after(now, backoff(FIRST_PAUSE, copy.failures, longest)));
+                copy.retry_at = Some(after(now, backoff(FIRST_PAUSE, copy.failures, longest)));
                 copy.state = CopyState::Unknown;
                 copy.error = failure.text;
             }
         }
-        let is_obsolete = step.wanted == Wanted::Unmanaged
-            || (copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone));
+        let is_obsolete = step.desired_state == DesiredState::Unmanaged
+            || (copy.retry_at.is_none()
+                && matches!(
+                    step.desired_state,
+                    DesiredState::NoMember | DesiredState::Purged
+                ));
         round.close(step.item, (!is_obsolete).then_some(copy));
     }
 
@@ -491,8 +498,8 @@ impl<'a> Sender<'a> {
 /// The copy of a step, or a new one, with the ids that its request will name.
 fn copy_with_ids(step: &Step) -> RemoteCopy {
     let mut copy = step.copy.clone().unwrap_or_default();
-    copy.is_group |= matches!(step.wanted, Wanted::Group(_));
-    if let Wanted::Member(group, user) = &step.wanted {
+    copy.is_group |= matches!(step.desired_state, DesiredState::Group(_));
+    if let DesiredState::Member(group, user) = &step.desired_state {
         copy.group.clone_from(group);
         copy.id.clone_from(user);
     }

@@ -126,7 +126,7 @@ impl Remote {
     ) -> Result<Lookup, Failure> {
         let path = kind.location(id);
         let mut is_missing = false;
-        if !self.options.lacks.contains(Feature::Read) {
+        if !self.options.missing_features.contains(Feature::Read) {
             match self.get(&path).await.map(Resource::new) {
                 Ok(Some(resource)) => {
                     self.prove(Feature::Read);
@@ -222,7 +222,7 @@ impl Remote {
         // A search by name follows this one, so skipping it wrongly is harmless.
         let is_skipped =
             is_user && feature == Feature::ExternalIdFilter && self.is_lacking(feature);
-        if is_skipped || self.options.lacks.contains(feature) {
+        if is_skipped || self.options.missing_features.contains(feature) {
             return Ok(None);
         }
         let query = filter.query(kind);
@@ -319,7 +319,7 @@ impl Remote {
         match self.search(Kind::User, filter).await? {
             Some(found) => Ok(found),
             None if is_expected => self.filter_list(&[filter]).await,
-            None if self.options.lacks.contains(Feature::MailFilter) => Ok(Vec::new()),
+            None if self.options.missing_features.contains(Feature::MailFilter) => Ok(Vec::new()),
             None => {
                 Listing::new(Kind::User)
                     .matching(self, &[filter], SAMPLED_MAX)

@@ -131,7 +131,7 @@ fn omit_largest_list(data: &mut Value) -> bool {
 }
 
 fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
-    let action = match record.done {
+    let action = match record.change_kind {
         ObjectChangeKind::Created => "created",
         ObjectChangeKind::Changed => "changed",
         ObjectChangeKind::Deleted => "deleted",
@@ -201,8 +201,7 @@ fn kind(kind: ObjectKind) -> &'static str {
 #[cfg(test)]
 mod tests {
     use quorid_directory::{
-        ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryWideHistoryRecord, FeatureLevel,
-        Schema,
+        ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryRecord, FeatureLevel, Schema,
     };
 
     use super::*;
@@ -273,7 +272,7 @@ mod tests {
             ("127.0.0.1:0", "anyone"),
             ("-", "anyone"),
         ] {
-            let record = DirectoryWideHistoryRecord {
+            let record = DirectoryRecord {
                 stamp: ChangeMetadata {
                     time: Time(0),
                     actor: ChangeAuthor::Unauthenticated,

@@ -10,7 +10,7 @@ use quorid_directory::{
     grant_value,
 };
 
-use crate::{Error, Result, app::spec::CheckedSpec, names::usual_name};
+use crate::{Error, Result, app::spec::CheckedSpec, names::default_name};
 
 const REDIRECT_HINT: &str = "--redirect-uri, with the value from the app's documentation";
 
@@ -32,7 +32,7 @@ pub(super) fn check(
 }
 
 fn requests(spec: &CheckedSpec, attribute: AttributeNumber) -> bool {
-    !spec.values(usual_name(attribute)).is_empty()
+    !spec.values(default_name(attribute)).is_empty()
 }
 
 fn check_preset(spec: &CheckedSpec, after: &DirectoryObject) -> Result {

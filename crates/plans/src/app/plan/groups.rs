@@ -10,7 +10,7 @@ use quorid_directory::{
     grant_value,
 };
 
-use super::{Mode, Planned, attributes::StoredApp};
+use super::{Mode, PlannedNames, attributes::StoredApp};
 use crate::{
     Change, Error, Result,
     app::{
@@ -57,7 +57,7 @@ impl GroupChanges {
         stored: StoredApp<'_>,
         after: &App<'_>,
         access: &AppGroups,
-        planned: &Planned,
+        planned: &PlannedNames,
         client: &Client,
     ) -> Result<Self> {
         let grants = spec.scopes.iter().chain(&spec.roles).flatten();

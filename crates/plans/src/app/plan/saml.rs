@@ -3,7 +3,7 @@
 
 use quorid_directory::{AttributeSyntax, OauthSyntax, STANDARD_CLAIMS};
 use quorid_saml::{
-    Binding, LogoutEndpoint, RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, usual_value,
+    Binding, LogoutEndpoint, RequestedAttribute, SCOPED_ATTRIBUTES, ServiceProvider, default_value,
 };
 
 use super::attributes::StoredApp;
@@ -14,7 +14,7 @@ use crate::{
             SAML_APP_KEY, SAML_ATTRIBUTE, SAML_CONSUMER_INDEX, SAML_ENTITY, SAML_LOGOUT_POST,
             SAML_LOGOUT_URL, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, SAML_STRICT,
         },
-        spec::{CheckedSpec, claim_name, distinct, valid},
+        spec::{CheckedSpec, claim_name, distinct, parse_value},
         stored::values,
     },
     names::is_set,
@@ -49,7 +49,7 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: StoredApp<'_>) -> Result<
         let indexes = app
             .indexes
             .iter()
-            .map(|(index, address)| valid(syntax, &format!("{index}={address}"), "consumer"));
+            .map(|(index, address)| parse_value(syntax, &format!("{index}={address}"), "consumer"));
         spec.set(
             SAML_CONSUMER_INDEX,
             distinct(indexes.collect::<Result<_>>()?),
@@ -70,7 +70,7 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: StoredApp<'_>) -> Result<
 /// must not block logins.
 fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) -> Option<String> {
     let urls = logout.urls.iter();
-    let urls = urls.map(|url| valid(AttributeSyntax::RedirectUri, url, "logout URL"));
+    let urls = urls.map(|url| parse_value(AttributeSyntax::RedirectUri, url, "logout URL"));
     let urls = match urls.collect::<Result<_>>() {
         Ok(urls) => urls,
         Err(error) => return Some(format!("single logout is left out: {error}")),
@@ -80,7 +80,9 @@ fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) 
     let flag = is_post.then(|| "true".to_owned());
     spec.set(SAML_LOGOUT_POST, flag.into_iter().collect());
     let syntax = AttributeSyntax::Oauth(OauthSyntax::PublicKey);
-    let keys = keys.iter().filter_map(|key| valid(syntax, key, "key").ok());
+    let keys = keys
+        .iter()
+        .filter_map(|key| parse_value(syntax, key, "key").ok());
     let mut keys = distinct(keys.collect());
     keys.truncate(KEYS_MAX);
     spec.set(SAML_APP_KEY, keys);
@@ -100,7 +102,7 @@ fn missing_attributes(
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
         mappings.iter().any(|pair| claim_name(pair) == name)
             || (mappings.is_empty() && STANDARD_CLAIMS.contains(&name))
-            || (is_chosen && usual_value(name, &scope).is_some())
+            || (is_chosen && default_value(name, &scope).is_some())
     };
     let mut warnings = Vec::new();
     for RequestedAttribute {
@@ -120,7 +122,7 @@ fn missing_attributes(
         };
         let advice = if !is_well_known(name) {
             "--saml-attribute".to_owned()
-        } else if usual_value(name, &scope).is_none() {
+        } else if default_value(name, &scope).is_none() {
             "--saml-scope DOMAIN".to_owned()
         } else {
             let app = &spec.name;
@@ -135,7 +137,7 @@ fn missing_attributes(
 
 /// Whether an attribute has a default value, at least for an app with a scope.
 fn is_well_known(attribute: &str) -> bool {
-    usual_value(attribute, "any").is_some()
+    default_value(attribute, "any").is_some()
 }
 
 /// Warns if a preset with another tenant replaces the attributes of the previous tenant.

@@ -74,7 +74,7 @@ impl AppSpec {
 
 fn read_metadata(file: &Path, files: &dyn Files) -> Result<ServiceProvider> {
     let context = format!("cannot read {}", files.describe("the metadata", file));
-    let invalid = |why: String| Error::input(why).after(&context);
+    let invalid = |why: String| Error::input(why).context(&context);
     let text = files.read(file).map_err(|why| invalid(why.to_string()))?;
     ServiceProvider::parse(&text).map_err(|why| invalid(why.to_string()))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorid_directory::{AttributeSyntax, OauthSyntax, Schema, grant_value};
 use serde::{Deserialize as _, Deserializer, Serializer};
 
-use super::{AppSpec, as_list, push_checked, valid};
+use super::{AppSpec, as_list, parse_value, push_checked};
 use crate::{
     Error, Result,
     app::attribute::{
@@ -22,7 +22,8 @@ impl AppSpec {
         &mut self,
         name: &str,
     ) -> Result<Vec<(&'static str, Vec<String>)>> {
-        let oauth = |syntax, text: &str, what| valid(AttributeSyntax::Oauth(syntax), text, what);
+        let oauth =
+            |syntax, text: &str, what| parse_value(AttributeSyntax::Oauth(syntax), text, what);
         for scope in self.scopes.iter_mut().flatten() {
             scope.name = oauth(OauthSyntax::Scope, &scope.name, "scope")?;
         }

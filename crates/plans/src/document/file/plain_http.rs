@@ -12,7 +12,7 @@ use crate::{
     Result,
     app::stored::{self, supports, to_service},
     entry::{Entry, Values},
-    names::{Names, usual_name},
+    names::{Names, default_name},
 };
 
 impl Document {
@@ -73,5 +73,5 @@ async fn needs_flag(
     let is_stored = urls
         .iter()
         .all(|(attribute, url)| service.texts(*attribute).any(|old| old == url.as_str()));
-    Ok(!is_stored && supports(usual_name(ALLOWS_PLAIN_HTTP), name, names, client).await?)
+    Ok(!is_stored && supports(default_name(ALLOWS_PLAIN_HTTP), name, names, client).await?)
 }

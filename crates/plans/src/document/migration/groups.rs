@@ -10,7 +10,7 @@ use super::{Migration, matching::Match, values::Spec};
 use crate::{
     Change, Result,
     document::{
-        directory::{Kind, Stored},
+        directory::{Kind, StoredObject},
         members::CurrentMembers,
     },
     members::change_members,
@@ -53,7 +53,7 @@ impl Migration<'_> {
     pub(super) async fn remove_members(
         &self,
         group: Option<&Group>,
-        stored: Option<&Stored>,
+        stored: Option<&StoredObject>,
         client: &Client,
     ) -> Result<MemberChanges> {
         let source_members: Vec<_> = group
@@ -120,7 +120,7 @@ impl Migration<'_> {
         for member in self.all_members(source) {
             spec.facts.add(MEMBER, member.source_id);
         }
-        let object = self.merged(spec, stored, &previous.unwrap_or_default())?;
+        let object = self.merged_object(spec, stored, &previous.unwrap_or_default())?;
         self.send(&object, stored, client).await
     }
 

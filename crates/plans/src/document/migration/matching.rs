@@ -9,7 +9,7 @@ use super::{NAME, ORPHANED, Section, baseline::Baseline};
 use crate::{
     Error,
     document::{
-        directory::{Deleted, Directory, Kind, Stored},
+        directory::{DeletedObject, Directory, Kind, StoredObject},
         object::Object,
     },
     names::name_key,
@@ -53,7 +53,7 @@ pub(super) struct Matcher<'a> {
     owner: &'a str,
     directory: &'a Directory,
     /// The objects of this migration by their ids at the source, including deleted ones.
-    by_source: HashMap<(Kind, &'a str), &'a Stored>,
+    by_source: HashMap<(Kind, &'a str), &'a StoredObject>,
     /// Normalized names that are already in use.
     taken: BTreeSet<(Kind, String)>,
     /// Source ids that were already matched.
@@ -63,7 +63,11 @@ pub(super) struct Matcher<'a> {
 }
 
 impl<'a> Matcher<'a> {
-    pub(super) fn new(owner: &'a str, directory: &'a Directory, deleted: &'a [Deleted]) -> Self {
+    pub(super) fn new(
+        owner: &'a str,
+        directory: &'a Directory,
+        deleted: &'a [DeletedObject],
+    ) -> Self {
         let deleted = deleted.iter().map(|object| (object.kind, &object.stored));
         let present = directory
             .objects

@@ -8,9 +8,9 @@ use crate::{
     Change, Result,
     document::{
         difference::Difference,
-        directory::{Kind, Stored},
+        directory::{Kind, StoredObject},
     },
-    names::usual_name,
+    names::default_name,
     requests::account_update,
     reserved,
 };
@@ -21,7 +21,7 @@ impl Migration<'_> {
         (0..self.clients.len()).any(|index| self.renamed(index).is_some())
     }
 
-    fn renamed(&self, index: usize) -> Option<&Stored> {
+    fn renamed(&self, index: usize) -> Option<&StoredObject> {
         let stored = self.stored(&self.clients[index])?;
         let previous = self.baseline(stored)?;
         (!previous.has(NAME, &self.site.clients[index].record.source_name)).then_some(stored)
@@ -43,7 +43,7 @@ impl Migration<'_> {
             self.release_client_ids(stored, client).await?;
             if old != new {
                 self.move_grants(&old, &new, client).await?;
-                let edit = AttributeEdit::replace(usual_name(LOGIN_NAME), [new.clone()]);
+                let edit = AttributeEdit::replace(default_name(LOGIN_NAME), [new.clone()]);
                 let change = account_update(AccountName::meant_by(&stored.id), vec![edit]);
                 client.update_account(change).await?;
                 reserved::free(client, &old).await?;
@@ -51,18 +51,18 @@ impl Migration<'_> {
             self.refresh(client).await?;
         }
         let change = (old != new)
-            .then(|| Change::between(usual_name(LOGIN_NAME), &[old], std::slice::from_ref(&new)));
+            .then(|| Change::between(default_name(LOGIN_NAME), &[old], std::slice::from_ref(&new)));
         let changes = change.into_iter().collect();
         Ok(Difference::changed(Kind::Service.label(), &new, changes))
     }
 
     /// Removes the additional client ids that a run has set.
-    async fn release_client_ids(&self, stored: &Stored, client: &Client) -> Result {
+    async fn release_client_ids(&self, stored: &StoredObject, client: &Client) -> Result {
         let mut next_baseline = self.baseline(stored).unwrap_or_default();
         let mut values = Values::new();
         for attribute in [CLIENT_ALIAS, SAML_ENTITY] {
             let mut kept = self.directory.values(stored, attribute).to_vec();
-            kept.retain(|value| !next_baseline.remove(usual_name(attribute), value));
+            kept.retain(|value| !next_baseline.remove(default_name(attribute), value));
             values.insert(attribute, kept);
         }
         let object = self.object(Kind::Service, &stored.name, values, &next_baseline)?;
@@ -82,7 +82,7 @@ impl Migration<'_> {
             let moved = grants
                 .iter()
                 .filter_map(|value| match value.strip_prefix(&prefix) {
-                    Some(_) if next_baseline.remove(usual_name(GRANTS), value) => None,
+                    Some(_) if next_baseline.remove(default_name(GRANTS), value) => None,
                     Some(role) => Some(format!("{new}:{role}")),
                     None => Some(value.clone()),
                 });

@@ -12,12 +12,12 @@ use super::{Migration, NAME, baseline::Baseline, matching::Match, values::Spec};
 use crate::{
     Change, Result,
     document::{
-        directory::{Directory, Kind, Stored},
+        directory::{Directory, Kind, StoredObject},
         file::ProviderEntry,
         providers::ProviderUpdate,
         secrets::Secrets,
     },
-    names::{builtin_row, usual_name},
+    names::{builtin_row, default_name},
 };
 
 /// Baseline key for the expiry of the client secret.
@@ -51,7 +51,7 @@ impl Migration<'_> {
         let was_disabled = stored.is_some_and(|stored| self.directory.is_set(stored, DISABLED));
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
-            warnings.push(if was_disabled || !previous.has(usual_name(DISABLED), "true") {
+            warnings.push(if was_disabled || !previous.has(default_name(DISABLED), "true") {
                 format!("is disabled, because {reasons}; once you have restricted access to it in Quorid, run: \
                     quorid enable {name}")
             } else {
@@ -60,7 +60,7 @@ impl Migration<'_> {
         }
         if let Some(stored) = stored.filter(|stored| self.baseline(stored).is_none()) {
             for uri in self.directory.values(stored, REDIRECT_URI) {
-                if !previous.has(usual_name(REDIRECT_URI), uri)
+                if !previous.has(default_name(REDIRECT_URI), uri)
                     && !source.record.values(REDIRECT_URI).contains(uri)
                 {
                     warnings.push(format!(
@@ -79,7 +79,7 @@ impl Migration<'_> {
             spec.facts.add(SECRET_EXPIRY, &expiry);
         }
         let lifetime_s = self.plan_secret(source, &mut secrets, &previous, name, warnings);
-        let mut object = self.merged(spec, stored, &previous)?;
+        let mut object = self.merged_object(spec, stored, &previous)?;
         // Keycloak admits every user of the realm. Later runs leave the access to the admins.
         if stored.is_none()
             && source.has_logins
@@ -199,7 +199,7 @@ impl Migration<'_> {
             .map(|update| update.changes.clone())
             .unwrap_or_default();
         let reloaded: Directory;
-        let mut stored: Option<&Stored> = stored;
+        let mut stored: Option<&StoredObject> = stored;
         if !client.is_dry_run()
             && let Some(update) = update
         {
@@ -207,7 +207,7 @@ impl Migration<'_> {
             reloaded = Directory::read(client).await?;
             stored = reloaded.get(Kind::Service, &matched.name);
         }
-        let object = self.merged(spec, stored, &previous.unwrap_or_default())?;
+        let object = self.merged_object(spec, stored, &previous.unwrap_or_default())?;
         changes.extend(self.send(&object, stored, client).await?);
         Ok(changes)
     }

@@ -13,11 +13,11 @@ use super::{Migration, NAME, ORPHANED, baseline::Baseline};
 use crate::{
     Result,
     document::{
-        directory::{Kind, Stored},
+        directory::{Kind, StoredObject},
         object::Object,
     },
     entry::non_default,
-    names::{builtin_row, usual_name},
+    names::{builtin_row, default_name},
 };
 
 /// Baseline key for a restriction that caused a client to be disabled.
@@ -60,7 +60,7 @@ impl<'a> Spec<'a> {
             self.values.insert(DISABLED, vec!["true".to_owned()]);
             self.facts.add(RESTRICTION, reason);
             if !previous.has(RESTRICTION, reason) {
-                previous.remove(usual_name(DISABLED), "true");
+                previous.remove(default_name(DISABLED), "true");
             }
         }
     }
@@ -69,7 +69,7 @@ impl<'a> Spec<'a> {
 impl Migration<'_> {
     /// The values that the last run has set; `None` if it has not stored them, as before version
     /// 0.4.
-    pub(super) fn baseline(&self, stored: &Stored) -> Option<Baseline> {
+    pub(super) fn baseline(&self, stored: &StoredObject) -> Option<Baseline> {
         self.directory
             .values(stored, MIGRATED_VALUES)
             .first()
@@ -78,7 +78,7 @@ impl Migration<'_> {
 
     /// Reconstructs the baseline of a client from version 0.3, as far as its values can be
     /// distinguished from an admin's.
-    pub(super) fn legacy_baseline(&self, client: &Client, stored: &Stored) -> Baseline {
+    pub(super) fn legacy_baseline(&self, client: &Client, stored: &StoredObject) -> Baseline {
         let mut baseline = Baseline::default();
         let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();
         for attribute in [PUBLIC_CLIENT, ASKS_CONSENT, REDIRECT_URI] {
@@ -86,7 +86,7 @@ impl Migration<'_> {
                 continue;
             }
             for value in self.directory.values(stored, attribute) {
-                baseline.add(usual_name(attribute), value);
+                baseline.add(default_name(attribute), value);
             }
         }
         baseline
@@ -94,7 +94,7 @@ impl Migration<'_> {
 
     /// Reconstructs the baseline of a group from version 0.3: the `grants` that give its role to a
     /// migrated client.
-    pub(super) fn legacy_grants(&self, stored: &Stored) -> Baseline {
+    pub(super) fn legacy_grants(&self, stored: &StoredObject) -> Baseline {
         let mut baseline = Baseline::default();
         for value in self.directory.values(stored, GRANTS) {
             if let Some((client, role)) = value.split_once(':')
@@ -105,17 +105,17 @@ impl Migration<'_> {
                 && stored.name.starts_with("role:")
                 && stored.name.ends_with(&format!(":{role}"))
             {
-                baseline.add(usual_name(GRANTS), value);
+                baseline.add(default_name(GRANTS), value);
             }
         }
         baseline
     }
 
     /// The object with the merged values, and with the baseline for the next run.
-    pub(super) fn merged(
+    pub(super) fn merged_object(
         &self,
         spec: Spec<'_>,
-        stored: Option<&Stored>,
+        stored: Option<&StoredObject>,
         previous: &Baseline,
     ) -> Result<Object> {
         let Spec { kind, name, .. } = spec;
@@ -123,7 +123,7 @@ impl Migration<'_> {
         let mut next = spec.facts;
         for (attribute, values) in &spec.values {
             for value in values {
-                next.add(usual_name(*attribute), value);
+                next.add(default_name(*attribute), value);
             }
         }
         merged.insert(MANAGED_BY, vec![self.owner.to_owned()]);
@@ -137,7 +137,7 @@ impl Migration<'_> {
     /// Deactivates an object that the source no longer has, or that the run cannot update. A
     /// service is disabled, and a group loses the values that grant something. The next run that
     /// imports its record undoes this.
-    pub(super) fn deactivated(&self, kind: Kind, stored: &Stored) -> Result<Object> {
+    pub(super) fn deactivation(&self, kind: Kind, stored: &StoredObject) -> Result<Object> {
         let mut next = self
             .baseline(stored)
             .unwrap_or_else(|| self.legacy_grants(stored));
@@ -151,12 +151,12 @@ impl Migration<'_> {
             values.remove(&NEEDS_SECOND_FACTOR);
         } else if !self.directory.is_set(stored, DISABLED) {
             values.insert(DISABLED, vec!["true".to_owned()]);
-            next.add(usual_name(DISABLED), "true");
+            next.add(default_name(DISABLED), "true");
         }
         for (attribute, kept) in &values {
             for value in self.directory.values(stored, *attribute) {
                 if *attribute != DISABLED && !kept.contains(value) {
-                    next.remove(usual_name(*attribute), value);
+                    next.remove(default_name(*attribute), value);
                 }
             }
         }
@@ -167,7 +167,7 @@ impl Migration<'_> {
     }
 
     /// The attributes that differ from the stored ones after the merge.
-    fn merge(&self, source: &Values, stored: Option<&Stored>, previous: &Baseline) -> Values {
+    fn merge(&self, source: &Values, stored: Option<&StoredObject>, previous: &Baseline) -> Values {
         let mut merged = Values::new();
         for row in Schema::builtin().rows() {
             let from_source = source.get(&row.number).map_or(&[][..], Vec::as_slice);

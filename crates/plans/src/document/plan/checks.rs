@@ -48,7 +48,7 @@ pub(super) async fn references(
             Kind::Group => "group",
             Kind::Service => "service or app",
         };
-        Err(Error::input(format!("there is no {what} `{name}`")).after(place))
+        Err(Error::input(format!("there is no {what} `{name}`")).context(place))
     };
     for entry in &document.receiver {
         require(Kind::Service, &entry.value.app, &entry.place)?;
@@ -92,7 +92,7 @@ pub(super) async fn references(
                 });
             if !is_stored && !exists(Kind::Service, provider) {
                 let why = format!("there is no identity provider `{provider}`");
-                return Err(Error::input(why).after(place));
+                return Err(Error::input(why).context(place));
             }
         }
         for name in members.services.iter().flatten() {
@@ -101,7 +101,7 @@ pub(super) async fn references(
         for name in members.users.iter().flatten() {
             if exists(Kind::Service, name) {
                 let why = format!("`{name}` is not a user; list it in member_services");
-                return Err(Error::input(why).after(place));
+                return Err(Error::input(why).context(place));
             }
             users.insert(name, place);
         }
@@ -122,7 +122,7 @@ pub(super) async fn references(
             {
                 Ok(Some(name.clone()))
             }
-            Err(error) => Err(Error::from(error).after(place)),
+            Err(error) => Err(Error::from(error).context(place)),
         }
     });
     let absent: Vec<_> = lookups.buffered(IN_FLIGHT).try_collect().await?;
@@ -142,7 +142,7 @@ async fn check_cycles(specs: &[Spec], directory: &Directory, client: &Client) ->
         let start = name_key(&object.name);
         if let Some(path) = find_cycle(client, directory, &mut member_groups, &start).await? {
             let why = format!("it would contain itself: {}", path.join(" > "));
-            return Err(Error::input(why).after(&object.place));
+            return Err(Error::input(why).context(&object.place));
         }
     }
     Ok(())

@@ -9,7 +9,7 @@ use super::{Plan, Step};
 use crate::{
     Result,
     document::{
-        directory::{Kind, Stored},
+        directory::{Kind, StoredObject},
         members::{self, CurrentMembers, permanent_members},
     },
     names::name_key,
@@ -134,7 +134,7 @@ impl Plan<'_> {
         attribute: AttributeNumber,
         value: &str,
     ) -> bool {
-        let stored: Option<&Stored> = self.directory.get(kind, name);
+        let stored: Option<&StoredObject> = self.directory.get(kind, name);
         let changes =
             find(steps, kind, name).map(|step| step.spec.object.changes(&self.schema, stored));
         let changed = changes

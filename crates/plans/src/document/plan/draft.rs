@@ -5,7 +5,7 @@ use quorid_api::{Client, Draft};
 use super::Plan;
 use crate::{
     Error, Result,
-    document::{difference::Action, directory::Stored, object::Object, site},
+    document::{difference::Action, directory::StoredObject, object::Object, site},
     members::add_members,
 };
 
@@ -44,9 +44,9 @@ impl Plan<'_> {
         }
         for object in objects {
             // Requests take a name wherever they take an id.
-            let by_name = Stored {
+            let by_name = StoredObject {
                 id: object.name.clone(),
-                ..Stored::default()
+                ..StoredObject::default()
             };
             object
                 .send(drafting, Some(&by_name), changes(object))

@@ -89,16 +89,16 @@ pub(super) async fn read(
         });
         if stored.is_none() && spec.object.stored(directory).is_some() {
             let why = "a service account that is not an identity provider already has this name";
-            return Err(Error::input(why).after(place));
+            return Err(Error::input(why).context(place));
         }
         set_permissions(value, schema, &mut spec.object)?;
-        spec.provider = ProviderUpdate::new(value, stored).map_err(|error| error.after(place))?;
+        spec.provider = ProviderUpdate::new(value, stored).map_err(|error| error.context(place))?;
         all.push(spec);
     }
     for Entry { place, value } in &document.group {
         let mut spec = reader.read("group", &value.name, place, &value.attributes)?;
         let members = Members::from_entry(value, document.whole.map(|_| options.now));
-        spec.object.members = members.map_err(|error| error.after(place))?;
+        spec.object.members = members.map_err(|error| error.context(place))?;
         all.push(spec);
     }
     for Entry { place, value } in &document.service {
@@ -113,7 +113,9 @@ pub(super) async fn read(
                 "its secret must be {} to 512 random ASCII characters, without spaces",
                 PresentedToken::CHOSEN_CHARS_MIN
             );
-            return Err(Error::input(why).after(place).hint("openssl rand -hex 32"));
+            return Err(Error::input(why)
+                .context(place)
+                .hint("openssl rand -hex 32"));
         }
         spec.object.secret.clone_from(&value.secret);
         spec.secret_count = value.secret_count;
@@ -151,7 +153,7 @@ impl Reader<'_> {
         let checked = object
             .set_all(self.schema, attributes, is_allowed)
             .and_then(|()| self.set_owner(&mut object));
-        checked.map_err(|error| error.after(place))?;
+        checked.map_err(|error| error.context(place))?;
         Ok(Spec {
             label,
             object,

@@ -8,7 +8,7 @@ use crate::{
     Change, Error, Result,
     document::{
         difference::{Action, Difference},
-        directory::{Deleted, Directory, Kind},
+        directory::{DeletedObject, Directory, Kind},
         file::Document,
     },
     names::name_key,
@@ -42,7 +42,7 @@ impl IdentityChange {
             client.update_group(change).await.map(drop)
         };
         result.map_err(|error| {
-            Error::from(error).after(&format!("cannot {} `{name}`", action.verb()))
+            Error::from(error).context(&format!("cannot {} `{name}`", action.verb()))
         })
     }
 }
@@ -131,13 +131,14 @@ pub(super) async fn find_restores(
     if missing.peek().is_none() {
         return Ok(Vec::new());
     }
-    let deleted = Deleted::read(client).await?;
+    let deleted = DeletedObject::read(client).await?;
     let identities = missing.filter_map(|spec| {
-        let Deleted { kind, stored } = deleted.iter().find(|Deleted { kind, stored }| {
-            *kind == spec.object.kind
-                && name_key(&stored.name) == name_key(&spec.object.name)
-                && directory.owner(stored) == owner
-        })?;
+        let DeletedObject { kind, stored } =
+            deleted.iter().find(|DeletedObject { kind, stored }| {
+                *kind == spec.object.kind
+                    && name_key(&stored.name) == name_key(&spec.object.name)
+                    && directory.owner(stored) == owner
+            })?;
         let difference = Difference::one_sided(Action::Restore, spec.label, &spec.object.name)
             .with_history(kind.history(&stored.id));
         let attributes = stored.attributes.clone().into_iter();

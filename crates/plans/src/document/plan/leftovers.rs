@@ -12,7 +12,7 @@ use crate::{
     app::batch::Batch,
     document::{
         difference::{Action, Difference},
-        directory::{Directory, Kind, Stored},
+        directory::{Directory, Kind, StoredObject},
         file::{Document, Whole},
         members::CurrentMembers,
         secrets::Secrets,
@@ -89,7 +89,7 @@ impl Leftovers {
     pub(super) async fn add_directory(
         &mut self,
         document: &Document,
-        unlisted: &[(Kind, &Stored)],
+        unlisted: &[(Kind, &StoredObject)],
         directory: &Directory,
         client: &Client,
     ) -> Result {
@@ -130,7 +130,7 @@ impl Leftovers {
             .iter()
             .map(|entry| entry.value.name())
             .collect();
-        let rows = directory.schema.site_attributes().iter();
+        let rows = directory.schema.custom_attributes().iter();
         let surplus = rows.filter(|row| !listed.contains(&*row.name));
         self.differences.extend(
             surplus.map(|row| Difference::one_sided(Action::Delete, "attribute", &row.name)),
@@ -141,7 +141,10 @@ impl Leftovers {
 
 /// The groups and services that the file does not have. Services come first, because groups may
 /// grant access to them.
-pub(super) fn unlisted<'a>(specs: &[Spec], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
+pub(super) fn unlisted<'a>(
+    specs: &[Spec],
+    directory: &'a Directory,
+) -> Vec<(Kind, &'a StoredObject)> {
     let names: BTreeSet<_> = specs
         .iter()
         .map(|spec| (spec.object.kind, name_key(&spec.object.name)))
@@ -156,7 +159,7 @@ pub(super) fn unlisted<'a>(specs: &[Spec], directory: &'a Directory) -> Vec<(Kin
 /// The deletion of an object, with the number of members that it loses.
 pub(super) async fn deletion(
     kind: Kind,
-    stored: &Stored,
+    stored: &StoredObject,
     directory: &Directory,
     client: &Client,
 ) -> Result<Difference> {
@@ -169,7 +172,7 @@ pub(super) async fn deletion(
     Ok(difference)
 }
 
-fn surplus(kind: Kind, stored: &Stored) -> Difference {
+fn surplus(kind: Kind, stored: &StoredObject) -> Difference {
     Difference::one_sided(Action::Delete, kind.label(), &stored.name)
         .with_history(kind.history(&stored.id))
 }

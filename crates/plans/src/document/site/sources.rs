@@ -39,7 +39,7 @@ impl Sources {
         let stored = client.sources().await?;
         for entry in &document.source {
             let step = step(entry, source_spec::find(&stored, &entry.value.name), files);
-            let step = step.map_err(|error| error.after(&entry.place))?;
+            let step = step.map_err(|error| error.context(&entry.place))?;
             sources.steps.extend(step);
         }
         if !is_whole {
@@ -75,7 +75,7 @@ impl Sources {
                 test_only: true,
             };
             let validated = client.set_source(request).await;
-            validated.map_err(|error| Error::from(error).after(&step.place))?;
+            validated.map_err(|error| Error::from(error).context(&step.place))?;
         }
         Ok(())
     }

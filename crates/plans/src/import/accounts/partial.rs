@@ -3,7 +3,7 @@
 
 use quorid_formats::{
     account::{ParsedAccount, left_out},
-    entries::normal_name,
+    entries::stored_username,
 };
 
 use super::{AccountImportResult, AccountImporter};
@@ -21,7 +21,7 @@ impl AccountImporter {
         writer: &Writer,
         line: &mut ParsedAccount,
     ) -> Result<AccountImportResult> {
-        let username = normal_name(&line.login_name);
+        let username = stored_username(&line.login_name);
         // Fields assumed to be valid: a dry run releases no values, so it cannot validate one that
         // moves to this account.
         let mut assumed = Vec::new();
@@ -75,7 +75,8 @@ impl AccountImporter {
     ) -> Result<Option<String>> {
         if refused.attribute == USERNAME {
             let current_name = self.find(line).await?.map(|account| account.login_name);
-            let current_name = current_name.filter(|name| *name != normal_name(&line.login_name));
+            let current_name =
+                current_name.filter(|name| *name != stored_username(&line.login_name));
             return Ok(current_name.map(|name| std::mem::replace(&mut line.login_name, name)));
         }
         if !writer.is_optional(&refused.attribute) {

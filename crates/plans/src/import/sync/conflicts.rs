@@ -12,7 +12,7 @@ use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{AttributeSyntax, FeatureLevel, LOGIN_NAME, SchemaAttribute, is_posix_name};
 use quorid_formats::{
     account::{BY_EMPLOYEE_NUMBER, POSIX_NUMBER_NAME, ParsedAccount, left_out},
-    entries::normal_name,
+    entries::stored_username,
 };
 
 use super::{
@@ -236,7 +236,7 @@ impl Planner {
             if let Some(&index) = key.and_then(|key| self.snapshot.by_key.get(key.as_str())) {
                 *value = self.snapshot.entries[index].id.to_string();
             }
-            let Some(&target) = self.names.get(normal_name(value).as_str()) else {
+            let Some(&target) = self.names.get(stored_username(value).as_str()) else {
                 return true;
             };
             let target = &self.rows[target];
@@ -343,7 +343,10 @@ impl Planner {
         absence: &Absence,
     ) -> bool {
         let Some(row) = self.row_of[index] else {
-            let owned = self.writer.owned(&account.attributes).unwrap_or_default();
+            let owned = self
+                .writer
+                .owned_names(&account.attributes)
+                .unwrap_or_default();
             // A leaver's POSIX number may still own files.
             return self.is_missing(absence, index)
                 && !self.unreadable.contains(&index)
@@ -355,7 +358,7 @@ impl Planner {
             return false;
         };
         let edits = self.writer.diff(account, record).edits;
-        let after = status::edited(&account.attributes, &edits);
+        let after = status::apply_edits(&account.attributes, &edits);
         let mut remaining = values(&after, &attribute.name).iter();
         remaining.all(|value| claim_key(attribute, value) != Some(key))
     }

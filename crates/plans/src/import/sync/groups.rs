@@ -12,7 +12,7 @@ use quorid_directory::{EXTERNAL_ID, MANAGED_BY, MEMBER_RULE, SOURCE_ID};
 use quorid_formats::{
     FilePosition,
     account::{POSIX_NUMBER_NAME, ParsedAccount, left_out},
-    entries::{IgnoredLdifItemCounts, LdifGroup, LdifRemainder, Namesakes, normal_name},
+    entries::{IgnoredLdifItemCounts, LdifGroup, LdifRemainder, Namesakes, stored_username},
 };
 
 pub(super) use self::numbers::Numbers;
@@ -21,7 +21,7 @@ use crate::{
     Error, ErrorKind,
     import::{
         refusal::remove_values,
-        report::{Imported, Rejection},
+        report::{ImportResult, Rejection},
     },
     names::{name_key, single_value, values},
 };
@@ -80,7 +80,7 @@ pub(super) struct Entry {
     left_out: Vec<String>,
     rejections: Vec<Error>,
     /// `None` until the group is saved.
-    pub(super) result: Option<Imported>,
+    pub(super) result: Option<ImportResult>,
 }
 
 impl PlannedGroup {
@@ -142,7 +142,7 @@ impl Groups {
     }
 
     fn add_member(&mut self, group: usize, member: &str) {
-        let memberships = self.memberships.entry(normal_name(member)).or_default();
+        let memberships = self.memberships.entry(stored_username(member)).or_default();
         memberships.groups.push(group);
     }
 
@@ -203,12 +203,12 @@ impl Planner {
                 match self.groups.list.iter().position(has_number) {
                     Some(index) => self.groups.add_member(index, &primary.login_name),
                     None => others
-                        .passed_over
-                        .value("gidnumber of accounts whose group is missing"),
+                        .ignored
+                        .count_value("gidnumber of accounts whose group is missing"),
                 }
             }
         }
-        self.groups.passed_over = Some(others.passed_over);
+        self.groups.passed_over = Some(others.ignored);
     }
 
     /// Builds the entry of a group: its valid attributes, and those that tie it to the source.

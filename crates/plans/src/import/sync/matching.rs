@@ -8,7 +8,7 @@ use quorid_directory::{
 use quorid_formats::{
     SERVICE,
     account::{BY_EMPLOYEE_NUMBER, ParsedAccount},
-    entries::normal_name,
+    entries::stored_username,
 };
 use uuid::Uuid;
 
@@ -52,7 +52,7 @@ pub(super) fn find(
         }
         snapshot
             .by_name
-            .get(normal_name(&record.login_name).as_str())
+            .get(stored_username(&record.login_name).as_str())
     };
     let Some(&index) = identified.or_else(find_by_name) else {
         return Ok(None);
@@ -137,7 +137,12 @@ pub(super) fn keep_references(
         };
         let (attribute, value) = match alias.strip_prefix(BY_EMPLOYEE_NUMBER) {
             Some(number) => (EMPLOYEE_NUMBER.into(), number),
-            None if snapshot.by_name.contains_key(normal_name(alias).as_str()) => continue,
+            None if snapshot
+                .by_name
+                .contains_key(stored_username(alias).as_str()) =>
+            {
+                continue;
+            }
             None => (schema.name(MAIL).name, alias.as_str()),
         };
         let Some(&index) = id.parse().ok().and_then(|id: Uuid| snapshot.by_id.get(&id)) else {

@@ -83,7 +83,7 @@ impl Writer {
     }
 
     /// The attributes that the source has written. `None` if the object does not track them.
-    pub(super) fn owned<'a>(&self, object: &'a [Attribute]) -> Option<Vec<&'a str>> {
+    pub(super) fn owned_names<'a>(&self, object: &'a [Attribute]) -> Option<Vec<&'a str>> {
         let mut stored = values(object, &self.schema.name(SOURCE_ATTRIBUTES).name).iter();
         let names = stored.find_map(|value| self.own_list(value))?;
         Some(names.split(',').filter(|name| !name.is_empty()).collect())
@@ -95,7 +95,7 @@ impl Writer {
     }
 
     /// The sorted names of the optional attributes among these.
-    pub(super) fn provided<'a>(&self, names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    pub(super) fn optional_names<'a>(&self, names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
         let mut names: Vec<_> = names.filter(|name| self.is_optional(name)).collect();
         names.sort_unstable();
         names.dedup();
@@ -124,7 +124,7 @@ impl Writer {
     fn provided_by<'a>(&self, record: &'a ParsedAccount) -> Vec<&'a str> {
         let attributes = record.attributes.iter().map(|attribute| &attribute.name);
         let names = attributes.chain(&record.deferred).map(String::as_str);
-        self.provided(names.chain(record.real_name.as_ref().map(|_| FULL_NAME)))
+        self.optional_names(names.chain(record.real_name.as_ref().map(|_| FULL_NAME)))
     }
 
     /// Compares the values of a record with its account, including those that the source has
@@ -135,7 +135,7 @@ impl Writer {
             return AccountDiff::new(&self.schema, account, record);
         }
         let provided = self.provided_by(record);
-        let owned = self.owned(&account.attributes);
+        let owned = self.owned_names(&account.attributes);
         // An LDAP reader can only guess which attributes were removed, so prefer the tracked list.
         let explicitly_cleared = match owned {
             Some(_) if self.source.mode.is_ldap() => &[][..],

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use quorid_api::{Account, Attribute, AttributeEdit};
-use quorid_directory::{AccountBar, MemberRule, Schema};
-use quorid_formats::{FilePosition, account::ParsedAccount, entries::normal_name};
+use quorid_directory::{LoginBlock, MemberRule, Schema};
+use quorid_formats::{FilePosition, account::ParsedAccount, entries::stored_username};
 use uuid::Uuid;
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     planner::{Action, Row},
     privileges::PrivilegedRules,
     replicas::Regain,
-    returning::Returning,
+    returning::ReturningUser,
     snapshot::Snapshot,
     status::{self, Status},
     withdrawals::Withdrawals,
@@ -39,7 +39,7 @@ pub struct Plan {
     pub(super) lockouts: Vec<Lockout>,
     pub(super) gains: BTreeMap<usize, Gain>,
     pub(super) warnings: BTreeSet<(usize, String)>,
-    pub(super) returning: Vec<Returning>,
+    pub(super) returning: Vec<ReturningUser>,
     /// Number of users who may lose access or regain a role.
     pub(super) approved: usize,
     pub(super) groups: Groups,
@@ -303,7 +303,7 @@ impl Planner {
                 .try_for_each(|group| self.privileges.check_joining(&account.login_name, &group));
             let groups = rules.groups_left(schema, &account.attributes, &after);
             let is_disabled =
-                status::bar(schema, &account.attributes) == Some(AccountBar::Disabled);
+                status::bar(schema, &account.attributes) == Some(LoginBlock::Disabled);
             if let Err(why) = checked {
                 self.rows[row].restrict(why.to_string());
             } else if !groups.is_empty() && !is_disabled {
@@ -321,7 +321,7 @@ impl Planner {
     ) -> (Account, Vec<Attribute>) {
         let account = self.snapshot.account(index);
         let edits = self.writer.diff(&account, record).edits;
-        let mut after = status::after(&self.writer.schema, &account.attributes, &edits);
+        let mut after = status::predict(&self.writer.schema, &account.attributes, &edits);
         self.resolve_references(&mut after);
         (account, after)
     }
@@ -332,7 +332,7 @@ impl Planner {
             .iter_mut()
             .filter(|attribute| is_reference(&self.writer.schema, attribute));
         for value in references.flat_map(|attribute| &mut attribute.values) {
-            if let Some(&index) = self.snapshot.by_name.get(normal_name(value).as_str()) {
+            if let Some(&index) = self.snapshot.by_name.get(stored_username(value).as_str()) {
                 *value = self.snapshot.entries[index].id.to_string();
             }
         }
@@ -349,7 +349,11 @@ impl Planner {
             return Absence::Departure(named);
         }
         for row in self.rows.iter().filter(|row| row.problem().is_some()) {
-            match self.snapshot.by_name.get(normal_name(&row.name).as_str()) {
+            match self
+                .snapshot
+                .by_name
+                .get(stored_username(&row.name).as_str())
+            {
                 Some(_) if row.is_successor => {}
                 Some(&index) => drop(named.insert(index)),
                 None if row.is_identified => {}
@@ -397,7 +401,7 @@ impl Planner {
             if !self.writer.status_edits(&account, &status).is_empty() {
                 let bar = status::bar(&self.writer.schema, &account.attributes);
                 lockouts.push(Lockout {
-                    is_loss: bar != Some(AccountBar::Disabled),
+                    is_loss: bar != Some(LoginBlock::Disabled),
                     id: entry.id,
                     name: account.login_name,
                     position: None,
@@ -480,7 +484,7 @@ impl Planner {
         });
         matched
             .map(|(name, _)| name.to_string())
-            .chain(doubtful.map(|row| normal_name(&row.name)))
+            .chain(doubtful.map(|row| stored_username(&row.name)))
             .collect()
     }
 }

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, Read};
-use quorid_directory::{AccountBar, Username};
+use quorid_directory::{LoginBlock, Username};
 use quorid_formats::{
     FilePosition, SERVICE,
     account::{ParsedAccount, left_out},
-    entries::normal_name,
+    entries::stored_username,
     lines::ParsedImportLine,
 };
 use uuid::Uuid;
@@ -229,7 +229,7 @@ impl Planner {
                 .unwrap_or_else(|why| Action::Reject(why.to_string())),
             Err(invalid_line) => {
                 self.groups
-                    .forget_member(&normal_name(&invalid_line.login_name));
+                    .forget_member(&stored_username(&invalid_line.login_name));
                 let prefix = self.writer.source.key_prefix();
                 let key = format!("{prefix}:{}", invalid_line.source_id);
                 let account = self.snapshot.by_key.get(&*key.to_ascii_lowercase());
@@ -243,7 +243,7 @@ impl Planner {
 
     /// Completes the row that is being added, and decides on its record.
     fn compare(&mut self, row: &mut Row, mut record: ParsedAccount) -> Result<Action, RecordError> {
-        row.name = normal_name(&record.login_name);
+        row.name = stored_username(&record.login_name);
         let mode = self.writer.source.mode;
         let is_service_row = mode != Mode::Migration && record.is_new_service();
         self.writer.prepare(&mut record);
@@ -408,8 +408,8 @@ impl Planner {
     fn is_loss(&self, account: &Account, restriction: &Status) -> bool {
         match status::bar(&self.writer.schema, &account.attributes) {
             None => true,
-            Some(AccountBar::Disabled) => false,
-            Some(AccountBar::Expired | AccountBar::NotYetValid) => restriction.presence.is_some(),
+            Some(LoginBlock::Disabled) => false,
+            Some(LoginBlock::Expired | LoginBlock::NotYetValid) => restriction.presence.is_some(),
         }
     }
 
@@ -448,17 +448,17 @@ impl Planner {
         let Writer { schema, source, .. } = &self.writer;
         let account = &matched.account;
         let diff = self.writer.diff(account, &record);
-        let after = status::after(schema, &account.attributes, &diff.edits);
+        let after = status::predict(schema, &account.attributes, &diff.edits);
         let old_bar = status::bar(schema, &account.attributes);
         let gain = Gain {
             is_adopted: !source.has_claimed(schema, &account.attributes)
                 && source.has_claimed(schema, &after),
             is_enabled: match status::bar(schema, &after) {
                 None => old_bar.is_some(),
-                Some(AccountBar::NotYetValid) => {
-                    matches!(old_bar, Some(AccountBar::Disabled | AccountBar::Expired))
+                Some(LoginBlock::NotYetValid) => {
+                    matches!(old_bar, Some(LoginBlock::Disabled | LoginBlock::Expired))
                 }
-                Some(AccountBar::Disabled | AccountBar::Expired) => false,
+                Some(LoginBlock::Disabled | LoginBlock::Expired) => false,
             },
         };
         // Enabling and renaming an account at once suggests a reused key. A derived username never

@@ -140,7 +140,7 @@ impl RealmPlanner {
         self.planner.add(ParsedImportLine {
             number: position.line,
             bytes: position.bytes,
-            content: content.map_err(|why| InvalidImportLine::invalid(&name, why)),
+            content: content.map_err(|why| InvalidImportLine::new(&name, why)),
         });
         let added = &mut self.planner.rows[row];
         if !added.is_accepted() {

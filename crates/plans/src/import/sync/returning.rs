@@ -8,7 +8,7 @@ use super::{Plan, Planner, privileges::Privileges};
 use crate::{Error, Result, import::report::Gain};
 
 /// A user whom a plan enables again.
-pub(super) struct Returning {
+pub(super) struct ReturningUser {
     row: usize,
     id: String,
     /// The username before the run.
@@ -16,12 +16,12 @@ pub(super) struct Returning {
 }
 
 impl Planner {
-    pub(super) fn returning(&self) -> Vec<Returning> {
+    pub(super) fn returning(&self) -> Vec<ReturningUser> {
         let enabled = self.gains.iter().filter(|(_, gain)| gain.is_enabled);
         enabled
             .filter_map(|(&row, _)| {
                 let account = self.snapshot.account(self.rows[row].account?);
-                Some(Returning {
+                Some(ReturningUser {
                     row,
                     id: account.id,
                     name: account.login_name,

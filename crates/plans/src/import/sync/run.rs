@@ -157,8 +157,8 @@ impl Plan {
             (count, false) => format!("only the terminations ({count}) were applied"),
         };
         Ok(match refusal {
-            Some(refusal) => threshold_error.after(&refusal.message),
-            None => threshold_error.after(&summary),
+            Some(refusal) => threshold_error.context(&refusal.message),
+            None => threshold_error.context(&summary),
         })
     }
 
@@ -178,7 +178,7 @@ impl Plan {
             report.warn(self.rows[*row].position, &self.rows[*row].name, text);
         }
         for (row, gain) in &self.gains {
-            report.expect(self.rows[*row].position, *gain);
+            report.expect_gain(self.rows[*row].position, *gain);
         }
     }
 
@@ -265,7 +265,7 @@ impl Plan {
                 .restrict(import, lockout, &lockout.status.disabled())
                 .await;
         }
-        match result.map_err(|error| error.after(&format!("cannot disable `{}`", lockout.name))) {
+        match result.map_err(|error| error.context(&format!("cannot disable `{}`", lockout.name))) {
             Err(error) if error.stops_sync() => Err(error),
             result => Ok(result),
         }
@@ -322,7 +322,7 @@ fn task(row: &mut Row) -> Option<Task> {
             ..*record
         }),
         Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why) => {
-            Err(InvalidImportLine::invalid(&row.name, why))
+            Err(InvalidImportLine::new(&row.name, why))
         }
         Action::Reread | Action::Skip => return None,
     };

@@ -8,7 +8,7 @@ use std::fmt;
 
 use quorid_api::{Attribute, AttributeEdit};
 use quorid_directory::{
-    AccountBar, AttributeSyntax, DISABLED, HOLDS, Hold, MIGRATED_STATE, Schema, is_true,
+    AttributeSyntax, DISABLED, HOLDS, Hold, LoginBlock, MIGRATED_STATE, Schema, is_true,
 };
 use quorid_formats::account::ParsedAccount;
 use quorid_runtime::seams::{Clock as _, SystemClock};
@@ -219,7 +219,7 @@ impl Status {
             return None;
         }
         let bar = bar(schema, account);
-        if bar == Some(AccountBar::Disabled) {
+        if bar == Some(LoginBlock::Disabled) {
             let holds = values(account, &schema.name(HOLDS).name).iter();
             let holds = Hold::list(true, holds.map(String::as_str));
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
@@ -237,7 +237,7 @@ impl Status {
             Some(end) if stored < *end => Some(format!(
                 "the account still expires at {time}, because this source did not set that expiry; {fix}"
             )),
-            None if bar == Some(AccountBar::Expired) => Some(format!(
+            None if bar == Some(LoginBlock::Expired) => Some(format!(
                 "the account expired at {time} and stays expired, because the row has no end date field; {fix}"
             )),
             Some(_) | None => None,
@@ -338,27 +338,27 @@ pub(super) fn decides(name: &str, values: &[String]) -> bool {
 }
 
 /// What keeps an account with these attributes from logging in now.
-pub(super) fn bar(schema: &Schema, account: &[Attribute]) -> Option<AccountBar> {
-    AccountBar::evaluate(|number| text(schema, account, number), SystemClock.now())
+pub(super) fn bar(schema: &Schema, account: &[Attribute]) -> Option<LoginBlock> {
+    LoginBlock::evaluate(|number| text(schema, account, number), SystemClock.now())
 }
 
 /// Predicts the attributes of an account after edits, with `disabled` following the holds.
-pub(super) fn after(
+pub(super) fn predict(
     schema: &Schema,
     account: &[Attribute],
     edits: &[AttributeEdit],
 ) -> Vec<Attribute> {
-    let mut attributes = edited(account, edits);
+    let mut attributes = apply_edits(account, edits);
     let holds = schema.name(HOLDS).name;
     if edits.iter().any(|edit| edit.attribute == holds) {
         let is_held = !values(&attributes, &holds).is_empty();
-        attributes = edited(&attributes, &[set(schema, DISABLED, &is_held.to_string())]);
+        attributes = apply_edits(&attributes, &[set(schema, DISABLED, &is_held.to_string())]);
     }
     attributes
 }
 
 /// Applies edits to the attributes of an account. Unlike [`after`], it derives nothing.
-pub(super) fn edited(account: &[Attribute], edits: &[AttributeEdit]) -> Vec<Attribute> {
+pub(super) fn apply_edits(account: &[Attribute], edits: &[AttributeEdit]) -> Vec<Attribute> {
     let mut attributes = account.to_vec();
     for edit in edits {
         let mut values = values(&attributes, &edit.attribute).to_vec();

@@ -17,7 +17,7 @@ use crate::{
     import::{
         Import,
         difference::value_key,
-        refusal::Released,
+        refusal::ReleasedValues,
         report::{Recorder, Report},
     },
     names::values,
@@ -32,7 +32,7 @@ const SSH_KEY: &str = "ssh_public_key";
 #[derive(Default)]
 pub(super) struct Withdrawals {
     accounts: BTreeMap<usize, Withdrawal>,
-    pub(super) released: Released,
+    pub(super) released: ReleasedValues,
 }
 
 pub(super) struct Withdrawal {
@@ -82,7 +82,7 @@ impl Withdrawals {
 
 /// Whether this attribute can grant access other than through dynamic groups.
 pub(super) fn grants_access(row: &SchemaAttribute) -> bool {
-    row.unique || row.syntax == AttributeSyntax::SshKey || row.number.is_site_attribute()
+    row.unique || row.syntax == AttributeSyntax::SshKey || row.number.is_custom()
 }
 
 /// The attributes of `from` with the values that `to` does not have.
@@ -160,7 +160,7 @@ impl Planner {
                 edits.push(edit);
             }
         }
-        let reduced = status::edited(before, &rule_edits);
+        let reduced = status::apply_edits(before, &rule_edits);
         let groups_left = rules.groups_left(schema, before, &reduced);
         // A rule with `not` matches a user without the value, so a removal can be a gain.
         let is_gain = !rules.groups_left(schema, &reduced, before).is_empty();
@@ -189,7 +189,7 @@ impl Planner {
                 continue;
             };
             let account = self.snapshot.account(index);
-            if writer.owned(&account.attributes).is_some()
+            if writer.owned_names(&account.attributes).is_some()
                 || !self.snapshot.entries[index].is_claimed
             {
                 continue;
@@ -253,7 +253,7 @@ impl Plan {
                 (Err(error), _) if error.stops_sync() => return Err(error),
                 (Err(error), _) => {
                     let context = format!("cannot remove values of `{}`", withdrawal.name);
-                    refusal.get_or_insert(error.after(&context));
+                    refusal.get_or_insert(error.context(&context));
                 }
             }
         }

@@ -145,7 +145,7 @@ impl Writer {
         record
             .attributes
             .retain(|attribute| !self.is_status(&attribute.name, &attribute.values));
-        record.attributes.extend(status::edited(&[], &edits));
+        record.attributes.extend(status::apply_edits(&[], &edits));
     }
 
     /// The changes that a prepared record makes to its account.

@@ -156,7 +156,7 @@ fn every_account_keeps_id_names_hash_times_addresses_and_version() {
         (302, 351)
     );
     assert_eq!(
-        (restored.replaced, restored.unreachable),
+        (restored.replaced, restored.noncanonical),
         (None, Vec::new())
     );
 

@@ -57,7 +57,7 @@ impl Fixture {
     }
 
     fn backup_path(&self, revision: u64) -> PathBuf {
-        self.path(&Backup::at(time_of(revision), revision, BEGINNING).name)
+        self.path(&Backup::new(time_of(revision), revision, BEGINNING).name)
     }
 
     fn segment_path(&self, first: u64, last: u64) -> PathBuf {
@@ -97,7 +97,7 @@ impl Fixture {
     }
 
     /// Returns the revision of the backup and the restored one, after comparing the digest.
-    fn rebuild(&self, until: Until) -> Result<(u64, u64), RebuildError> {
+    fn rebuild(&self, until: RebuildTarget) -> Result<(u64, u64), RebuildError> {
         let archive = Archive::directory(self.folder.path());
         let directory = self.path("restored");
         let rebuild = Rebuild {
@@ -122,7 +122,11 @@ impl Fixture {
 
     /// Expects the replay to stop after this revision, which can then be restored.
     fn assert_stops(&self, revision: u64, cause: &str) {
-        for until in [Until::Latest, Until::Revision(40), Until::Time(time_of(40))] {
+        for until in [
+            RebuildTarget::Latest,
+            RebuildTarget::Revision(40),
+            RebuildTarget::Time(time_of(40)),
+        ] {
             let error = self.rebuild(until).unwrap_err();
             let text = error.to_string();
             assert!(text.contains(cause), "{text}");
@@ -131,7 +135,10 @@ impl Fixture {
                 "{text}"
             );
         }
-        assert_eq!(self.rebuild(Until::Revision(revision)).unwrap().1, revision);
+        assert_eq!(
+            self.rebuild(RebuildTarget::Revision(revision)).unwrap().1,
+            revision
+        );
     }
 }
 
@@ -146,14 +153,14 @@ fn entry(index: u64, account: u64) -> (RaftLogPosition, LogPayload) {
 fn any_point_is_rebuilt_from_the_newest_backup_before_it() {
     let fixture = Fixture::new();
     for (until, expected) in [
-        (Until::Latest, (15, 40)),
-        (Until::Revision(5), (5, 5)),
-        (Until::Revision(14), (5, 14)),
-        (Until::Revision(15), (15, 15)),
-        (Until::Revision(30), (15, 30)),
-        (Until::Time(time_of(12)), (5, 12)),
-        (Until::Time(time_of(20).after(999)), (15, 20)),
-        (Until::Time(time_of(40)), (15, 40)),
+        (RebuildTarget::Latest, (15, 40)),
+        (RebuildTarget::Revision(5), (5, 5)),
+        (RebuildTarget::Revision(14), (5, 14)),
+        (RebuildTarget::Revision(15), (15, 15)),
+        (RebuildTarget::Revision(30), (15, 30)),
+        (RebuildTarget::Time(time_of(12)), (5, 12)),
+        (RebuildTarget::Time(time_of(20).after(999)), (15, 20)),
+        (RebuildTarget::Time(time_of(40)), (15, 40)),
     ] {
         assert_eq!(fixture.rebuild(until).unwrap(), expected, "{until}");
     }
@@ -163,17 +170,26 @@ fn any_point_is_rebuilt_from_the_newest_backup_before_it() {
 fn a_point_outside_the_archive_is_rejected_with_the_nearest_one() {
     let fixture = Fixture::new();
     for (until, nearest) in [
-        (Until::Revision(4), "oldest backup, which is at revision 5 "),
         (
-            Until::Time(time_of(4)),
+            RebuildTarget::Revision(4),
             "oldest backup, which is at revision 5 ",
         ),
-        (Until::Revision(41), "last good point is revision 40 "),
         (
-            Until::Time(time_of(40).after(1)),
+            RebuildTarget::Time(time_of(4)),
+            "oldest backup, which is at revision 5 ",
+        ),
+        (
+            RebuildTarget::Revision(41),
             "last good point is revision 40 ",
         ),
-        (Until::Time(time_of(99)), "last good point is revision 40 "),
+        (
+            RebuildTarget::Time(time_of(40).after(1)),
+            "last good point is revision 40 ",
+        ),
+        (
+            RebuildTarget::Time(time_of(99)),
+            "last good point is revision 40 ",
+        ),
     ] {
         let error = fixture.rebuild(until).unwrap_err().to_string();
         assert!(error.contains(nearest), "{until}: {error}");
@@ -216,11 +232,14 @@ fn a_segment_of_another_cluster_history_or_key_is_rejected() {
         .seal(&[BackupPublicKey::generate().0], None);
     fs::write(fixture.segment_path(21, 30), sealed.unwrap()).unwrap();
     fixture.assert_stops(20, "none of the provided keys");
-    let hints = fixture.rebuild(Until::Latest).unwrap_err().hints();
+    let hints = fixture.rebuild(RebuildTarget::Latest).unwrap_err().hints();
     assert!(hints[0].contains("--identity"), "{hints:?}");
 
     fixture.write_segment(fixture.segment(21, 30, 100));
-    let error = fixture.rebuild(Until::Latest).unwrap_err().to_string();
+    let error = fixture
+        .rebuild(RebuildTarget::Latest)
+        .unwrap_err()
+        .to_string();
     assert!(
         error.contains(
             "differs from the state that the cluster had; the last good point is revision 20 "
@@ -236,16 +255,16 @@ fn an_earlier_backup_or_overlapping_segments_replace_damaged_ones() {
     fs::write(fixture.segment_path(21, 30), "damaged").unwrap();
     fixture.write_segment(fixture.segment(18, 25, 0));
     fixture.write_segment(fixture.segment(26, 33, 0));
-    assert_eq!(fixture.rebuild(Until::Latest).unwrap(), (5, 40));
+    assert_eq!(fixture.rebuild(RebuildTarget::Latest).unwrap(), (5, 40));
 }
 
 #[test]
 fn an_earlier_backup_without_its_log_does_not_replace_a_damaged_one() {
     let fixture = Fixture::new();
     fs::remove_dir_all(fixture.path("log")).unwrap();
-    assert_eq!(fixture.rebuild(Until::Latest).unwrap(), (15, 15));
+    assert_eq!(fixture.rebuild(RebuildTarget::Latest).unwrap(), (15, 15));
     fs::write(fixture.backup_path(15), "damaged").unwrap();
-    let error = fixture.rebuild(Until::Latest).unwrap_err();
+    let error = fixture.rebuild(RebuildTarget::Latest).unwrap_err();
     assert_eq!(
         error.hints(),
         ["--until 5, which accepts the loss of later changes"]
@@ -260,7 +279,7 @@ fn a_wrong_key_restores_nothing() {
         .keys
         .add_text(&BackupPublicKey::generate().1)
         .unwrap();
-    let error = fixture.rebuild(Until::Latest).unwrap_err();
+    let error = fixture.rebuild(RebuildTarget::Latest).unwrap_err();
     assert!(
         matches!(error, RebuildError::Backup(_, BackupFileError::OtherKeys)),
         "{error}"
@@ -293,7 +312,7 @@ fn a_file_that_cannot_be_read_now_is_no_reason_to_give_up_changes() {
         fs::remove_file(&path).unwrap();
         fs::create_dir(&path).unwrap();
         // The earlier target needs the file too, for the revocations that it may have.
-        for until in [Until::Latest, Until::Revision(12)] {
+        for until in [RebuildTarget::Latest, RebuildTarget::Revision(12)] {
             let rebuild = Rebuild {
                 archive: &archive,
                 lineage: &lineage,
@@ -313,8 +332,11 @@ fn a_file_that_cannot_be_read_now_is_no_reason_to_give_up_changes() {
 fn a_backup_from_a_clock_that_was_behind_is_no_base_for_an_earlier_time() {
     let fixture = Fixture::new();
     fixture.write_backup(40);
-    let ancient = Backup::at(Time(1000), 40, BEGINNING).name;
+    let ancient = Backup::new(Time(1000), 40, BEGINNING).name;
     fs::rename(fixture.backup_path(40), fixture.path(&ancient)).unwrap();
-    assert_eq!(fixture.rebuild(Until::Time(time_of(25))).unwrap(), (15, 25));
-    assert_eq!(fixture.rebuild(Until::Latest).unwrap(), (40, 40));
+    assert_eq!(
+        fixture.rebuild(RebuildTarget::Time(time_of(25))).unwrap(),
+        (15, 25)
+    );
+    assert_eq!(fixture.rebuild(RebuildTarget::Latest).unwrap(), (40, 40));
 }

@@ -78,7 +78,7 @@ impl<'a> BucketStore<'a> {
             .collect();
         let mut all: Vec<_> = objects
             .iter()
-            .filter_map(|(name, bytes)| Backup::named(name, *bytes))
+            .filter_map(|(name, bytes)| Backup::from_name(name, *bytes))
             .filter_map(|(origin, backup)| origin.is_bucket().then_some(backup))
             .collect();
         all.sort();
@@ -132,7 +132,7 @@ impl<'a> BucketStore<'a> {
             if self.client.range(name, offset).await?
                 != self.spool.read(SPOOL_FILE, offset, RANGE_BYTES).await?
             {
-                return Err(Error::Differs.into());
+                return Err(Error::Mismatch.into());
             }
         }
         Ok(())

@@ -263,7 +263,7 @@ async fn requests_keep_the_session_alive() {
         // A new revision is no proof, because the use of the grant is a command of its own.
         wait_until("the use of the session is stored", async || {
             let sessions = service.sessions().list(&admin, &id).await.expect("listed");
-            sessions[0].used > Some(before)
+            sessions[0].used_at > Some(before)
         })
         .await;
     }

@@ -79,7 +79,7 @@ async fn visitor(testbed: &SsoTestbed, browser: &SsoTestBrowser) -> (Caller, Ses
     let service = testbed.servers[0].server.service();
     let visitor = service
         .sessions()
-        .visitor(&stranger, session)
+        .authenticate(&stranger, session)
         .await
         .expect("answered");
     visitor.expect("a session")

@@ -48,7 +48,7 @@ pub(super) struct Access {
     /// Scopes of OpenID Connect.
     pub(super) scopes: OauthScopeSet,
     /// All requested scopes. They select among the client's optional scopes.
-    pub(super) asked: Vec<String>,
+    pub(super) requested_scopes: Vec<String>,
     pub(super) api: Option<ScopedApi>,
     pub(super) actor: Option<Actor>,
     /// The accounts of all actors, the earliest first.
@@ -57,7 +57,7 @@ pub(super) struct Access {
 
 impl Access {
     /// The access of a login before its API is decided.
-    pub(super) fn of_grant(active: &ActiveGrant, scopes: OauthScopeSet) -> Self {
+    pub(super) fn from_grant(active: &ActiveGrant, scopes: OauthScopeSet) -> Self {
         let admission = &active.valid.admission;
         let mut until = admission.until.min(expiry(&active.token));
         if let Some(session) = &active.valid.session
@@ -76,7 +76,7 @@ impl Access {
             authentication: None,
             origin: TokenOrigin::Grant(active.token.id.to_string()),
             scopes,
-            asked: keycloak::words(&active.grant.scopes),
+            requested_scopes: keycloak::split_scopes(&active.grant.scopes),
             api: None,
             actor: None,
             actors: Vec::new(),
@@ -84,7 +84,7 @@ impl Access {
     }
 
     /// The access of an M2M application before its API is decided.
-    pub(super) fn of_machine(profile: Profile, credential: String) -> Self {
+    pub(super) fn from_machine(profile: Profile, credential: String) -> Self {
         Self {
             app: Arc::new(profile.account().clone()),
             profile: Arc::new(profile),
@@ -96,7 +96,7 @@ impl Access {
             authentication: None,
             origin: TokenOrigin::Credential(credential),
             scopes: OauthScopeSet::default(),
-            asked: Vec::new(),
+            requested_scopes: Vec::new(),
             api: None,
             actor: None,
             actors: Vec::new(),
@@ -104,7 +104,7 @@ impl Access {
     }
 
     /// The token's audience: the API, or else the app. Its settings apply to the token.
-    pub(super) fn receiver(&self) -> &DirectoryObject {
+    pub(super) fn audience(&self) -> &DirectoryObject {
         self.api.as_ref().map_or(&*self.app, |call| &call.api)
     }
 
@@ -154,7 +154,8 @@ impl Access {
 
     /// The account's data as the app gets it.
     pub(super) fn user_for_app(&self) -> OidcUserClaims {
-        self.profile.for_app(&self.app, &self.roles, &self.asked)
+        self.profile
+            .for_app(&self.app, &self.roles, &self.requested_scopes)
     }
 
     /// The account's data as the token's audience gets it.
@@ -184,7 +185,7 @@ impl Access {
 
     /// The account's claims inside the token, and the earliest expiry of a membership in the groups
     /// that they name.
-    pub(super) fn signed_data(&self) -> (Map<String, Value>, Time) {
+    pub(super) fn token_payload(&self) -> (Map<String, Value>, Time) {
         if self.is_keycloak() {
             return (self.claims_for_apis(), self.profile.applicant.first_end());
         }
@@ -218,7 +219,7 @@ impl Access {
     ) -> Result<OauthAccessTokenClaims, Fault> {
         Ok(OauthAccessTokenClaims {
             client_id: client.app.registration.client_id.clone(),
-            subject: self.profile.subject(self.receiver()),
+            subject: self.profile.subject(self.audience()),
             account_id: self.profile.account().id.to_string(),
             scopes: self.scopes,
             session_id: self.session.clone(),
@@ -243,7 +244,7 @@ impl Sso<'_> {
     /// Returns the access that a verified token gives now, which may have fewer scopes than the
     /// token. Returns none if its grant or credential has ended, or if its account, its client, an
     /// actor or its API is no longer allowed.
-    pub(super) async fn access_of(
+    pub(super) async fn current_access(
         self,
         claims: &OauthAccessTokenClaims,
     ) -> Result<Option<Access>, ServiceError> {
@@ -306,8 +307,8 @@ impl Sso<'_> {
                 let Ok(id) = id.parse() else {
                     return Ok(None);
                 };
-                let active = self.grant(&id).await?.ok();
-                Ok(active.map(|active| Access::of_grant(&active, claims.scopes)))
+                let active = self.find_grant(&id).await?.ok();
+                Ok(active.map(|active| Access::from_grant(&active, claims.scopes)))
             }
             TokenOrigin::Credential(id) => {
                 let view = &self.service.node.read()?;
@@ -315,13 +316,13 @@ impl Sso<'_> {
                     Some(machine) if self.has_credential(view, &machine, id)? => machine,
                     Some(_) | None => return Ok(None),
                 };
-                let access = Access::of_machine(self.profile(view, machine)?, id.clone());
+                let access = Access::from_machine(self.profile(view, machine)?, id.clone());
                 if claims.api.is_some() {
                     return Ok(Some(access));
                 }
                 let access = Access {
                     scopes: claims.scopes,
-                    asked: keycloak::words(&claims.scope()),
+                    requested_scopes: keycloak::split_scopes(&claims.scope()),
                     ..access
                 };
                 Ok(self.admit_machine(view, access)?.ok())

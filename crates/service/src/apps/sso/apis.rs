@@ -16,7 +16,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::{
-    GrantError, Sso, SsoApp, access::find_account, apps::to_sso_app, keycloak::Requested,
+    GrantError, Sso, SsoApp, access::find_account, apps::to_sso_app, keycloak::ScopeRequest,
     profile::Profile,
 };
 use crate::ServiceError;
@@ -144,11 +144,11 @@ impl Sso<'_> {
         let flow = Flow::AuthorizationCode;
         flow.check_in(&self.service.node.read()?, &app.account)??;
         app.apply_levels(request)?;
-        let requested = Requested::new(app, &sent.api());
+        let requested = ScopeRequest::new(app, &sent.api());
         requested.check_length()?;
         request.scopes = requested.identity;
         request.optional_scopes = requested.optional;
-        let api_request = requested.rest;
+        let api_request = requested.api_request;
         let apis = named_apis(&self.service.node.read()?, &app.account, &api_request)?;
         if apis.len() < 2 {
             request.api = self.choose_login_api(app, flow, &api_request)?;

@@ -10,7 +10,7 @@ use quorid_directory::{
     Subject, TOKEN_FORMAT, WildcardTextPattern,
     access::{self, Admission, OpenTo, Refusal, STRONGEST_LOGIN, Target},
     app::uses_saml,
-    client::{Flow, is_agent, needs_pkce, usual_id},
+    client::{Flow, is_agent, needs_pkce, primary_id},
     is_api, token_lifetime_ms,
 };
 use quorid_oidc::{AuthorizationRequest, ChosenApi, JwtSigningAlgorithm, OidcAppRegistration};
@@ -115,7 +115,7 @@ impl Reader {
             }
         }
         let listed = found.into_values().take(limit).map(|app| SsoAppListItem {
-            is_active: self.lets_in(&app),
+            is_active: self.may_log_in(&app),
             app: to_sso_app(app),
         });
         let mut apps: Vec<_> = listed.collect();
@@ -261,7 +261,7 @@ impl Sso<'_> {
         let reader = self
             .service
             .objects()
-            .reading(caller, ReadConsistency::Stale)
+            .reader(caller, ReadConsistency::Stale)
             .await?;
         let mut apps = Vec::new();
         let view = &reader.view;
@@ -330,7 +330,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
         signing_algorithm: signing_algorithm(&app),
         needs_fresh_login: LoginRequirement::FreshLogin.is_set_by(&app),
         registration: OidcAppRegistration {
-            client_id: usual_id(&app).to_owned(),
+            client_id: primary_id(&app).to_owned(),
             name: name.to_owned(),
             redirect_uris: values_of(REDIRECT_URI),
             logout_uris: values_of(LOGOUT_URI),

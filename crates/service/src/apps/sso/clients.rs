@@ -123,12 +123,12 @@ impl Sso<'_> {
         let generated = PresentedToken::parse(secret);
         let mut verified = find(generated)?;
         if verified.is_none() {
-            verified = find(PresentedToken::chosen(&app.id, secret))?;
+            verified = find(PresentedToken::from_chosen_secret(&app.id, secret))?;
         }
         if verified.is_none()
             && let Some(secret) = &sent.verbatim_secret
         {
-            verified = find(PresentedToken::chosen(&app.id, secret.expose()))?;
+            verified = find(PresentedToken::from_chosen_secret(&app.id, secret.expose()))?;
         }
         let Some(token) = verified else {
             if let Some(presented) = &generated {
@@ -168,8 +168,7 @@ impl Sso<'_> {
             }
         };
         let allows_endpoint = app.account.is_set(ALLOWS_ENDPOINT_AUDIENCE);
-        let verified =
-            signed.verify(&issuer.issuer, allows_endpoint, self.service.clock.now().0)?;
+        let verified = signed.verify(&issuer.url, allows_endpoint, self.service.clock.now().0)?;
         let assertion = Assertion::new(&app.id, &verified.id, Time(verified.expires_at_ms));
         let operation = Operation::UseAssertion(assertion);
         self.use_up(caller, operation, |_| GrantError::ReplayedAssertion)

@@ -299,7 +299,7 @@ impl Sso<'_> {
         if let Some((old, new)) = old.zip(change.issuer.as_ref())
             && old.host() != new.host()
         {
-            site.leave_host(old.host(), self.service.clock.now());
+            site.retire_host(old.host(), self.service.clock.now());
         }
         Ok(site)
     }

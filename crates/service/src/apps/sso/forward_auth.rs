@@ -10,7 +10,7 @@ use quorid_directory::TokenId;
 use quorid_oidc::{STATE_BYTES_MAX, SecretFromOauthClient};
 use serde::{Deserialize, Serialize};
 
-use super::{ActiveGrant, CurrentIssuer, Redeemed, Sso, SsoApp};
+use super::{ActiveGrant, CurrentIssuer, Redemption, Sso, SsoApp};
 use crate::ServiceError;
 
 /// Label of the key that encrypts the id of a grant.
@@ -95,7 +95,7 @@ impl ForwardAuth<'_> {
 
     /// Returns the value of the cookie for a new grant.
     #[must_use]
-    pub fn seal_grant(self, redeemed: &Redeemed) -> String {
+    pub fn seal_grant(self, redeemed: &Redemption) -> String {
         self.seal(GRANT_LABEL, redeemed.active.token.id.as_bytes())
     }
 
@@ -113,7 +113,7 @@ impl ForwardAuth<'_> {
         let Some(id) = id.and_then(|id| id.as_slice().try_into().ok()) else {
             return Ok(None);
         };
-        let active = self.sso.grant(&TokenId::from_bytes(id)).await?.ok();
+        let active = self.sso.find_grant(&TokenId::from_bytes(id)).await?.ok();
         Ok(active.filter(|active| active.grant.app == app.id))
     }
 }

@@ -29,7 +29,7 @@ use super::{
     AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp,
     apis::{ApiCall, ScopedApi, api_scopes, named_api, stored_access},
     apps::to_sso_app,
-    keycloak::{self, Requested},
+    keycloak::{self, ScopeRequest},
     profile::Profile,
 };
 use crate::{Caller, ServiceError};
@@ -81,7 +81,7 @@ impl Sso<'_> {
                 }
                 let apis = code.api.iter().chain(&code.further_apis);
                 let allowed: Vec<_> = apis.filter_map(stored_access).collect();
-                let target = self.target(client, request, allowed.iter())?;
+                let target = self.choose_target(client, request, allowed.iter())?;
                 let redeemed = Box::pin(self.redeem_code(caller, issuer, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
                 if api.is_none() {
@@ -90,7 +90,7 @@ impl Sso<'_> {
                 (redeemed, api)
             }
             OauthGrantToRedeem::RefreshToken { token, scopes } => {
-                let request = &Requested::new(app, request).rest;
+                let request = &ScopeRequest::new(app, request).api_request;
                 self.redeem_refresh_token(caller, issuer, client, token, scopes, request)
                     .await?
             }
@@ -128,7 +128,7 @@ impl Sso<'_> {
     /// Chooses among the APIs of a login: the one that the request names, else the first that has
     /// the requested scopes, else the first. Fails if that API requires a DPoP proof and there is
     /// none, so that the request does not consume its code or token.
-    fn target<'a>(
+    fn choose_target<'a>(
         self,
         client: &AuthenticatedClient,
         request: &ApiRequest,
@@ -159,7 +159,8 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         request: &ApiRequest,
     ) -> Result<(), GrantError> {
-        self.target(client, request, [].into_iter()).map(drop)
+        self.choose_target(client, request, [].into_iter())
+            .map(drop)
     }
 
     /// Proposes a command that uses up a code, a refresh token or an assertion. `refused` builds
@@ -176,7 +177,7 @@ impl Sso<'_> {
             .await;
         result
             .map(drop)
-            .map_err(|error| GrantError::of_proposal(error, refused))
+            .map_err(|error| GrantError::from_proposal(error, refused))
     }
 
     /// Returns the token record of a new grant, with the time for which its tokens can be
@@ -190,11 +191,11 @@ impl Sso<'_> {
     ) -> Result<NewTokenSpec, Fault> {
         let view = self.service.node.read()?;
         let mut apis = Vec::new();
-        for access in api.iter().chain(&grant.further_apis) {
+        for access in api.iter().chain(&grant.additional_apis) {
             apis.extend(view.object(&access.api)?);
         }
         let services: Vec<_> = apis.iter().chain([&*app.account]).collect();
-        let lifetime_ms = lifetime::of_refresh_token(&view, &services, grant.outlives_session())?;
+        let lifetime_ms = lifetime::refresh_token_ms(&view, &services, grant.outlives_session())?;
         Ok(NewTokenSpec {
             lifetime_ms,
             api,
@@ -220,8 +221,8 @@ impl Sso<'_> {
         self.service
             .propose_any(caller, principal, request, operation)
             .await
-            .map_err(|error| GrantError::of_proposal(error, GrantError::Code))?;
-        let active = self.grant(&id).await?;
+            .map_err(|error| GrantError::from_proposal(error, GrantError::Code))?;
+        let active = self.find_grant(&id).await?;
         active.map_err(|invalid| GrantError::Code(invalid.into()))
     }
 
@@ -259,7 +260,7 @@ impl Sso<'_> {
             Err(why @ Refusal::NoScope) if is_narrowed => Err(why.into()),
             Err(_) if allowed.is_optional && !is_narrowed => Ok(None),
             // The login is still good for its other APIs.
-            Err(_) if !active.grant.further_apis.is_empty() => Err(GrantError::OtherTarget),
+            Err(_) if !active.grant.additional_apis.is_empty() => Err(GrantError::OtherTarget),
             Err(why) => Err(refused(GrantRefusal::Api(why))),
         }
     }
@@ -269,7 +270,7 @@ impl Sso<'_> {
     ///
     /// A grant that has lost its access is revoked before this returns, so that no later change can
     /// make it valid again.
-    pub(super) async fn grant(
+    pub(super) async fn find_grant(
         self,
         id: &TokenId,
     ) -> Result<Result<Arc<ActiveGrant>, InvalidGrant>, ServiceError> {
@@ -390,7 +391,7 @@ impl Sso<'_> {
             Ok(valid) => valid,
             Err(invalid) => return Ok(Err(invalid)),
         };
-        let scopes = keycloak::words(&grant.scopes);
+        let scopes = keycloak::split_scopes(&grant.scopes);
         let active = Arc::new(ActiveGrant {
             user: profile.for_app(&valid.app, &valid.admission.roles, &scopes),
             app: Arc::new(valid.app.clone()),

@@ -32,7 +32,7 @@ impl Sso<'_> {
         let Ok(mut claims) = self.verify_access_token(issuer, token_text) else {
             return Ok(Err(GrantRefusal::Invalid));
         };
-        let Some(access) = self.access_of(&claims).await? else {
+        let Some(access) = self.current_access(&claims).await? else {
             return Ok(Err(GrantRefusal::Ended));
         };
         let keycloak = claims.keycloak.as_ref();
@@ -62,11 +62,7 @@ impl Sso<'_> {
             access.account_claims()
         };
         let username = access.profile.account().username();
-        Ok(Ok(claims.introspection(
-            &issuer.issuer,
-            username,
-            user_claims,
-        )))
+        Ok(Ok(claims.introspection(&issuer.url, username, user_claims)))
     }
 
     async fn introspect_refresh_token(
@@ -75,7 +71,7 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         refresh: &PresentedToken,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
-        let active = match self.grant(&refresh.id).await? {
+        let active = match self.find_grant(&refresh.id).await? {
             Ok(active) if active.token.digest == refresh.digest => active,
             Ok(_) => return Ok(Err(GrantRefusal::WrongSecret)),
             Err(invalid) => return Ok(Err(invalid.into())),
@@ -105,7 +101,7 @@ impl Sso<'_> {
             "username": active.profile.account().username(),
             "sub": active.user.sub,
             "scope": scopes.join(" "),
-            "iss": issuer.issuer.as_str(),
+            "iss": issuer.url.as_str(),
         });
         if let Some(Time(expires_ms)) = active.token.expires {
             answer["exp"] = json!(expires_ms / 1_000);

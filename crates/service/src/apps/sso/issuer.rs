@@ -29,7 +29,7 @@ pub(super) const EARLIER_SECRET: &str = "earlier secret";
 /// method that signs or verifies a token: those need a [`CurrentIssuer`].
 pub struct Issuer {
     /// Issuer URL: the common address at which browsers and apps reach the cluster.
-    pub issuer: OidcIssuerUrl,
+    pub url: OidcIssuerUrl,
     /// Cluster secret. It encrypts authorization requests and authorization codes, which pass
     /// through the browser.
     pub(crate) secret: Arc<ClusterSecret>,
@@ -46,7 +46,7 @@ pub struct Issuer {
     pub(super) site: Site,
     pub(super) earlier_secrets: Vec<ClusterSecret>,
     /// Cache of the tokens verified with these keys. It is dropped when the keys change.
-    pub(super) verified: VerifiedTokens,
+    pub(super) verified_tokens: VerifiedTokens,
     version: Revision,
 }
 
@@ -78,34 +78,32 @@ impl Issuer {
             return &self.appearance.name;
         }
         // In `https://host:port`, the host follows the third separator.
-        let mut parts = self.issuer.as_str().split(['/', ':']);
+        let mut parts = self.url.as_str().split(['/', ':']);
         parts.nth(3).unwrap_or_default()
     }
 
     /// The host at which a passkey or a link was made, by the time of its creation.
     #[must_use]
     pub fn passkey_host(&self, created: Time) -> &str {
-        self.site
-            .former_host_at(created)
-            .unwrap_or(self.issuer.host())
+        self.site.former_host_at(created).unwrap_or(self.url.host())
     }
 
     /// The latest change of the host; `None` if there was none.
     pub(crate) fn domain_change(&self) -> Option<DomainChange> {
         Some(DomainChange {
             from: self.site.former_hosts.last()?.host.clone(),
-            to: self.issuer.host().to_owned(),
+            to: self.url.host().to_owned(),
         })
     }
 
     /// The time at which the issuer first had its present host.
     pub(crate) fn first_at_host(&self) -> Time {
-        self.site.first_at(self.issuer.host())
+        self.site.host_start(self.url.host())
     }
 
     /// Returns the verifier of passkeys, which are bound to the issuer's host.
     pub(crate) fn relying_party(&self) -> Result<RelyingParty, PasskeyError> {
-        RelyingParty::new(self.issuer.as_str(), self.organisation())
+        RelyingParty::new(self.url.as_str(), self.organisation())
     }
 
     /// Decrypts stored bytes with the current cluster secret or an earlier one.
@@ -308,8 +306,8 @@ fn decrypt_issuer(
     });
     Ok(Issuer {
         earlier_secrets: earlier.collect(),
-        verified: VerifiedTokens::default(),
-        issuer: OidcIssuerUrl::parse(&stored.issuer).map_err(IssuerError::Url)?,
+        verified_tokens: VerifiedTokens::default(),
+        url: OidcIssuerUrl::parse(&stored.issuer).map_err(IssuerError::Url)?,
         rs256_key: rs256_key.ok_or(IssuerError::NoSigningKey)?,
         es256_key,
         saml_keys,

@@ -22,23 +22,23 @@ use super::{
 const CLIENTS_MAX: usize = 1_000;
 
 /// The scopes of a request, classified by what they mean for its client.
-pub(super) struct Requested {
+pub(super) struct ScopeRequest {
     /// The OpenID Connect scopes, including the client's defaults. In Keycloak's format, a client
     /// gets only the scopes assigned to it.
     pub(super) identity: OauthScopeSet,
     /// The requested scopes that are in the client's `optional_scope`.
     pub(super) optional: Vec<String>,
     /// The request without the client's own scopes, which name no API.
-    pub(super) rest: ApiRequest,
+    pub(super) api_request: ApiRequest,
 }
 
-impl Requested {
+impl ScopeRequest {
     pub(super) fn new(app: &SsoApp, request: &ApiRequest) -> Self {
         if !has_keycloak_format(&app.account) {
             return Self {
                 identity: app.registration.possible_scopes(request.identity_scopes()),
                 optional: Vec::new(),
-                rest: request.clone(),
+                api_request: request.clone(),
             };
         }
         let names = |attribute| {
@@ -51,12 +51,13 @@ impl Requested {
                 .chain(names(OPTIONAL_SCOPE))
                 .any(|own| own == name)
         };
-        let mut rest = request.clone();
-        let mut optional = rest.scopes.clone();
+        let mut api_request = request.clone();
+        let mut optional = api_request.scopes.clone();
         optional.retain(|scope| is_custom(scope) && names(OPTIONAL_SCOPE).any(|own| own == scope));
         optional.sort();
         optional.dedup();
-        rest.scopes
+        api_request
+            .scopes
             .retain(|scope| !(is_custom(scope) && is_own(scope)));
         let defaults = names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
         // Other scopes would release more data than Keycloak's scopes of the same names.
@@ -70,7 +71,7 @@ impl Requested {
         Self {
             identity: app.registration.possible_scopes(identity),
             optional,
-            rest,
+            api_request,
         }
     }
 
@@ -155,7 +156,8 @@ impl Access {
         if !self.is_keycloak() {
             return Ok(None);
         }
-        let entitlements = Entitlements::new(&self.profile.applicant, &self.app, &self.asked);
+        let entitlements =
+            Entitlements::new(&self.profile.applicant, &self.app, &self.requested_scopes);
         let mut audiences = Vec::new();
         for audience in entitlements.audiences {
             // A token for a registered API needs that API's own decision.
@@ -185,7 +187,7 @@ pub(super) fn may_be_offline(profile: &Profile, client: &DirectoryObject) -> boo
 }
 
 /// Splits the space-separated scopes of a grant or a token.
-pub(super) fn words(scopes: &str) -> Vec<String> {
+pub(super) fn split_scopes(scopes: &str) -> Vec<String> {
     scopes.split_whitespace().map(str::to_owned).collect()
 }
 

@@ -50,7 +50,7 @@ impl Sso<'_> {
         user: &SessionUser,
     ) -> Option<&'a str> {
         let amr = self.authentication_methods(app, user.login, &user.account.id);
-        let mut strength = Strength::of_methods(&amr);
+        let mut strength = Strength::from_amr(&amr);
         // Whoever knows the password can add an unconfirmed passkey.
         let factors = self.service.factors();
         if strength == Strength::Passkey
@@ -81,7 +81,7 @@ impl Sso<'_> {
 /// long as the methods meet it.
 pub(super) fn acr<'a>(app: &SsoApp, granted: &'a str, amr: &[&str]) -> &'a str {
     match Level::find(&app.account, granted) {
-        Some(level) if level.strength <= Strength::of_methods(amr) => granted,
+        Some(level) if level.strength <= Strength::from_amr(amr) => granted,
         Some(_) | None => quorid_oidc::acr(amr),
     }
 }

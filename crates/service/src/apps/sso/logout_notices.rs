@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     BackchannelLogout, LOGOUT_NOTICE_ADDRESS, NoticeSubject, ObjectId, ObjectView as _, Operation,
-    Subject, TokenId, client::usual_id,
+    Subject, TokenId, client::primary_id,
 };
 use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 
@@ -46,7 +46,7 @@ impl Sso<'_> {
         // its delivery fails.
         let view = self.service.node.read()?;
         let app = view.object(&notice.app)?;
-        let client_id = app.as_ref().map(usual_id).unwrap_or_default().to_owned();
+        let client_id = app.as_ref().map(primary_id).unwrap_or_default().to_owned();
         let subject_format = app.as_ref().map(Subject::chosen_by).unwrap_or_default();
         let subject = match &notice.subject {
             NoticeSubject::Known(subject) => Some(subject.clone()),
@@ -60,7 +60,7 @@ impl Sso<'_> {
         };
         drop(view);
         let claims = logout_token_claims(
-            &issuer.issuer,
+            &issuer.url,
             &client_id,
             subject.as_deref(),
             &notice.session.to_string(),

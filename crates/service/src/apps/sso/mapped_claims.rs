@@ -6,7 +6,7 @@ use quorid_directory::{
     DirectoryObject, MAPPED_CLAIM, ObjectKind, SAML_ATTRIBUTE, Source,
     access::entitlements::{Entitlements, unescape},
     claim_path,
-    client::usual_id,
+    client::primary_id,
     fill_template,
 };
 use quorid_oidc::{OauthScope, OidcUserClaims};
@@ -89,7 +89,9 @@ fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> O
             let names = paths.filter_map(|path| path.rsplit('/').next());
             list(names.map(unescape).collect())
         }
-        Source::Machine => (account.kind == ObjectKind::Service).then(|| json!(usual_id(account))),
+        Source::Machine => {
+            (account.kind == ObjectKind::Service).then(|| json!(primary_id(account)))
+        }
         Source::First(name) => values(name).next().map(Value::from),
         Source::All(name) => Some(values(name).collect::<Vec<_>>())
             .filter(|all| !all.is_empty())

@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     AuthenticatedClient, GrantError, LoginRefusal, Sso, SsoApp, access::Access, apps::to_sso_app,
-    grants::saml, keycloak::Requested,
+    grants::saml, keycloak::ScopeRequest,
 };
 use crate::{AtRevision, Caller, ServiceError, model::objects::or_rejected};
 
@@ -109,8 +109,8 @@ impl Sso<'_> {
         let flow = Flow::for_login(&app.account);
         let scope = Some(request.scope.as_str()).filter(|scope| !scope.is_empty());
         let api_request = ApiRequest::new(scope.unwrap_or(DEFAULT_SCOPES), &request.resource);
-        let requested = Requested::new(app, &api_request);
-        let chosen = match self.choose_login_api(app, flow, &requested.rest) {
+        let requested = ScopeRequest::new(app, &api_request);
+        let chosen = match self.choose_login_api(app, flow, &requested.api_request) {
             Err(GrantError::Flow(why)) => return Ok(explain_denial(why.into(), &name, app)),
             chosen => chosen?,
         };
@@ -132,7 +132,7 @@ impl Sso<'_> {
             authentication: None,
             origin: TokenOrigin::Grant(String::new()),
             scopes: requested.identity,
-            asked: api_request.scopes,
+            requested_scopes: api_request.scopes,
             api,
             actor: None,
             actors: Vec::new(),
@@ -154,7 +154,7 @@ fn explain_denial(why: Refusal, account: &str, app: &SsoApp) -> Preview {
     let inactive =
         |name| format!("the account {name} is disabled, has expired or is not valid yet");
     refusal(match why {
-        Refusal::Barred(_) => inactive(account),
+        Refusal::Blocked(_) => inactive(account),
         Refusal::ClientDisabled => inactive(app),
         Refusal::Flow(FlowRefusal::NoApp) => {
             format!("users cannot log in to {app}: it has no redirect URI")
@@ -177,7 +177,7 @@ fn claims(
             ..Preview::default()
         });
     }
-    let (mut access_token, _) = access.signed_data();
+    let (mut access_token, _) = access.token_payload();
     access_token.extend(access.token_claims(view, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let is_user = access.profile.account().id != access.app.id;
@@ -202,7 +202,7 @@ fn requirements(view: &ReadView, access: &Access) -> Result<Vec<String>, GrantEr
         (LoginRequirement::SecondFactor, "The login requires MFA."),
         (LoginRequirement::FreshLogin, "The login must be recent."),
     ] {
-        if requirement.is_set_by(access.receiver())
+        if requirement.is_set_by(access.audience())
             || requirement.applies_at_app(view, &account.id, &access.app)?
         {
             sentences.push(sentence.to_owned());

@@ -5,7 +5,7 @@ use quorid_directory::{
     LOCALE, MAIL, ObjectView as _, PHONE, REAL_NAME, Schema, SchemaAttribute, Subject, Time, ZONE,
     access::Applicant,
     attribute_claims,
-    client::{has_keycloak_format, usual_id},
+    client::{has_keycloak_format, primary_id},
     filter_groups, is_held_by_stranger, is_true,
 };
 use quorid_oidc::{OauthScope, OidcUserClaims};
@@ -132,7 +132,7 @@ impl Profile {
         OidcUserClaims {
             sub: self.subject(service),
             preferred_username: if account.id == service.id && has_keycloak_format(service) {
-                format!("service-account-{}", usual_id(service).to_lowercase())
+                format!("service-account-{}", primary_id(service).to_lowercase())
             } else {
                 account.username().to_owned()
             },

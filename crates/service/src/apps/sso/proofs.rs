@@ -17,7 +17,7 @@ impl Sso<'_> {
             return Ok(None);
         }
         let now_ms = self.service.clock.now().0;
-        Ok(ProofKey::verify(headers, &issuer.issuer, target, now_ms)?)
+        Ok(ProofKey::verify(headers, &issuer.url, target, now_ms)?)
     }
 
     /// Checks that a token is presented as it was issued: with a proof of its key if it is bound,
@@ -41,7 +41,7 @@ impl Sso<'_> {
             }
             (Some(key), Some(proof)) => (key, proof),
         };
-        let proved = ProofKey::verify(headers, &issuer.issuer, target, self.service.clock.now().0);
+        let proved = ProofKey::verify(headers, &issuer.url, target, self.service.clock.now().0);
         match proved.map_err(OauthError::about_dpop)? {
             None => refuse(
                 OauthErrorCode::InvalidDpopProof,

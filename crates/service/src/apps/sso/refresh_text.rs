@@ -67,7 +67,7 @@ impl RefreshToken {
         let is_rotated = stored
             .grant
             .as_ref()
-            .is_some_and(|grant| grant.previous.is_some());
+            .is_some_and(|grant| grant.previous_digest.is_some());
         let next = |digest: &_| is_rotated.then(|| next_secret(issuer, digest).digest());
         self.has_tag
             || successors(Some(self.presented.digest), next)
@@ -119,8 +119,8 @@ pub(super) fn wrap(
 ) -> SecretFromOauthClient {
     let mut claims = json!({
         "typ": "Refresh",
-        "iss": issuer.issuer.as_str(),
-        "aud": issuer.issuer.as_str(),
+        "iss": issuer.url.as_str(),
+        "aud": issuer.url.as_str(),
         "azp": client_id,
         "sub": active.user.sub,
         "iat": active.token.created.time.0 / 1_000,

@@ -114,12 +114,12 @@ impl Sso<'_> {
         let Some(id) = id else {
             return Ok(());
         };
-        let Ok(active) = self.grant(&id).await? else {
+        let Ok(active) = self.find_grant(&id).await? else {
             return Ok(());
         };
         // The previous refresh token is accepted too, because the app may have lost the response
         // that replaced it.
-        let digests = [Some(active.token.digest), active.grant.previous];
+        let digests = [Some(active.token.digest), active.grant.previous_digest];
         if refresh.is_some_and(|token| !digests.contains(&Some(token.digest))) {
             return Ok(());
         }

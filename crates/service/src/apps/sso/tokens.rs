@@ -33,7 +33,7 @@ const VERIFIED_MAX: usize = 2_048;
 pub(super) struct VerifiedTokens(Mutex<HashMap<[u8; 32], OauthAccessTokenClaims>>);
 
 /// A grant whose code or refresh token was accepted, with the content of its next tokens.
-pub struct Redeemed {
+pub struct Redemption {
     pub(super) active: Arc<ActiveGrant>,
     /// The scopes of the grant, or some of them.
     pub(super) scopes: OauthScopeSet,
@@ -48,10 +48,10 @@ impl Sso<'_> {
         caller: &Caller,
         issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
-        redeemed: Redeemed,
+        redeemed: Redemption,
         api: Option<ScopedApi>,
     ) -> Result<OauthTokenResponse, GrantError> {
-        let Redeemed { active, scopes, .. } = redeemed;
+        let Redemption { active, scopes, .. } = redeemed;
         let app = &client.app;
         let methods = |audience: &SsoApp| {
             self.authentication_methods(audience, active.token.login, &active.token.account)
@@ -71,7 +71,7 @@ impl Sso<'_> {
                 acr: access_acr.to_owned(),
                 time_ms: active.grant.logged_in.0,
             }),
-            ..Access::of_grant(&active, scopes)
+            ..Access::from_grant(&active, scopes)
         };
         let (claims, response) = self
             .sign_access_token(caller, issuer, client, &access)
@@ -94,7 +94,7 @@ impl Sso<'_> {
                 issued_at_ms: claims.issued_at_ms,
                 expires_at_ms: until_ms.min(claims.issued_at_ms + app.id_token_lifetime_ms),
             };
-            let mut id_claims = id_token.claims(&issuer.issuer);
+            let mut id_claims = id_token.claims(&issuer.url);
             id_claims.insert("acr".to_owned(), acr(&amr).into());
             let key = issuer.signing_key(app.signing_algorithm);
             let signer = &self.service.signer;
@@ -147,12 +147,12 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         access: &Access,
     ) -> Result<(OauthAccessTokenClaims, OauthTokenResponse), GrantError> {
-        client.check_proof_for(access.receiver())?;
+        client.check_proof_for(access.audience())?;
         let now_ms = self.service.clock.now().0;
-        let services = [&*client.app.account, access.receiver()];
+        let services = [&*client.app.account, access.audience()];
         let view = self.service.node.read()?;
-        let lifetime_ms = lifetime::of_access_token(&view, &services)?;
-        let (mut payload, claimed_until) = access.signed_data();
+        let lifetime_ms = lifetime::access_token_ms(&view, &services)?;
+        let (mut payload, claimed_until) = access.token_payload();
         let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
@@ -160,8 +160,8 @@ impl Sso<'_> {
             ..access.token_claims(&view, client)?
         };
         drop(view);
-        payload.extend(claims.claims(&issuer.issuer));
-        let key = issuer.signing_key(signing_algorithm(access.receiver()));
+        payload.extend(claims.claims(&issuer.url));
+        let key = issuer.signing_key(signing_algorithm(access.audience()));
         let token = self
             .service
             .signer
@@ -232,11 +232,11 @@ impl Sso<'_> {
 impl CurrentIssuer {
     fn verify_signature(&self, text: &str) -> Result<OauthAccessTokenClaims, OauthError> {
         let digest = Sha256::digest(text).into();
-        if let Some(claims) = self.verified.0.lock().get(&digest) {
+        if let Some(claims) = self.verified_tokens.0.lock().get(&digest) {
             return Ok(claims.clone());
         }
-        let claims = OauthAccessTokenClaims::verify(text, &self.issuer, &self.public_keys)?;
-        let mut verified = self.verified.0.lock();
+        let claims = OauthAccessTokenClaims::verify(text, &self.url, &self.public_keys)?;
+        let mut verified = self.verified_tokens.0.lock();
         if verified.len() >= VERIFIED_MAX {
             verified.clear();
         }
@@ -248,6 +248,6 @@ impl CurrentIssuer {
     /// have expired.
     #[must_use]
     pub fn verify_id_token_hint(&self, text: &str) -> Option<IdTokenHintClaims> {
-        IdTokenHintClaims::verify(text, &self.issuer, &self.public_keys)
+        IdTokenHintClaims::verify(text, &self.url, &self.public_keys)
     }
 }

@@ -11,7 +11,7 @@ use crate::{Caller, ServiceError};
 impl Sso<'_> {
     /// Records a rejected URL for the client with this client id or entity id, if one of its
     /// patterns matches. Returns whether the URL is now waiting for approval.
-    pub async fn list_address(
+    pub async fn record_rejected_url(
         self,
         caller: &Caller,
         client_id: &str,
@@ -34,7 +34,9 @@ impl Sso<'_> {
             address: address.to_owned(),
         };
         if !tried.is_due(&app) {
-            return Ok(kind.waiting(&app).any(|waiting| waiting == address));
+            return Ok(kind
+                .pending_addresses(&app)
+                .any(|waiting| waiting == address));
         }
         let operation = Operation::ListAddress(tried);
         let proposed = self

@@ -123,7 +123,7 @@ impl Factors<'_> {
         let challenge = self.begin_registration(account, account.password_version.is_none())?;
         let step = SecondFactorStep::PasskeyEnrolment;
         let prompt = self.sealed_prompt(step, Some(account.id), challenge)?;
-        Ok((prompt, self.issuer()?.issuer.to_string()))
+        Ok((prompt, self.issuer()?.url.to_string()))
     }
 
     pub(super) fn begin_registration(

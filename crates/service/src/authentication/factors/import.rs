@@ -173,7 +173,7 @@ impl Factors<'_> {
             let view = service.node.read()?;
             let app = or_rejected(&view, view.find(app)?)?;
             let chosen = if allows_short || PresentedToken::can_be_chosen(secret) {
-                PresentedToken::chosen(&app.id, secret)
+                PresentedToken::from_chosen_secret(&app.id, secret)
             } else {
                 None
             };
@@ -215,7 +215,7 @@ pub(super) fn passkey_owner(
         Some(id) => view.object(&ObjectId::from_bytes(id))?,
         None => None,
     };
-    match (by_id, assertion.former_user()) {
+    match (by_id, assertion.imported_user_id()) {
         (None, Some(subject)) => view.holder_of(FORMER_SUBJECT, subject),
         (found, _) => Ok(found.filter(|found| found.kind.is_account())),
     }

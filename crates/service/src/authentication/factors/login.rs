@@ -33,7 +33,7 @@ pub struct BrowserStateAtLogin {
     /// Whether the browser gets a token that replaces the second factor at later logins.
     pub remembers_device: bool,
     /// Whether the user wants to keep the session when the browser is closed.
-    pub stays: bool,
+    pub stays_logged_in: bool,
     /// Proof that the browser has used a password link; empty if it has none.
     pub receipt: String,
 }
@@ -171,7 +171,7 @@ impl Factors<'_> {
         way: LoginWay,
         token: Zeroizing<String>,
     ) -> NewBrowserSession {
-        self.service.logins().succeeded(caller, account, way);
+        self.service.logins().record_success(caller, account, way);
         NewBrowserSession {
             account,
             token,
@@ -182,7 +182,7 @@ impl Factors<'_> {
 
     /// Returns the lifetime in ms of the session cookie, if the user has chosen to stay logged in.
     fn cookie_lifetime_ms(self, browser: &BrowserStateAtLogin) -> Option<u64> {
-        if !browser.stays {
+        if !browser.stays_logged_in {
             return None;
         }
         self.persistent_cookie_lifetime_ms()
@@ -367,10 +367,10 @@ impl Factors<'_> {
         let account = user.id;
         let logins = self.service.logins();
         let method = LoginWay::Passkey;
-        if let Some(bar) = user.bar(self.service.clock.now())
+        if let Some(bar) = user.login_block(self.service.clock.now())
             && !self.service.passwords().may_log_in(&user)
         {
-            logins.failed(caller, Some(account), method, bar.into());
+            logins.record_failure(caller, Some(account), method, bar.into());
             return Err(SecondFactorError::UnknownPasskey);
         }
         let tokens = self.service.node.read()?.tokens_at(&account, None)?;

@@ -113,7 +113,7 @@ impl<'a> SimulatedLoginClient<'a> {
             account: None,
             passwords: &[&password(typed)],
             verifier: Some(is.clone()),
-            proven: false,
+            is_proven: false,
         };
         let checked = self.guard.check(attempt, false, limits(), None, None).await;
         checked.map(|verdict| verdict == PasswordCheckResult::Right)
@@ -202,7 +202,7 @@ async fn honest_logins_take_less_than_two_seconds_while_a_thousand_guess() {
     let answered = answered.borrow();
     let most = answered.values().max().expect("there were guesses");
     assert!(*most <= limits().failures_max, "{most}");
-    assert!(guard.failed().throttled > 0);
+    assert!(guard.failed_logins().throttled > 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -233,20 +233,20 @@ fn the_log_has_addresses_without_ports() {
 #[tokio::test(start_paused = true)]
 async fn typing_errors_before_a_login_at_a_follower_never_cause_a_delay() {
     let (guard, _) = guard().await;
-    let tell = |tried| {
-        let guess = PasswordAttemptAtFollower {
+    let tell = |outcome| {
+        let guess = PasswordAttempt {
             target: [1; 16],
             client: ClientAddress::parse("10.0.0.1:50000").expect("valid"),
-            familiar: true,
-            shared: false,
-            tried,
+            is_familiar: true,
+            is_shared: false,
+            outcome,
         };
         guard.count(&guess, limits(), None)
     };
     for day in 1..=20 {
         for typed in [2 * day, 2 * day + 1] {
             assert_eq!(
-                tell(AttemptOutcome::NotYet),
+                tell(AttemptOutcome::Unchecked),
                 ThrottleDecision::default(),
                 "day {day}"
             );
@@ -297,7 +297,7 @@ async fn a_password_is_changed_although_each_hash_outlasts_a_try() {
         let checked = retried(async || client.log_in("ana", typed, is).await);
         assert_eq!(checked.await.expect("checked"), expected, "{typed}");
     }
-    assert_eq!(guard.failed().wrong, 2);
+    assert_eq!(guard.failed_logins().wrong, 2);
 }
 
 #[tokio::test(start_paused = true)]

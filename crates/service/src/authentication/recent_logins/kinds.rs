@@ -1,6 +1,6 @@
 //! The interfaces and methods of logins, and the reasons for their failure.
 
-use quorid_directory::{AccountBar, access::Refusal};
+use quorid_directory::{LoginBlock, access::Refusal};
 
 /// Defines an enum whose variants each have a machine-readable name and a human-readable label.
 macro_rules! labelled {
@@ -94,12 +94,12 @@ labelled! {
     }
 }
 
-impl From<AccountBar> for LoginFailure {
-    fn from(bar: AccountBar) -> Self {
+impl From<LoginBlock> for LoginFailure {
+    fn from(bar: LoginBlock) -> Self {
         match bar {
-            AccountBar::Disabled => Self::Disabled,
-            AccountBar::Expired => Self::Expired,
-            AccountBar::NotYetValid => Self::NotYetValid,
+            LoginBlock::Disabled => Self::Disabled,
+            LoginBlock::Expired => Self::Expired,
+            LoginBlock::NotYetValid => Self::NotYetValid,
         }
     }
 }
@@ -107,7 +107,7 @@ impl From<AccountBar> for LoginFailure {
 impl From<Refusal> for LoginFailure {
     fn from(refusal: Refusal) -> Self {
         match refusal {
-            Refusal::Barred(bar) => bar.into(),
+            Refusal::Blocked(bar) => bar.into(),
             Refusal::Stranger => Self::NotVouched,
             Refusal::NotInGroup => Self::NotInGroup,
             Refusal::NoSubject => Self::NoMailAddress,

@@ -16,21 +16,23 @@ impl Logins<'_> {
     pub fn answer_peers(self) {
         let table = Arc::clone(&self.service.authentication.login_table);
         let clock = Arc::clone(&self.service.clock);
-        self.service.node.report_logins_by(Box::new(move |request| {
-            let hours = table.lock().hours();
-            let logins = if let Some(range) = request.range {
-                let all = table.lock().all(clock.now());
-                newest(all, range)
-            } else if let Some(account) = object_id(&request.account) {
-                let own = table.lock().of_account(&account, clock.now());
-                own.into_iter()
-                    .map(|attempts| (account, attempts))
-                    .collect()
-            } else {
-                Vec::new()
-            };
-            response(&logins, &hours)
-        }));
+        self.service
+            .node
+            .set_login_provider(Box::new(move |request| {
+                let hours = table.lock().hours();
+                let logins = if let Some(range) = request.range {
+                    let all = table.lock().all(clock.now());
+                    newest(all, range)
+                } else if let Some(account) = object_id(&request.account) {
+                    let own = table.lock().of_account(&account, clock.now());
+                    own.into_iter()
+                        .map(|attempts| (account, attempts))
+                        .collect()
+                } else {
+                    Vec::new()
+                };
+                response(&logins, &hours)
+            }));
     }
 
     /// Returns the answers of the other servers, and the names of those that gave none.
@@ -52,7 +54,7 @@ impl Logins<'_> {
     ) -> (Vec<RecentLoginsResponse>, Vec<String>) {
         let mut answers = Vec::new();
         let mut missing = Vec::new();
-        for (name, answer) in self.service.node.logins_of_others(&request).await {
+        for (name, answer) in self.service.node.peer_logins(&request).await {
             match answer {
                 Some(answer) => answers.push(answer),
                 None => missing.push(name),

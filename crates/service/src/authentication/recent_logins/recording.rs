@@ -9,12 +9,12 @@ use super::{Interface, LoginFailure, LoginWay, Logins, table::Attempt};
 use crate::{Caller, SecondFactorError, ServiceError, SsoApp};
 
 impl Logins<'_> {
-    pub(crate) fn succeeded(self, caller: &Caller, account: ObjectId, way: LoginWay) {
+    pub(crate) fn record_success(self, caller: &Caller, account: ObjectId, way: LoginWay) {
         self.record(Some(account), attempt(caller, way, None));
     }
 
     /// Records a failure. `account` is `None` for an unknown name or token.
-    pub(crate) fn failed(
+    pub(crate) fn record_failure(
         self,
         caller: &Caller,
         account: Option<ObjectId>,
@@ -28,7 +28,7 @@ impl Logins<'_> {
     /// fail, or the password may only confirm a form.
     pub(crate) fn password_accepted(self, caller: &Caller, account: ObjectId) {
         if caller.interface != Interface::Web {
-            self.succeeded(caller, account, LoginWay::Password);
+            self.record_success(caller, account, LoginWay::Password);
         }
     }
 
@@ -36,18 +36,18 @@ impl Logins<'_> {
     pub(crate) fn password_refused(self, caller: &Caller, account: Option<&DirectoryObject>) {
         let now = self.service.clock.now();
         let failure = match account {
-            Some(account) if let Some(bar) = account.bar(now) => bar.into(),
+            Some(account) if let Some(bar) = account.login_block(now) => bar.into(),
             Some(account) if account.password_version.is_none() => LoginFailure::NoPassword,
             Some(account) if account.is_locked(now) => LoginFailure::Locked,
             Some(_) | None => LoginFailure::WrongPassword,
         };
         let id = account.map(|account| account.id);
-        self.failed(caller, id, LoginWay::Password, failure);
+        self.record_failure(caller, id, LoginWay::Password, failure);
     }
 
     pub(crate) fn token_accepted(self, caller: &Caller, account: ObjectId, purpose: TokenPurpose) {
         if let Some(way) = login_method(purpose) {
-            self.succeeded(caller, account, way);
+            self.record_success(caller, account, way);
         }
     }
 
@@ -63,16 +63,16 @@ impl Logins<'_> {
         let Some((way, token)) =
             stored.and_then(|token| Some((login_method(token.purpose)?, token)))
         else {
-            self.failed(caller, None, LoginWay::Token, LoginFailure::WrongToken);
+            self.record_failure(caller, None, LoginWay::Token, LoginFailure::WrongToken);
             return Ok(());
         };
         let account = view.object(&token.account)?;
-        let reason = match account.and_then(|account| account.bar(now)) {
+        let reason = match account.and_then(|account| account.login_block(now)) {
             Some(bar) => bar.into(),
             None if token.is_expired(now) => LoginFailure::TokenExpired,
             None => LoginFailure::WrongToken,
         };
-        self.failed(caller, Some(token.account), way, reason);
+        self.record_failure(caller, Some(token.account), way, reason);
         Ok(())
     }
 
@@ -86,7 +86,7 @@ impl Logins<'_> {
         error: Option<&SecondFactorError>,
     ) {
         let failure = match error {
-            None => return self.succeeded(caller, account, way),
+            None => return self.record_success(caller, account, way),
             Some(SecondFactorError::WrongCode) => LoginFailure::WrongCode,
             Some(SecondFactorError::UnknownPasskey) => LoginFailure::UnknownPasskey,
             Some(SecondFactorError::Passkey(_)) => LoginFailure::PasskeyRefused,
@@ -102,7 +102,7 @@ impl Logins<'_> {
             }
             Some(_) => return,
         };
-        self.failed(caller, Some(account), way, failure);
+        self.record_failure(caller, Some(account), way, failure);
     }
 
     /// Records that a user has opened an app in a session, or why not.

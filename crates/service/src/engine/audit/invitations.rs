@@ -10,7 +10,10 @@ use super::truncate_names;
 pub(super) fn line(step: &InvitationStep) -> (&'static str, AuditLine) {
     let mut line = AuditLine::default();
     let action = match step {
-        InvitationStep::Request { accounts, again: _ } => {
+        InvitationStep::Request {
+            accounts,
+            resend: _,
+        } => {
             line.added = truncate_names(accounts.iter());
             "invite_accounts"
         }

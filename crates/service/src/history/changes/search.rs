@@ -43,7 +43,7 @@ impl ChangeSearch<'_> {
 
 /// Page of the result of a [`ChangeSearch`].
 #[derive(Debug)]
-pub struct FoundChanges {
+pub struct ChangeSearchPage {
     /// The changes, the newest first.
     pub changes: Vec<VisibleChange>,
     /// Value of [`ChangeSearch::until`] for the next page. `None` if there are no older changes.
@@ -58,7 +58,7 @@ impl History<'_> {
         caller: &Caller,
         limits: ChangePageLimits,
         search: ChangeSearch<'_>,
-    ) -> Result<AtRevision<FoundChanges>, ServiceError> {
+    ) -> Result<AtRevision<ChangeSearchPage>, ServiceError> {
         self.service
             .wait_until_fresh(caller, ReadConsistency::Stale)
             .await?;
@@ -114,7 +114,7 @@ impl History<'_> {
                 turn(&SEARCHES, caller.source()).await;
             }
         }
-        AtRevision::read_from(&view, FoundChanges { changes, next })
+        AtRevision::read_from(&view, ChangeSearchPage { changes, next })
     }
 }
 

@@ -168,14 +168,14 @@ impl List {
     /// history cannot tell.
     fn growth(self, record: &ChangeRecord) -> Option<isize> {
         let Some(attribute) = self.required else {
-            return Some(match record.done {
+            return Some(match record.change_kind {
                 ObjectChangeKind::Created | ObjectChangeKind::Restored => 1,
                 ObjectChangeKind::Deleted => -1,
                 ObjectChangeKind::Changed | ObjectChangeKind::Purged => 0,
             });
         };
         // A purge erases the values in earlier records.
-        (record.done != ObjectChangeKind::Purged).then(|| {
+        (record.change_kind != ObjectChangeKind::Purged).then(|| {
             record.attributes.get(&attribute).map_or(0, |values| {
                 isize::from(values.before.is_empty()) - isize::from(values.after.is_empty())
             })

@@ -148,7 +148,7 @@ impl Reader {
 impl GroupMemberCursor {
     /// Whether all members of the group were returned.
     #[must_use]
-    pub fn have_ended(&self) -> bool {
+    pub fn has_ended(&self) -> bool {
         self.group_index == self.groups.len()
     }
 }

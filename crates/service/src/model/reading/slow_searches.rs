@@ -55,7 +55,7 @@ impl Reader {
     pub(super) fn report_slow(&self, filter: &SearchFilter) -> Result<(), ServiceError> {
         self.slow_searches.count.fetch_add(1, Ordering::Relaxed);
         if let Some(left_out) = self.slow_searches.lines.admit(Instant::now()) {
-            let account = self.reader()?;
+            let account = self.own_username()?;
             let account = account.as_deref().unwrap_or("a client");
             let address = self.address.without_port();
             let shape: String = filter

@@ -27,7 +27,7 @@ impl Visibility {
         view: &ReadView,
         filter: &SearchFilter,
     ) -> Result<Option<AccessDenied>, Fault> {
-        if self.of_users == VisibleAttributes::ALL {
+        if self.user_attributes == VisibleAttributes::ALL {
             return Ok(None);
         }
         let Some(own) = self.own else {
@@ -39,7 +39,9 @@ impl Visibility {
         };
         Ok(rows.first().map(|first| AccessDenied::HiddenAttribute {
             attribute: first.name.to_string(),
-            needed: rows.iter().fold(self.of_users, |all, row| all.with(row)),
+            needed: rows
+                .iter()
+                .fold(self.user_attributes, |all, row| all.with(row)),
         }))
     }
 
@@ -78,7 +80,7 @@ impl Visibility {
                     row.kinds.contains(&ObjectKind::User) && row.read_by == ReadAccess::Everyone
                 });
                 match row {
-                    Some(row) if self.of_users.includes(row) => Reach::Anybody,
+                    Some(row) if self.user_attributes.includes(row) => Reach::Anybody,
                     Some(row) => Reach::Hidden(vec![row]),
                     None => no_match,
                 }

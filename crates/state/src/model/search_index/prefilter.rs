@@ -106,7 +106,7 @@ impl Prefilter {
 
     /// The number of ids that this prefilter keeps in memory.
     #[must_use]
-    pub fn ids_held(&self) -> usize {
+    pub fn id_count(&self) -> usize {
         self.condition.ids_held()
     }
 

@@ -166,7 +166,7 @@ fn state_buttons(
     allowed: &AllowedObjectActions,
 ) -> Vec<ButtonForm> {
     let may_change = |name| {
-        let row = reader.schema().by_usual_name(name);
+        let row = reader.schema().by_builtin_name(name);
         row.is_some_and(|row| allowed.attributes.contains(&row.number))
     };
     let button = |name, field, value: &str| {
@@ -184,7 +184,7 @@ fn state_buttons(
     // Without a manual hold, the user is enabled as soon as the source lifts its own.
     let holds = account.holds();
     let has_field = may_change("holds") && reader.schema().name(HOLDS).name == "holds";
-    if has_field && !holds.is_empty() && holds.iter().all(Hold::comes_back) {
+    if has_field && !holds.is_empty() && holds.iter().all(Hold::is_reapplied) {
         let lines = holds.iter().chain([&Hold::Manual]).map(Hold::to_string);
         let lines = lines.collect::<Vec<_>>().join("\n");
         let name = language.text("desk-keep-disabled");

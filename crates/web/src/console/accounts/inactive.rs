@@ -2,7 +2,7 @@
 
 use quorid_api::SettingChange;
 use quorid_directory::{DirectorySetting, Role};
-use quorid_plans::settings::span;
+use quorid_plans::settings::format_duration;
 use quorid_service::{InactivityReport, ServiceError};
 
 use crate::{
@@ -40,7 +40,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         0 => "inactive users are not disabled".to_owned(),
         ms => format!(
             "users who have not logged in for {} are warned by email, and disabled 14 days later",
-            span(ms)
+            format_duration(ms)
         ),
     };
     let lead = if preview_ms.is_some() {
@@ -65,7 +65,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
 fn list(visit: &Visit, report: &InactivityReport) -> PageSection {
     let rows = report.accounts.iter().take(ROWS_MAX).map(|account| {
         let deadline = account.deadline.map(|time| visit.time(time));
-        let email = if account.has_mail {
+        let email = if account.has_email {
             "yes"
         } else {
             "no email address"

@@ -192,7 +192,7 @@ async fn form_page(
         .filter(|(_, title)| !title.is_empty())
         .unwrap_or_default();
     let attribute_field = |attribute: &&str| {
-        let row = reader.schema().by_usual_name(attribute)?;
+        let row = reader.schema().by_builtin_name(attribute)?;
         let mut input = fields::as_app_option(row, fields::field(row));
         let suggested = match *attribute {
             "app_name" => title,

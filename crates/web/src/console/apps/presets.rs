@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     APP_ADDRESS, DirectoryObject, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, REDIRECT_URI,
-    client::usual_id,
+    client::primary_id,
 };
 use quorid_presets::{
     HIDDEN_SECRET, PUBLIC_AUTHORITIES, SamlPreset, Snippet, SnippetValues, SsoAppPreset,
@@ -37,17 +37,17 @@ pub(super) fn settings(
     };
     let values = SnippetValues {
         name: app.username(),
-        client_id: usual_id(app),
+        client_id: primary_id(app),
         url: plain_address(app.text(APP_ADDRESS)).unwrap_or_default(),
         secret,
         id_token_lifetime: app.texts(ID_TOKEN_LIFETIME).next(),
         takes_backchannel_logouts: !app.values(LOGOUT_NOTICE_ADDRESS).is_empty(),
-        issuer: sso.issuer.as_str(),
+        issuer: sso.url.as_str(),
         authorities: PUBLIC_AUTHORITIES,
     };
     let uris: Vec<_> = app.texts(REDIRECT_URI).map(str::to_owned).collect();
     let preferred = chosen(visit).map(|preset| preset.name);
-    let presets = SsoAppPreset::fitting(values.name, values.url, &uris, preferred);
+    let presets = SsoAppPreset::matching(values.name, values.url, &uris, preferred);
     Ok(presets
         .into_iter()
         .map(|preset| section(preset, &values))

@@ -10,7 +10,7 @@ use quorid_api::{
     proto::{AccessQuery, ListAccessChangesRequest, ListAccessRequest},
 };
 use quorid_directory::{DirectoryObject, ObjectKind, Role, Time, is_api, is_app};
-use quorid_plans::access::{self, Question, Table};
+use quorid_plans::access::{self, Query, Table};
 use quorid_service::ServiceError;
 
 use crate::{
@@ -86,7 +86,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     })
 }
 
-fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
+fn question(visit: &Visit, page_size: u32) -> Result<Query, &'static str> {
     let field = |name| Some(visit.query.get(name).trim()).filter(|text| !text.is_empty());
     let timestamp = |time: Time| (UNIX_EPOCH + Duration::from_millis(time.0)).into();
     let time = |name| {
@@ -113,7 +113,7 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
     });
     match (time("since")?, field("show")) {
         (since @ Some(_), filter @ (None | Some("privileged" | "renewals"))) => {
-            Ok(Question::Changes(ListAccessChangesRequest {
+            Ok(Query::Changes(ListAccessChangesRequest {
                 query,
                 since,
                 with_renewals: filter == Some("renewals"),
@@ -133,7 +133,7 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
             let is_unfiltered = ["account", "app", "group", "at"]
                 .into_iter()
                 .all(|name| field(name).is_none());
-            Ok(Question::Entries(ListAccessRequest {
+            Ok(Query::Entries(ListAccessRequest {
                 with_certificates: filter == Some("privileged") && is_unfiltered,
                 query,
                 with_refused: filter == Some("refused"),
@@ -176,7 +176,7 @@ fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
 /// the position in it.
 fn section(visit: &Visit, batch: &Table) -> PageSection {
     let number = |name| visit.query.get(name).parse::<u32>().unwrap_or(0) as usize;
-    let (head, rows) = batch.shown();
+    let (head, rows) = batch.display_rows();
     let skipped = number("skipped");
     let start = number(OFFSET).min(rows.len());
     let end = rows.len().min(start + PAGE);

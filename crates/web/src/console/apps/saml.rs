@@ -28,10 +28,10 @@ pub(super) fn settings(section: PageSection, sso: &Issuer, app: &DirectoryObject
             "quorid sso saml-key add",
         );
     };
-    let metadata = sso.issuer.url(METADATA_PATH);
+    let metadata = sso.url.url(METADATA_PATH);
     section
         .setting("Metadata", format!("{metadata}?app={}", app.id))
         .setting("Entity ID", metadata)
-        .setting("Login URL", sso.issuer.url(LOGIN_PATH))
+        .setting("Login URL", sso.url.url(LOGIN_PATH))
         .setting("Certificate", certificate.to_pem())
 }

@@ -29,8 +29,8 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
             AddressKind::Login => ("login", "after a login"),
             AddressKind::Logout => (LOGOUT, "after a logout"),
         };
-        is_full |= kind.waiting(app).count() == TriedAddress::LISTED_MAX;
-        for address in kind.waiting(app) {
+        is_full |= kind.pending_addresses(app).count() == TriedAddress::LISTED_MAX;
+        for address in kind.pending_addresses(app) {
             let button = |label, field| {
                 HtmlTableCell::button(Some(
                     ButtonForm::new(Url::RedirectUris(app.id), label)
@@ -83,15 +83,15 @@ pub(crate) async fn change(
     };
     let dismissed = visit.form.find("dismiss");
     let text = dismissed.unwrap_or(visit.form.get("add"));
-    let parsed = fields::parse(&visit.reader().await?, kind.registered(), text);
+    let parsed = fields::parse(&visit.reader().await?, kind.registered_attribute(), text);
     let Ok(address) = parsed else {
         let text = "This is not a valid redirect URI. Nothing was changed.";
         let page = page(visit, selector, None).await?;
         return Ok(Reply::Page(page.invalid_input(text)));
     };
     let (attribute, action) = match dismissed {
-        Some(_) => (kind.listed(), EditAction::Remove(vec![address])),
-        None => (kind.registered(), EditAction::Add(vec![address])),
+        Some(_) => (kind.tried_attribute(), EditAction::Remove(vec![address])),
+        None => (kind.registered_attribute(), EditAction::Add(vec![address])),
     };
     visit.edit(selector.clone(), attribute, action).await?;
     Ok(Reply::To(subject::path_here(visit, selector).done("saved")))

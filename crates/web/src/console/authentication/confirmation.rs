@@ -33,7 +33,7 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
         return Ok(visit.caller.clone());
     }
     let username = Username::parse(user.account.username()).ok();
-    let password = ClearTextPassword::presented(visit.form.get("password")).ok();
+    let password = ClearTextPassword::parse_login(visit.form.get("password")).ok();
     let (username, password) = username.zip(password).ok_or(AccessDenied::WrongPassword)?;
     Ok(visit.caller_with_login(Some(LoginCredentials::new(username, password))))
 }

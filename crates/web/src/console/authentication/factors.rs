@@ -238,7 +238,7 @@ fn row(
     };
     let time = |time| visit.translated_time(time);
     let created = token.created.time;
-    let used = token.used.map(|used| time(used.max(created)));
+    let used = token.used_at.map(|used| time(used.max(created)));
     vec![
         HtmlTableCell::text(&name),
         HtmlTableCell::text(time(created)),

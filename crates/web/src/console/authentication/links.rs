@@ -440,7 +440,7 @@ impl OpenLink<'_> {
     /// arrives there.
     fn with_providers(&self, mut page: Page) -> Page {
         if let Some(sso) = self.web.issuer() {
-            let url = |name: &str| format!("{}?{PROVIDER}={name}", sso.issuer.url(&self.path()));
+            let url = |name: &str| format!("{}?{PROVIDER}={name}", sso.url.url(&self.path()));
             page.sections
                 .extend(providers::buttons(self.web, self.language, url));
         }

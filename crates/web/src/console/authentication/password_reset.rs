@@ -44,7 +44,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, name: &str) {
         return;
     };
     // The server sends no further email if too many already wait for the SMTP server.
-    let Some(_queue_slot) = email_client.place() else {
+    let Some(_queue_slot) = email_client.try_reserve() else {
         warn!(
             event = "mail_failed",
             "email not sent: too many emails are queued for the mail server"
@@ -70,7 +70,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, name: &str) {
     let mut retry_delays = PAUSES.into_iter();
     while let Err(why) = send_link(web, email_client, &link).await {
         match retry_delays.next() {
-            Some(pause) if why.may_pass() => sleep(pause).await,
+            Some(pause) if why.is_transient() => sleep(pause).await,
             Some(_) | None => return,
         }
     }

@@ -83,7 +83,7 @@ pub(crate) async fn table(
             HtmlTableCell::lines(name),
             HtmlTableCell::text(time(token.created.time)),
             HtmlTableCell::text(token.expires.map_or("never".to_owned(), time)),
-            HtmlTableCell::text(token.used.map_or("never".to_owned(), day)),
+            HtmlTableCell::text(token.used_at.map_or("never".to_owned(), day)),
             HtmlTableCell::button(Some(revoke)),
         ];
         if !is_client_secret {

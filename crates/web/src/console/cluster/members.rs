@@ -32,7 +32,7 @@ pub(crate) async fn change(
     change: ClusterAction,
 ) -> Result<Reply, ServiceError> {
     let cluster = visit.service().cluster().watch().borrow().clone();
-    let Some(member) = cluster.named(name) else {
+    let Some(member) = cluster.member_named(name) else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     if !visit.is_form() {
@@ -149,10 +149,10 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         let cluster = visit.service().cluster().watch().borrow().clone();
         if let Err(bad) = check_name(name) {
             name_field.error = Some(problem::sentence(&bad.to_string()));
-        } else if cluster.named(name).is_some() && name != replaced {
+        } else if cluster.member_named(name).is_some() && name != replaced {
             name_field.error = Some(format!("The cluster already has a server named {name}."));
         }
-        if !replaced.is_empty() && cluster.named(replaced).is_none() {
+        if !replaced.is_empty() && cluster.member_named(replaced).is_none() {
             lost_field.error = Some("The cluster has no server with that name.".to_owned());
         }
         if name_field.error.is_none() && lost_field.error.is_none() {

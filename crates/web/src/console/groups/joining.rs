@@ -1,7 +1,7 @@
 //! The page *Temporary access*, on which users join groups for a limited time. It is translated.
 
 use http::StatusCode;
-use quorid_directory::{Joining, parse_reason};
+use quorid_directory::{TemporaryJoin, parse_reason};
 use quorid_service::{JoinObstacle, JoinableGroup, ServiceError};
 
 use crate::{
@@ -38,7 +38,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
 }
 
 /// Reads the field `choice`, which has a group's id and a number of minutes, and the reason.
-fn parse_form(visit: &Visit) -> Option<Joining> {
+fn parse_form(visit: &Visit) -> Option<TemporaryJoin> {
     let (group, minutes) = visit.form.get("choice").split_once(' ')?;
     let minutes: u32 = minutes.parse().ok()?;
     let reason = parse_reason(visit.form.get("reason")).ok()?;
@@ -46,7 +46,7 @@ fn parse_form(visit: &Visit) -> Option<Joining> {
     if minutes > 0 && reason.is_empty() {
         return None;
     }
-    Some(Joining {
+    Some(TemporaryJoin {
         group: group.parse().ok()?,
         duration_ms: u64::from(minutes) * MINUTE_MS,
         reason,

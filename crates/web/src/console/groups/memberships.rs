@@ -223,7 +223,7 @@ async fn all_members(
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
     let kind_byte = visit.query.get("kind").parse().ok();
-    let kind = kind_byte.and_then(ObjectKind::of_byte);
+    let kind = kind_byte.and_then(ObjectKind::from_byte);
     let after = kind.zip(visit.query.get("after").parse().ok());
     let after = after.map(|(kind, member)| GroupMembership {
         group: group.id,

@@ -73,7 +73,7 @@ pub(crate) async fn history(
         };
         page = page.link("Older changes", url.with_query(query.join("&")));
     }
-    let lead = if history.older_are_gone {
+    let lead = if history.is_truncated {
         "Older changes are no longer kept."
     } else {
         ""
@@ -127,7 +127,7 @@ pub(crate) async fn revert(visit: &Visit) -> Result<Reply, ServiceError> {
         .revert(&visit.caller, Revision(revision), None)
         .await?;
     Ok(Reply::To(match undone.value.record.object() {
-        Some(record) if record.done != ObjectChangeKind::Deleted => {
+        Some(record) if record.change_kind != ObjectChangeKind::Deleted => {
             path(record.kind, record.id).done("reverted")
         }
         Some(_) | None => Url::Changes.into(),
@@ -155,7 +155,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
         }
         let (name, lines) = match &change.record {
             HistoryRecord::Object(record) => {
-                let to = match record.done {
+                let to = match record.change_kind {
                     ObjectChangeKind::Created
                     | ObjectChangeKind::Changed
                     | ObjectChangeKind::Restored => Some(path(record.kind, record.id)),
@@ -203,7 +203,7 @@ fn describe_object_change(
     change: &VisibleChange,
     record: &ChangeRecord,
 ) -> Result<Vec<String>, ServiceError> {
-    let verb = match record.done {
+    let verb = match record.change_kind {
         ObjectChangeKind::Created => "created",
         ObjectChangeKind::Changed => "",
         ObjectChangeKind::Deleted => "deleted",
@@ -219,7 +219,7 @@ fn describe_object_change(
     }
     // The page does not show the attributes of a deleted object, which are only recorded for
     // restoring it.
-    let is_deleted = matches!(record.done, ObjectChangeKind::Deleted);
+    let is_deleted = matches!(record.change_kind, ObjectChangeKind::Deleted);
     if !is_deleted {
         for (number, values) in &record.attributes {
             let row = change.schema.by_number(*number);

@@ -82,7 +82,7 @@ pub(crate) fn for_staff(language: Language, row: &SchemaAttribute) -> String {
 
 fn staff_message(row: &SchemaAttribute) -> Option<&'static str> {
     let mut known = LABELS.iter().chain(&STAFF_LABELS);
-    let (_, message) = known.find(|(name, _)| row.usual_name() == Some(name))?;
+    let (_, message) = known.find(|(name, _)| row.builtin_name() == Some(name))?;
     Some(message)
 }
 
@@ -137,7 +137,7 @@ fn translate(
     if let Some(label) = for_owner(language, row) {
         input.label = label;
     }
-    input.help = match row.usual_name() {
+    input.help = match row.builtin_name() {
         Some("zone") => Some(language.text("profile-zone-help").to_owned()),
         Some("ssh_public_key") => Some(language.text("profile-ssh-keys-help").to_owned()),
         _ => (row.values_max > 1).then(|| language.text("profile-lines-help").to_owned()),
@@ -160,7 +160,7 @@ fn translate(
 
 /// Label of an attribute. `None` for those that only the staff needs, such as `locked_until`.
 pub(crate) fn for_owner(language: Language, row: &SchemaAttribute) -> Option<String> {
-    let Some(usual) = row.usual_name() else {
+    let Some(usual) = row.builtin_name() else {
         return Some(fields::label(row));
     };
     let (_, message) = LABELS.iter().find(|(name, _)| *name == usual)?;

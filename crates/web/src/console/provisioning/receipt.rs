@@ -53,7 +53,7 @@ pub(crate) async fn account_section(
         page.problems
             .push((open_tasks(visit.language, &status), link));
     }
-    let has_lines = !status.confirmations.is_empty() || !status.by_hand.is_empty();
+    let has_lines = !status.confirmations.is_empty() || !status.manual_tasks.is_empty();
     let lead = format!(
         "The user was last changed at {}.",
         visit.time(account.changed.time)
@@ -80,12 +80,12 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     if let Ok(action) = visit.form.get(ACTION).parse::<Action>() {
         if action == Action::Ask {
             deliveries
-                .receipt(&visit.caller, &selector, Duration::ZERO, true)
+                .deprovisioning_status(&visit.caller, &selector, Duration::ZERO, true)
                 .await?;
         } else if let Ok(app) = visit.form.get("app").parse() {
             let line = (&selector, &ObjectSelector::AccountId(app));
             failure = deliveries
-                .tick_off(&visit.caller, line, action == Action::Tick, None)
+                .mark_done(&visit.caller, line, action == Action::Tick, None)
                 .await
                 .err();
         }
@@ -113,7 +113,7 @@ async fn read(visit: &Visit, account: ObjectId) -> Result<DeprovisioningStatus, 
     Ok(visit
         .service()
         .deliveries()
-        .receipt(&visit.caller, &selector, wait, false)
+        .deprovisioning_status(&visit.caller, &selector, wait, false)
         .await?
         .value)
 }
@@ -126,7 +126,7 @@ async fn section(
     let has_actions = status.has_left && visit.has(Role::UserManager);
     let reader = visit.reader().await?;
     let mut rows = Vec::new();
-    for line in status.confirmations.iter().chain(&status.by_hand) {
+    for line in status.confirmations.iter().chain(&status.manual_tasks) {
         let app = reader.find(&ObjectSelector::AccountId(line.app_id))?;
         let name = app.as_ref().map_or(line.app.as_str(), apps::display_name);
         let mut row = row(visit, name, line);

@@ -113,7 +113,7 @@ pub(crate) async fn change_password(
     };
     let account = &visit.visitor.account;
     let current_password = if visit.has_password() {
-        ClearTextPassword::presented(form.get("password")).ok()
+        ClearTextPassword::parse_login(form.get("password")).ok()
     } else {
         None
     };
@@ -173,7 +173,7 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
             HtmlTableCell::lines(lines),
             HtmlTableCell::text(session.created.client.without_port()),
             HtmlTableCell::text(visit.translated_time(began)),
-            HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
+            HtmlTableCell::text(visit.translated_time(session.used_at.unwrap_or(began).max(began))),
             HtmlTableCell::button(Some(end)),
         ]
     });

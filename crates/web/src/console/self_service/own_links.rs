@@ -32,9 +32,9 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
             .and_then(|origin| origin.to_str().ok());
         if let Some(sso) = visit.web.issuer()
             && let Some(origin) = origin.and_then(|origin| OidcIssuerUrl::normalize(origin).ok())
-            && origin.host() != sso.issuer.host()
+            && origin.host() != sso.url.host()
         {
-            let url = sso.issuer.url(&Url::OwnLinks.to_string());
+            let url = sso.url.url(&Url::OwnLinks.to_string());
             return Ok(Reply::LoginPage(forwarding_page(language, url)));
         }
         let name = visit.form.get("link");
@@ -56,7 +56,7 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
     {
         Ok(()) => Ok(Reply::To(Url::OwnLinks.done("unlinked"))),
         Err(ServiceError::Rejected {
-            rejection: Rejection::Provider(Refusal::LastWayIn),
+            rejection: Rejection::Provider(Refusal::LastLoginMethod),
             ..
         }) => {
             let page = page(visit)

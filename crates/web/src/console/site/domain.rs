@@ -8,7 +8,7 @@ use http::Request;
 use quorid_api::{ChangeSsoRequest, Client};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl};
-use quorid_plans::domain::Stranded;
+use quorid_plans::domain::StrandedUsers;
 use quorid_runtime::http_client;
 use quorid_service::ServiceError;
 
@@ -31,7 +31,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(sso) = visit.web.issuer() else {
         return Ok(site::without_sso(visit, TITLE).unwrap_or_default().into());
     };
-    let current = sso.issuer.as_str();
+    let current = sso.url.as_str();
     let client = visit.client();
     let page = if visit.is_form() {
         match confirmation::caller(visit) {
@@ -57,7 +57,7 @@ fn base_page() -> Page {
 async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
     let mut page = Page::new(TITLE)
         .lead("Apps and passkeys are bound to the URL at which browsers reach the servers.");
-    let stranded = Stranded::at(current, client).await?;
+    let stranded = StrandedUsers::find(current, client).await?;
     let mut items = Vec::new();
     if !stranded.locked_out.is_empty() {
         items.push(format!(
@@ -91,7 +91,7 @@ async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans
 }
 
 async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Result<Page> {
-    let mut warnings = Stranded::at(url, client).await?.warnings();
+    let mut warnings = StrandedUsers::find(url, client).await?.warnings();
     if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
         warnings.push("links keep the old domain until you remove the setting `url` from each server's configuration".to_owned());
     }
@@ -160,7 +160,7 @@ async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError
 }
 
 async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
-    let stranded = Stranded::at(current, client).await?;
+    let stranded = StrandedUsers::find(current, client).await?;
     let mut warnings = Vec::new();
     let mut resent = 0;
     for result in stranded.resend_invitations(client).await? {

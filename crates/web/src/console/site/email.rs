@@ -46,7 +46,7 @@ async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
             return Ok(page.invalid_input(text));
         }
     };
-    Ok(match visit.web.send_test_mail(&visit.caller, &to).await? {
+    Ok(match visit.web.send_test_email(&visit.caller, &to).await? {
         Ok(()) => page.with_success(&format!(
             "The SMTP server accepted an email to {to}. Check that it arrives and is not marked as spam."
         )),

@@ -61,7 +61,7 @@ impl Export {
                         bytes: fs::metadata(&file).map_or(0, |metadata| metadata.len()),
                     });
                 }
-                if !realm.is_frame()
+                if !realm.is_users_only()
                     && let Some((_, first)) = content.realm.replace((realm, quoted(&file)))
                 {
                     let why = format!("{first} and {} contain the same realm", quoted(&file));

@@ -10,7 +10,7 @@ use quorid_api::{AccountName, Client, GroupName, MemberChanges, MemberName, Read
 use quorid_plans::{
     document::migration::Migration,
     import::{
-        report::{Effect, GROUP, Imported, NO_LINE, Report as _},
+        report::{Effect, GROUP, ImportResult, NO_LINE, Report as _},
         sync::{RealmPlan, Standing},
     },
     members::change_members,
@@ -138,7 +138,7 @@ impl Memberships {
             if joined + left > 0 {
                 let name = format!("{GROUP}{}", migration.group_name(index));
                 let fields = vec![format!("{joined} join, {left} leave")];
-                report.record(NO_LINE, Imported::new(Effect::Updated, name, fields))?;
+                report.record(NO_LINE, ImportResult::new(Effect::Updated, name, fields))?;
             }
         }
         Ok(())

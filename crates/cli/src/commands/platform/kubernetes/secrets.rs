@@ -146,12 +146,12 @@ impl Secrets<'_> {
 
 fn is_revoked(pem: &str, revoked: &[Revocation]) -> bool {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
-    let Some(certificate) = der.as_ref().and_then(tls::issued) else {
+    let Some(certificate) = der.as_ref().and_then(tls::issuance_of) else {
         return false;
     };
     revoked.iter().any(|revocation| {
         matches!(&revocation.holder, Some(Holder::Server(name)) if name == certificate.holder.name().as_str())
-            && certificate.at.0 <= revocation.issued_until_ms
+            && certificate.issued_at.0 <= revocation.issued_until_ms
     })
 }
 

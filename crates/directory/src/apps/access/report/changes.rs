@@ -172,7 +172,7 @@ impl<V: StateView> Report<'_, V> {
             if record.id == step.id && record.attributes.contains_key(&MEMBER_RULE) {
                 return Ok(Some(record.stamp.actor));
             }
-            next = record.previous_of(&step.id);
+            next = record.previous_version(&step.id);
         }
         Ok(None)
     }

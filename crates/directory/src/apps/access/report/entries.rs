@@ -253,8 +253,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 entries.push(entry);
             } else if with_unassigned || is_user {
                 let refusal = account
-                    .bar(self.moment.time)
-                    .map_or(Refusal::NotCalled, Refusal::Barred);
+                    .login_block(self.moment.time)
+                    .map_or(Refusal::NotCalled, Refusal::Blocked);
                 let resource = Resource::new(ResourceKind::Api, api);
                 entries.push(self.entry(account, resource, Err(refusal))?);
             }
@@ -353,8 +353,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
         admission.needs_factor =
             LoginRequirement::SecondFactor.applies_to(&self.moment, &account.id)?;
         let mut entry = self.entry(account, resource, Ok(admission))?;
-        if let Some(bar) = account.bar(self.moment.time) {
-            entry.decision = Err(Refusal::Barred(bar));
+        if let Some(bar) = account.login_block(self.moment.time) {
+            entry.decision = Err(Refusal::Blocked(bar));
         }
         Ok(Some(entry))
     }

@@ -81,7 +81,7 @@ impl Events {
         }
         for change in &record.groups {
             self.note_kind(record.id, record.kind);
-            let step = match record.done {
+            let step = match record.change_kind {
                 _ if change.joined_by_rule => Step::Added,
                 ObjectChangeKind::Deleted => Step::Deleted,
                 ObjectChangeKind::Restored => Step::Restored,
@@ -119,7 +119,7 @@ impl Events {
                 && let Some(record) = view.change(revision)?
             {
                 earlier.insert(revision);
-                next = record.previous_of(id);
+                next = record.previous_version(id);
             }
             let is_unrestorable = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
             let members = deletion.last_members.take();
@@ -325,9 +325,10 @@ impl<V: StateView> Timeline<'_, V> {
         while let Some(revision) = next.filter(|revision| *revision > after)
             && let Some(record) = self.present.change(revision)?
         {
-            let is_restoration = record.id == *id && record.done == ObjectChangeKind::Restored;
+            let is_restoration =
+                record.id == *id && record.change_kind == ObjectChangeKind::Restored;
             versions.push((revision, is_restoration.then_some(record.stamp.time)));
-            next = record.previous_of(id);
+            next = record.previous_version(id);
         }
         Ok(versions)
     }

@@ -61,7 +61,7 @@ impl Planner {
             if entry.key.is_empty() || *first_with_key.entry(&entry.key).or_insert(number) == number
             {
                 let names =
-                    [&entry.line.group_name, &entry.other_name].map(|name| GroupName::parse(name));
+                    [&entry.line.group_name, &entry.sam_name].map(|name| GroupName::parse(name));
                 let names = names
                     .into_iter()
                     .flatten()
@@ -77,9 +77,9 @@ impl Planner {
             }
         }
         claims.sort_by_cached_key(|claim| {
-            let current_name = claim.linked.map_or(&claim.entry.other_name, |index| {
-                &self.groups.list[index].name
-            });
+            let current_name = claim
+                .linked
+                .map_or(&claim.entry.sam_name, |index| &self.groups.list[index].name);
             // Entries that keep their names come first, so that no other entry takes these.
             let is_renamed = name_key(current_name) != name_key(&claim.entry.line.group_name);
             (is_renamed, claim.entry.key.clone())

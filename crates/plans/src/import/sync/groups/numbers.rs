@@ -41,7 +41,7 @@ impl Groups {
                 }
                 let requested = number_key(&entry.attributes);
                 let is_owned = writer
-                    .owned(stored)
+                    .owned_names(stored)
                     .unwrap_or_default()
                     .contains(&POSIX_NUMBER_NAME);
                 if requested != current && (requested.is_some() || is_owned) {

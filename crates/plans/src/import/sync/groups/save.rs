@@ -12,8 +12,8 @@ use crate::{
     import::{
         Import,
         difference::is_stored,
-        refusal::{RefusedValue, Released},
-        report::{Effect, GROUP, Gain, Imported, Recorder, Rejection, Report},
+        refusal::{RefusedValue, ReleasedValues},
+        report::{Effect, GROUP, Gain, ImportResult, Recorder, Rejection, Report},
         sync::{Writer, interim_name},
     },
     names::{name_key, values},
@@ -29,7 +29,7 @@ impl Groups {
         &mut self,
         import: &Import,
         writer: &Writer,
-        released: &mut Released,
+        released: &mut ReleasedValues,
     ) -> Result {
         for (index, group) in self.list.iter_mut().enumerate() {
             let (Some(stored), Some(entry)) = (&mut group.stored, &group.entry) else {
@@ -112,7 +112,12 @@ impl Groups {
 
 impl PlannedGroup {
     /// Writes the group without the values that the server rejects.
-    async fn save(&mut self, import: &Import, writer: &Writer, released: &Released) -> Result {
+    async fn save(
+        &mut self,
+        import: &Import,
+        writer: &Writer,
+        released: &ReleasedValues,
+    ) -> Result {
         let client = &import.client;
         let Some(entry) = &mut self.entry else {
             return Ok(());
@@ -164,7 +169,7 @@ impl PlannedGroup {
             Some(_) => Effect::Updated,
         };
         let name = format!("{GROUP}{}", self.name);
-        entry.result = Some(Imported::new(effect, name, fields));
+        entry.result = Some(ImportResult::new(effect, name, fields));
         Ok(())
     }
 
@@ -189,9 +194,9 @@ impl Entry {
             edits.push(AttributeEdit::replace(NAME, [name.to_owned()]));
         }
         let attributes = self.attributes.iter();
-        let provided = writer.provided(attributes.map(|attribute| attribute.name.as_str()));
+        let provided = writer.optional_names(attributes.map(|attribute| attribute.name.as_str()));
         let owned = if self.is_complete {
-            writer.owned(current).unwrap_or_default()
+            writer.owned_names(current).unwrap_or_default()
         } else {
             Vec::new()
         };

@@ -87,7 +87,7 @@ impl Plan {
                     && let Some(entry) = &mut group.entry
                     && let Some(result) = &mut entry.result
                 {
-                    result.adds("members");
+                    result.add_field("members");
                 }
                 for (index, (_, name)) in request.members.iter().enumerate() {
                     if is_nesting && errors.iter().all(|(failed, _)| *failed != index) {
@@ -97,11 +97,11 @@ impl Plan {
                 for (index, error) in errors {
                     let (_, name) = &request.members[index];
                     if request.is_added {
-                        group.add_error(error.after(&format!("cannot add `{name}`")));
+                        group.add_error(error.context(&format!("cannot add `{name}`")));
                         continue;
                     }
                     let context = format!("cannot remove `{name}` from {}", group.name);
-                    refusal.get_or_insert(error.after(&context));
+                    refusal.get_or_insert(error.context(&context));
                     if !is_nesting && let Some(loss) = self.losses.get_mut(name) {
                         loss.groups.remove(&group.name);
                     }

@@ -87,7 +87,7 @@ fn plan(writer: Writer, accounts: &[&str], records: &[&str]) -> Planner {
     let mut planner = Planner::with(writer, snapshot);
     for (number, text) in (1..).zip(records) {
         let content = match *text {
-            "?" => Err(InvalidImportLine::invalid("", "unreadable")),
+            "?" => Err(InvalidImportLine::new("", "unreadable")),
             text => Ok(record(text)),
         };
         planner.add(ParsedImportLine {
@@ -228,7 +228,7 @@ fn sync(writer: &Writer, account: &mut Account, text: &str) {
         "missing" => writer.status_edits(account, &Status::missing()),
         _ => writer.diff(account, &record).edits,
     };
-    account.attributes = status::after(&writer.schema, &account.attributes, &edits(account));
+    account.attributes = status::predict(&writer.schema, &account.attributes, &edits(account));
     assert_eq!(edits(account), [], "{text}");
     let memory = values(&account.attributes, "migrated_state");
     assert!(memory.concat().len() <= 64, "{memory:?}");

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use quorid_api::{Account, AttributeEdit};
 use quorid_directory::AttributeSyntax;
-use quorid_formats::{account::ParsedAccount, entries::normal_name, keycloak::TranslatedUser};
+use quorid_formats::{account::ParsedAccount, entries::stored_username, keycloak::TranslatedUser};
 
 use crate::{
     import::{
@@ -203,7 +203,7 @@ fn name_taken_message(planner: &Planner, conflict: &Conflict) -> String {
 }
 
 fn name_key(username: &str) -> u64 {
-    let folded = AttributeSyntax::LoginName.fold(&normal_name(username));
+    let folded = AttributeSyntax::LoginName.fold(&stored_username(username));
     content_hash(("name", folded))
 }
 

@@ -121,7 +121,7 @@ impl RealmPlan {
             .filter(|planned| planned.position == position)
             .ok_or_else(export_changed_error)?;
         if let Some(why) = planned.problem() {
-            let invalid = InvalidImportLine::invalid(&user.account.login_name, why);
+            let invalid = InvalidImportLine::new(&user.account.login_name, why);
             return Ok(Task::new(position, Err(invalid), None));
         }
         let index = self.snapshot.by_subject.get(user.subject.trim()).copied();
@@ -133,7 +133,7 @@ impl RealmPlan {
         }
         let resolution = self.resolutions.get(&row);
         if let Some(why) = resolution.and_then(|resolution| resolution.email_error.as_ref()) {
-            user.lose_email(why);
+            user.drop_email(why);
         }
         // A dry run cannot validate a record that waits for a deletion or a restore.
         let needs_earlier_step = resolution == Some(&Resolution::default())

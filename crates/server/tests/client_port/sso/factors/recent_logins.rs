@@ -210,7 +210,7 @@ async fn the_logins_of_all_servers_are_merged_and_a_stopped_server_is_named() {
     let third = testbed.servers.pop().expect("three");
     let cluster = third.server.cluster().borrow().clone();
     let name = cluster
-        .member(cluster.this)
+        .member(cluster.own_id)
         .expect("a member")
         .server
         .name

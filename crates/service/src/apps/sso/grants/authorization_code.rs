@@ -19,7 +19,7 @@ use crate::{
     Caller, SessionUser,
     apps::sso::{
         CurrentIssuer, Issuer, LoginApi, Sso, SsoApp, apis::stored_access, refresh_text,
-        tokens::Redeemed,
+        tokens::Redemption,
     },
 };
 
@@ -118,7 +118,7 @@ impl Sso<'_> {
         issuer: &CurrentIssuer,
         app: &SsoApp,
         code: &VerifiedCode,
-    ) -> Result<Redeemed, GrantError> {
+    ) -> Result<Redemption, GrantError> {
         let (account, session, mut request) = parse_ids(code).ok_or(GrantError::DamagedCode)?;
         if is_planted(PlantedBug::CodeRedeemedAgain) {
             request = self.service.new_request_id();
@@ -135,7 +135,7 @@ impl Sso<'_> {
         let mut grant = OauthAppGrant::new(app.id, session, scopes, logged_in);
         grant.acr.clone_from(&code.acr);
         let api = code.api.as_ref().and_then(stored_access);
-        grant.further_apis = code.further_apis.iter().filter_map(stored_access).collect();
+        grant.additional_apis = code.further_apis.iter().filter_map(stored_access).collect();
         let token = self.refreshable_grant(app, (id, &secret), grant, api)?;
         let active = self
             .store_grant(caller, (session, account), Some(request), token)
@@ -148,7 +148,7 @@ impl Sso<'_> {
         if active.token.digest != secret.digest() {
             return Err(GrantError::OtherKey);
         }
-        Ok(Redeemed {
+        Ok(Redemption {
             scopes: OauthScopeSet::parse(&active.grant.scopes),
             active,
             nonce: code.nonce.clone(),

@@ -11,7 +11,7 @@ use crate::{
         AuthenticatedClient, CurrentIssuer, Sso,
         access::{Access, without},
         apis::choose_api,
-        keycloak::Requested,
+        keycloak::ScopeRequest,
     },
 };
 
@@ -39,9 +39,9 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         Flow::ClientCredentials.check_in(&view, machine)??;
         let credential = client.credential.clone().ok_or(FlowRefusal::NoMachine)?;
-        let requested = Requested::new(&client.app, request);
-        let api = choose_api(&view, machine, &requested.rest)?;
-        let access = Access::of_machine(self.profile(&view, machine.clone())?, credential);
+        let requested = ScopeRequest::new(&client.app, request);
+        let api = choose_api(&view, machine, &requested.api_request)?;
+        let access = Access::from_machine(self.profile(&view, machine.clone())?, credential);
         let Some(api) = api else {
             if !has_own_tokens(machine) {
                 return Err(GrantError::NoTarget);
@@ -49,7 +49,7 @@ impl Sso<'_> {
             let access = Access {
                 until: client.credential_until,
                 scopes: without(requested.identity, OauthScope::OfflineAccess),
-                asked: request.scopes.clone(),
+                requested_scopes: request.scopes.clone(),
                 ..access
             };
             return Ok(self.admit_machine(&view, access)??);

@@ -25,7 +25,7 @@ use crate::{
     Caller, ServiceError, SessionUser,
     apps::sso::{
         AuthenticatedClient, CurrentIssuer, LoginApi, Sso, SsoApp, apis::stored_access,
-        apps::to_sso_app, keycloak::Requested, refresh_text, tokens::Redeemed,
+        apps::to_sso_app, keycloak::ScopeRequest, refresh_text, tokens::Redemption,
     },
     authentication::failure_counters::LoginTarget,
 };
@@ -98,8 +98,8 @@ impl Sso<'_> {
         app: &SsoApp,
         request: &ApiRequest,
     ) -> Result<(DeviceLoginUserCode, SecretFromOauthClient), GrantError> {
-        let requested = Requested::new(app, request);
-        let api = self.choose_login_api(app, Flow::DeviceCode, &requested.rest)?;
+        let requested = ScopeRequest::new(app, request);
+        let api = self.choose_login_api(app, Flow::DeviceCode, &requested.api_request)?;
         let scopes = requested.identity;
         let code = DeviceLoginUserCode::from_random(self.service.random_bytes());
         let digest = TokenSecret::new(self.service.random_bytes()).digest();
@@ -224,7 +224,7 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         sealed: &SecretFromOauthClient,
         request: &ApiRequest,
-    ) -> Result<Redeemed, GrantError> {
+    ) -> Result<Redemption, GrantError> {
         let app = &client.app;
         let (code, digest) =
             open_device_code(issuer, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
@@ -236,15 +236,15 @@ impl Sso<'_> {
             .read()?
             .token(&pending_id(issuer, &code))?;
         let (grant, secret) = derived_grant(issuer, digest.as_bytes());
-        if let Ok(active) = self.grant(&grant).await?
+        if let Ok(active) = self.find_grant(&grant).await?
             && active.grant.app == app.id
         {
             // A refused request must not use up the code.
-            self.target(client, request, active.token.apis())?;
+            self.choose_target(client, request, active.token.apis())?;
             let operation = Operation::RedeemGrant { grant };
             self.use_up(caller, operation, GrantError::DeviceCode)
                 .await?;
-            return Ok(Redeemed {
+            return Ok(Redemption {
                 scopes: OauthScopeSet::parse(&active.grant.scopes),
                 nonce: None,
                 refresh_token: refresh_text::issue(issuer, active.token.id, &secret),
@@ -255,7 +255,7 @@ impl Sso<'_> {
         let polls = &self.service.sso.device_polls;
         Err(match pending.filter(is_own) {
             None => GrantError::DeviceCode(GrantRefusal::Expired),
-            Some(token) if token.used.is_some() => GrantError::Denied,
+            Some(token) if token.used_at.is_some() => GrantError::Denied,
             Some(token) if polls.is_too_soon(token.id, Instant::now()) => GrantError::TooSoon,
             Some(_) => GrantError::Pending,
         })

@@ -168,7 +168,7 @@ pub enum GrantRefusal {
 
 impl GrantError {
     /// Converts the error of a proposal. `refused` is the variant for a refusal by the rules.
-    pub(in crate::apps::sso) fn of_proposal(
+    pub(in crate::apps::sso) fn from_proposal(
         error: ServiceError,
         refused: fn(GrantRefusal) -> Self,
     ) -> Self {

@@ -16,7 +16,7 @@ use crate::{
         apis::{ScopedApi, api_scopes},
         keycloak::may_be_offline,
         refresh_text::{self, RefreshToken, next_secret},
-        tokens::Redeemed,
+        tokens::Redemption,
     },
 };
 
@@ -31,7 +31,7 @@ impl Sso<'_> {
         mut refresh_token: SecretFromOauthClient,
         narrowed: Option<OauthScopeSet>,
         request: &ApiRequest,
-    ) -> Result<(Redeemed, Option<ScopedApi>), GrantError> {
+    ) -> Result<(Redemption, Option<ScopedApi>), GrantError> {
         let app = &client.app;
         let refused = GrantError::RefreshToken;
         let sent = RefreshToken::parse(issuer, refresh_token.expose())
@@ -41,7 +41,7 @@ impl Sso<'_> {
         client.check_binding(sent.key.as_ref())?;
         let token = sent.presented;
         let mut active = self
-            .grant(&token.id)
+            .find_grant(&token.id)
             .await?
             .map_err(|invalid| refused(invalid.into()))?;
         if active.grant.app != app.id {
@@ -58,7 +58,7 @@ impl Sso<'_> {
             return Err(refused(GrantRefusal::NotOffline));
         }
         let scopes = narrowed.unwrap_or(granted);
-        let allowed = self.target(client, request, active.token.apis())?;
+        let allowed = self.choose_target(client, request, active.token.apis())?;
         // The new token must be usable at an API or the userinfo endpoint.
         if scopes.is_empty() && allowed.is_none() {
             return Err(GrantError::Scopes);
@@ -72,7 +72,7 @@ impl Sso<'_> {
         if api.is_none() {
             self.check_names_no_api(client, request)?;
         }
-        if api.is_none() && !active.grant.further_apis.is_empty() {
+        if api.is_none() && !active.grant.additional_apis.is_empty() {
             api = self.remaining_api(client, &active)?;
             if api.is_none() && scopes.is_empty() {
                 return Err(GrantError::OtherTarget);
@@ -90,7 +90,7 @@ impl Sso<'_> {
             return Err(refused(GrantRefusal::WrongSecret));
         }
         self.record_grant_use(caller, &active);
-        let redeemed = Redeemed {
+        let redeemed = Redemption {
             active,
             scopes,
             nonce: None,
@@ -130,7 +130,7 @@ impl Sso<'_> {
         };
         self.use_up(caller, operation, GrantError::RefreshToken)
             .await?;
-        self.grant(&presented.id)
+        self.find_grant(&presented.id)
             .await?
             .map_err(|invalid| GrantError::RefreshToken(invalid.into()))
     }

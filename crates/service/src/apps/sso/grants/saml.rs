@@ -99,7 +99,7 @@ impl Sso<'_> {
         let login = request.saml.as_ref();
         let refusal = Refusal {
             id: &self.new_token_id(),
-            issuer: &issuer.issuer.url(METADATA_PATH),
+            issuer: &issuer.url.url(METADATA_PATH),
             consumer: &request.target.redirect_uri,
             request: login.and_then(|login| login.request_id.as_deref()),
             status,
@@ -165,7 +165,7 @@ impl Sso<'_> {
         };
         let assertion = Assertion {
             id: &format!("{}{}", self.new_token_id(), id),
-            issuer: &issuer.issuer.url(METADATA_PATH),
+            issuer: &issuer.url.url(METADATA_PATH),
             audience: app.saml_entity().unwrap_or_default(),
             consumer: &request.target.redirect_uri,
             request: saml.request_id.as_deref(),

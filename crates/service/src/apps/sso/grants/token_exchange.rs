@@ -35,7 +35,7 @@ impl Sso<'_> {
         let subject_claims = self
             .verify_access_token(issuer, subject_token)
             .map_err(|_| refused(GrantRefusal::Invalid))?;
-        let Some(subject) = self.access_of(&subject_claims).await? else {
+        let Some(subject) = self.current_access(&subject_claims).await? else {
             return Err(refused(GrantRefusal::Ended));
         };
         // Only the token's audience may exchange it.

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
-    Concerned, GroupMembership, ObjectId, Revision, StateView as _, SweepCursor, Time, TokenId,
-    concerned_by, has_stale_logins,
+    AffectedAccounts, GroupMembership, ObjectId, Revision, StateView as _, SweepCursor, Time,
+    TokenId, affected_accounts, has_stale_logins,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -42,7 +42,7 @@ struct Walk {
     cause: Revision,
     after: Option<GroupMembership>,
     /// The earliest change that needs another walk, because it came after this one had begun.
-    again: Option<Revision>,
+    next_cause: Option<Revision>,
 }
 
 pub(super) struct Step {
@@ -67,7 +67,7 @@ impl Sweep {
             revision: view.revision()?,
             passes: 1,
             account: START,
-            passed: now,
+            last_pass_end: now,
         };
         Ok(Self {
             cursor: view.sweep_cursor()?.unwrap_or(first),
@@ -80,7 +80,9 @@ impl Sweep {
     }
 
     pub(super) fn step(&mut self, view: &ReadView, now: Time) -> Result<Step, Fault> {
-        if self.cursor.passes == 0 && now.0.abs_diff(self.cursor.passed.0) >= ROUTINE_INTERVAL_MS {
+        if self.cursor.passes == 0
+            && now.0.abs_diff(self.cursor.last_pass_end.0) >= ROUTINE_INTERVAL_MS
+        {
             self.cursor.passes = 1;
             self.is_routine = true;
         }
@@ -117,12 +119,12 @@ impl Sweep {
     ) -> Result<bool, Fault> {
         let floor = view.changes_floor()?;
         if self.cursor.revision < floor {
-            self.add(Concerned::Everybody, floor, accounts);
+            self.add(AffectedAccounts::Everybody, floor, accounts);
             self.cursor.revision = floor;
         }
         let mut rows = 0;
         view.changes(self.cursor.revision, |revision, record| {
-            let all = concerned_by(view, revision, &record)?;
+            let all = affected_accounts(view, revision, &record)?;
             rows += 1 + all.len();
             for concerned in all {
                 self.add(concerned, revision, accounts);
@@ -134,25 +136,30 @@ impl Sweep {
         Ok(rows >= STEP_ROWS)
     }
 
-    fn add(&mut self, concerned: Concerned, cause: Revision, accounts: &mut BTreeSet<ObjectId>) {
+    fn add(
+        &mut self,
+        concerned: AffectedAccounts,
+        cause: Revision,
+        accounts: &mut BTreeSet<ObjectId>,
+    ) {
         match concerned {
-            Concerned::Account(account) => {
+            AffectedAccounts::Account(account) => {
                 accounts.insert(account);
             }
-            Concerned::Members(group) => {
+            AffectedAccounts::Members(group) => {
                 let walk = self.walks.entry(group).or_insert(Walk {
                     cause,
                     after: None,
-                    again: None,
+                    next_cause: None,
                 });
                 walk.cause = walk.cause.min(cause);
                 if walk.after.is_some() {
-                    walk.again = Some(walk.again.map_or(cause, |again| again.min(cause)));
+                    walk.next_cause = Some(walk.next_cause.map_or(cause, |again| again.min(cause)));
                 }
             }
             // Finish the current pass, then run another. Restarting would never reach the last
             // accounts while changes keep coming.
-            Concerned::Everybody => {
+            AffectedAccounts::Everybody => {
                 self.cursor.passes = if self.cursor.account == START { 1 } else { 2 };
                 self.is_routine = false;
             }
@@ -172,14 +179,14 @@ impl Sweep {
             let step = view.members_step(&group, walk.after.as_ref(), STEP_ROWS - rows)?;
             rows += 1 + step.members.len();
             for membership in step.members {
-                let member = Concerned::member(membership.kind, membership.member);
+                let member = AffectedAccounts::member(membership.kind, membership.member);
                 self.add(member, walk.cause, accounts);
             }
             if step.next.is_some() {
                 walk.after = step.next;
                 self.walks.insert(group, walk);
-            } else if let Some(cause) = walk.again {
-                self.add(Concerned::Members(group), cause, accounts);
+            } else if let Some(cause) = walk.next_cause {
+                self.add(AffectedAccounts::Members(group), cause, accounts);
             }
         }
         self.rows_since_stored += rows;
@@ -219,7 +226,7 @@ impl Sweep {
         } else {
             self.cursor.account = START;
             self.cursor.passes -= 1;
-            self.cursor.passed = now;
+            self.cursor.last_pass_end = now;
         }
         Ok(())
     }

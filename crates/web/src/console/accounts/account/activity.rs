@@ -158,7 +158,7 @@ fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
     vec![
         HtmlTableCell::lines(browser),
         HtmlTableCell::text(visit.translated_time(began)),
-        HtmlTableCell::text(visit.translated_time(session.used.unwrap_or(began).max(began))),
+        HtmlTableCell::text(visit.translated_time(session.used_at.unwrap_or(began).max(began))),
     ]
 }
 
@@ -181,7 +181,7 @@ async fn credentials(
     };
     let describe = |kind| {
         let lines = of_kind(kind).map(|factor| {
-            let used = match factor.used {
+            let used = match factor.used_at {
                 Some(time) => {
                     language.format("desk-last-used", &[("time", &visit.translated_time(time))])
                 }

@@ -7,9 +7,9 @@ use quorid_directory::Schema;
 use quorid_formats::{
     AccountFileFormat,
     columns::{self, ImportColumnRules},
+    detect_format,
     encoding::{Encoding, UNDECODABLE},
     entries::LdifRemainder,
-    format_of,
     lines::{AccountImportFileReader, ParsedImportLine, csv_columns},
     text::{TextDecodingReader, read_text},
 };
@@ -71,7 +71,7 @@ impl UploadedImportFile {
         let mut text = open()?;
         let format = match AccountFileFormat::from_path(Path::new(&self.name)) {
             Some(format) => format,
-            None => format_of(&mut text)
+            None => detect_format(&mut text)
                 .map_err(|error| error.to_string())?
                 .unwrap_or(AccountFileFormat::Csv),
         };
@@ -85,7 +85,7 @@ impl UploadedImportFile {
         }
         let mut state = ImportProgress::new();
         let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
-        if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
+        if let Some((line, text)) = lines.remainder.as_ref().and_then(|others| others.warning) {
             state.remark(line, "", text);
         }
         columns
@@ -93,7 +93,7 @@ impl UploadedImportFile {
             .for_each(|warning| state.remark(1, "", &warning));
         let mut source = Lines {
             schema: schema.clone(),
-            others: lines.others.take(),
+            others: lines.remainder.take(),
             accounts: Vec::new(),
         };
         for line in lines.by_ref() {

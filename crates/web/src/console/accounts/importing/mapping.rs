@@ -142,7 +142,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
             Some(label) => (AUTOMATIC, label.as_str()),
             None => ("", "choose"),
         };
-        let names = AccountField::of_users(schema)
+        let names = AccountField::for_users(schema)
             .filter(|field| ![AccountField::Id, AccountField::TotpSeed].contains(field));
         let mut names: Vec<_> = names.map(AccountField::name).collect();
         // The upload form may have mapped the column to a field of service accounts.

@@ -156,7 +156,7 @@ fn encoding_section(upload: &UploadedImportFile, mut form: PageForm) -> PageSect
 fn encoding_field(chosen: Option<Encoding>) -> HtmlFormField {
     let default = (String::new(), "UTF-8 (default)".to_owned());
     let others =
-        Encoding::USUAL.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
+        Encoding::COMMON.map(|(name, languages)| (name.to_owned(), format!("{name}: {languages}")));
     let chosen = chosen.map(|encoding| encoding.to_string());
     HtmlFormField::new(ENCODING, "Encoding", chosen.unwrap_or_default()).with_input(
         FormInputType::Choice([default].into_iter().chain(others).collect()),

@@ -11,7 +11,7 @@ use quorid_plans::{
     Error, ErrorKind,
     import::{
         Import,
-        report::{Effect, GROUP, Imported, Recorder, Rejection, Report},
+        report::{Effect, GROUP, ImportResult, Recorder, Rejection, Report},
     },
 };
 use quorid_service::Fault;
@@ -113,7 +113,7 @@ struct Tally<'a>(&'a Mutex<ImportProgress>);
 impl Report for Tally<'_> {
     type Error = Error;
 
-    fn done(&mut self, position: FilePosition, object: Imported) -> quorid_plans::Result {
+    fn done(&mut self, position: FilePosition, object: ImportResult) -> quorid_plans::Result {
         let mut state = self.0.lock();
         state.has_changes |= object.effect != Effect::Unchanged;
         match (object.name.strip_prefix(GROUP), object.effect) {

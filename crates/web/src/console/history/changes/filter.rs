@@ -34,10 +34,10 @@ const KINDS: [Choice<HistoryRecord>; 4] = [
 
 const CHANGES: [Choice<ChangeRecord>; 6] = [
     ("created", "created", |change| {
-        change.done == ObjectChangeKind::Created
+        change.change_kind == ObjectChangeKind::Created
     }),
     ("attributes", "details", |change| {
-        change.done == ObjectChangeKind::Changed && !change.attributes.is_empty()
+        change.change_kind == ObjectChangeKind::Changed && !change.attributes.is_empty()
     }),
     ("members", "members", |change| !change.members.is_empty()),
     ("credentials", "passwords, MFA, tokens", |change| {
@@ -45,12 +45,12 @@ const CHANGES: [Choice<ChangeRecord>; 6] = [
     }),
     ("deleted", "deleted", |change| {
         matches!(
-            change.done,
+            change.change_kind,
             ObjectChangeKind::Deleted | ObjectChangeKind::Purged
         )
     }),
     ("restored", "restored", |change| {
-        change.done == ObjectChangeKind::Restored
+        change.change_kind == ObjectChangeKind::Restored
     }),
 ];
 

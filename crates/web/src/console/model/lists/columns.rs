@@ -262,7 +262,7 @@ impl AccountState {
         is_visible.then(|| {
             if object.is_set(DISABLED) {
                 Self::Disabled
-            } else if !reader.lets_in(object) {
+            } else if !reader.may_log_in(object) {
                 Self::OutsideValidity
             } else if object.is_locked(reader.now()) {
                 Self::Locked

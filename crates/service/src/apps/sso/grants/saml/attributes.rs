@@ -6,7 +6,7 @@ use quorid_directory::{
     DirectoryObject, ObjectId, SAML_ATTRIBUTE, SAML_REQUESTED_ATTRIBUTE, SAML_SCOPE, fill_template,
 };
 use quorid_oidc::{OauthScopeSet, OidcUserClaims};
-use quorid_saml::{SCOPED_ATTRIBUTES, usual_value};
+use quorid_saml::{SCOPED_ATTRIBUTES, default_value};
 use serde_json::{Map, Value};
 
 use crate::apps::sso::mapped_claims::texts;
@@ -68,7 +68,7 @@ fn templates(app: &DirectoryObject) -> Vec<(&str, String)> {
         .collect();
     for name in app.texts(SAML_REQUESTED_ATTRIBUTE).chain(SCOPED_ATTRIBUTES) {
         if templates.iter().all(|(known, _)| *known != name) {
-            templates.extend(usual_value(name, app.text(SAML_SCOPE)).map(|value| (name, value)));
+            templates.extend(default_value(name, app.text(SAML_SCOPE)).map(|value| (name, value)));
         }
     }
     templates

@@ -12,7 +12,7 @@ use quorid_directory::{
 use quorid_oidc::{JwtVerificationKey, RsaHash};
 use quorid_saml::{
     Binding, Content, LogoutMessage, LogoutRequest, LogoutStatus, METADATA_PATH, NameFormat,
-    QuerySignature, SignatureAlgorithm, Signed,
+    QuerySignature, SignatureAlgorithm, SignedMessage,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -229,7 +229,7 @@ impl Sso<'_> {
         caller: &Caller,
         issuer: &CurrentIssuer,
         logout: &mut SamlLogout,
-    ) -> Result<Option<Signed>, ServiceError> {
+    ) -> Result<Option<SignedMessage>, ServiceError> {
         while let Some(participant) = logout.apps.pop() {
             let (Some(app), Ok(id), Ok(session)) = (
                 self.saml_app_by_id(&participant.app)?,
@@ -260,7 +260,7 @@ impl Sso<'_> {
         caller: &Caller,
         issuer: &CurrentIssuer,
         logout: &mut SamlLogout,
-    ) -> Result<Option<Signed>, ServiceError> {
+    ) -> Result<Option<SignedMessage>, ServiceError> {
         let Some(origin) = logout.origin.take() else {
             return Ok(None);
         };
@@ -299,7 +299,7 @@ impl Sso<'_> {
         issuer: &CurrentIssuer,
         app: &SsoApp,
         content: Content,
-    ) -> Result<Option<Signed>, ServiceError> {
+    ) -> Result<Option<SignedMessage>, ServiceError> {
         // An app may have a second URL, which receives the responses.
         let mut urls = app.account.texts(SAML_LOGOUT_URL);
         let url = match content {
@@ -312,7 +312,7 @@ impl Sso<'_> {
         };
         let message = LogoutMessage {
             id: self.new_token_id(),
-            issuer: issuer.issuer.url(METADATA_PATH),
+            issuer: issuer.url.url(METADATA_PATH),
             destination: url.to_owned(),
             binding: if app.account.is_set(SAML_LOGOUT_POST) {
                 Binding::Post

@@ -92,7 +92,7 @@ impl Site {
             request: RequestId::new(Revision(self.revision), 0),
             time: NOW,
             client: ClientAddress::server(),
-            principal: Principal::Admin(CommonName::of_certificate("olga")),
+            principal: Principal::Admin(CommonName::from_certificate("olga")),
             operation,
         };
         self.revision += 1;
@@ -148,7 +148,7 @@ fn grant(number: u64) -> AccountToken {
             client: ClientAddress::unknown(),
         },
         expires: None,
-        used: None,
+        used_at: None,
         idle_max_ms: None,
         grant: Some(OauthAppGrant::new(
             id(9_999),
