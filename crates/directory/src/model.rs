@@ -9,7 +9,7 @@
 //! (`crates/cli/tests/commands/attributes.rs`).
 //!
 //! **Invariant:** a built-in attribute with a number above 25 yields its name to a custom one. Code
-//! finds it by number, with `Schema::by_usual_name` or, in a client, with `Names` of `plans`.
+//! finds it by number, with `Schema::by_builtin_name` or, in a client, with `Names` of `plans`.
 //!
 //! docs/decisions/objects.md has the reasons.
 

@@ -13,7 +13,7 @@ use super::{
     values,
 };
 
-/// Like [`usual_attribute_name`], for accounts and groups. A custom attribute such as `surname`
+/// Like [`canonical_name`], for accounts and groups. A custom attribute such as `surname`
 /// takes precedence over an alias of the same name.
 pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     let name = name.split(';').next().unwrap_or_default();

@@ -13,7 +13,7 @@ pub struct Issuance {
     pub holder: HolderName,
     /// Time at which the certificate was issued, rounded to seconds.
     pub issued_at: Time,
-    /// For a renewal, the time at which it was signed. `at` is then that of its original.
+    /// For a renewal, the time at which it was signed. `issued_at` is then that of its original.
     pub renewed: Option<Time>,
     /// End of the certificate's validity.
     pub expires: Time,

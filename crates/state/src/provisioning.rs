@@ -1,7 +1,7 @@
 //! Tables of the provisioning targets, and of their copies: what is known about each object that
 //! was sent to a SCIM target.
 //!
-//! The key of a copy names its target by the revision `ProvisioningTarget::since`.
+//! The key of a copy names its target by the revision `ProvisioningTarget::added_revision`.
 
 pub(crate) mod checklist;
 pub(crate) mod touched;
@@ -37,15 +37,16 @@ use super::{
 pub(super) const TABLE: Table<TargetId, ProvisioningTarget> =
     Table::new(37, "receivers", decode_target, check_target);
 
-/// Copies at SCIM targets. Key: the target's `since` (8 bytes, big-endian) and the item. An item is
-/// the id of the object, and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
+/// Copies at SCIM targets. Key: the target's `added_revision` (8 bytes, big-endian) and the item.
+/// An item is the id of the object, and the id of the group or zeros (16 bytes each). Value:
+/// `RemoteCopy`.
 pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value| {
     decode_item(key, 8)?;
     decode_copy(value).map(drop)
 });
 
-/// Copies that are due to be sent again. Key: `since` and `due` (8 bytes each, big-endian) and the
-/// item. Value: empty.
+/// Copies that are due to be sent again. Key: `added_revision` and `retry_at` (8 bytes each,
+/// big-endian) and the item. Value: empty.
 pub(super) const DUE: StateTable = StateTable {
     check_whole,
     ..table(39, "remote_copies_due", check_due)

@@ -178,7 +178,8 @@ fn pem(bytes: &[u8]) {
     }
 }
 
-/// Checks that the two certificate parsers, `facts` and `holder_of`, find the same name and role.
+/// Checks that the two certificate parsers, `parse_details` and `holder_of`, find the same name and
+/// role.
 fn certificate(der: &[u8]) {
     let holder = holder_of(&CertificateDer::from(der));
     match (parse_details(der), holder) {

@@ -829,14 +829,14 @@ pub(crate) fn unique_value_events<V: StateView>(
                 Ownership::Other {
                     id,
                     kind,
-                    ownership: held,
+                    ownership: reason,
                 } => {
                     return reject(Rejection::ValueTaken {
                         attribute: schema.name(key.attribute),
                         value: value.clone(),
                         kind,
                         holder: id,
-                        ownership: held,
+                        ownership: reason,
                     });
                 }
             }

@@ -126,6 +126,6 @@ fn differs_only_in_usage(mut before: AccountToken, after: &AccountToken) -> bool
         before.next_step = after.next_step;
         before.sign_count = after.sign_count;
     }
-    // For a pending device login, setting `used` means that it was denied.
+    // For a pending device login, setting `used_at` means that it was denied.
     before == *after && after.purpose != TokenPurpose::DeviceLogin
 }

@@ -177,10 +177,10 @@ pub(crate) fn free_or_reserve<V: StateView>(
         return Ok(StateChangeEvent::UniqueValueFreed { key });
     };
     let owner = object.id;
-    let reservation = view.reserved_of(&owner)?.len();
+    let reserved_count = view.reserved_of(&owner)?.len();
     check_limit(
         DirectoryLimit::ReservedNames,
-        (reservation + 1).saturating_sub(reclaimed),
+        (reserved_count + 1).saturating_sub(reclaimed),
     )?;
     let reservation = UsernameReservation { owner, key };
     Ok(StateChangeEvent::NameReserved { reservation, until })

@@ -28,8 +28,8 @@ pub struct AttributeProperties {
     pub accounts: bool,
     /// Whether groups can have the attribute.
     pub groups: bool,
-    /// Name of the syntax of the attribute's values; [`AttributeSyntax::for_site_attributes`] lists
-    /// the possible names.
+    /// Name of the syntax of the attribute's values; [`AttributeSyntax::for_custom_attributes`]
+    /// lists the possible names.
     pub syntax: String,
     /// Highest number of values that one object can have for the attribute.
     pub values_max: usize,

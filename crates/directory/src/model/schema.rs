@@ -123,8 +123,8 @@ impl Schema {
         })
     }
 
-    /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is
-    /// called at this site.
+    /// The built-in attribute with this [built-in name](SchemaAttribute::builtin_name), whatever it
+    /// is called at this site.
     pub fn by_builtin_name(&self, name: &str) -> Option<&SchemaAttribute> {
         self.by_number(Self::builtin().by_name(name).ok()?.number)
     }

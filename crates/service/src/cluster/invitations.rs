@@ -233,8 +233,8 @@ mod tests {
         };
         let one = Some(waiting(b"one"));
         for is_answered in [true, false] {
-            let is_open = all.renew(id, answered.clone());
-            assert_eq!(is_open, holding(false, is_answered, one.clone()));
+            let status = all.renew(id, answered.clone());
+            assert_eq!(status, holding(false, is_answered, one.clone()));
         }
         // The invited machine can fetch a lost answer again, even after the inviting command has
         // ended.

@@ -61,7 +61,7 @@ pub struct Confirmation {
     pub app_id: ObjectId,
     /// Username of the app.
     pub app: String,
-    /// Protocol of the target; `None` in [`DeprovisioningStatus::by_hand`].
+    /// Protocol of the target; `None` in [`DeprovisioningStatus::manual_tasks`].
     pub protocol: Option<Protocol>,
     /// The app's answer.
     pub answer: Answer,
@@ -85,7 +85,8 @@ pub enum Answer {
     },
     /// The app has not confirmed yet, but may still do so without manual action.
     Pending(String),
-    /// The app has not been queried since the account changed. [`Deliveries::receipt`] queries it.
+    /// The app has not been queried since the account changed.
+    /// [`Deliveries::deprovisioning_status`] queries it.
     Unasked {
         /// Whether the user neither had access to the app, nor was ever sent to it.
         is_unrelated: bool,

@@ -30,18 +30,18 @@ use crate::{
 
 type Events<V> = Result<Vec<StateChangeEvent>, <V as ObjectView>::Error>;
 
-/// The reason why a client cannot invite an account; `None` if it can. With `again`, an email that
+/// The reason why a client cannot invite an account; `None` if it can. With `resend`, an email that
 /// was already sent does not prevent it.
 pub fn invitation_obstacle<V: StateView>(
     view: &V,
     now: Time,
     principal: &Principal,
     account: &DirectoryObject,
-    again: bool,
+    resend: bool,
 ) -> Result<Option<InvitationObstacle>, V::Error> {
     let is_invited = |invitation: AccountInvitation| match invitation.state.stage() {
         InvitationStage::Waiting | InvitationStage::Deferred => true,
-        InvitationStage::Sent => !again,
+        InvitationStage::Sent => !resend,
         InvitationStage::Failed | InvitationStage::Answered => false,
     };
     Ok(if account.kind != ObjectKind::User {
@@ -156,10 +156,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(found.into_values().collect())
     }
 
-    fn request_invitation(&self, account: &DirectoryObject, again: bool) -> Events<V> {
+    fn request_invitation(&self, account: &DirectoryObject, resend: bool) -> Events<V> {
         let view = self.view;
         let now = self.stamp.time;
-        if invitation_obstacle(view, now, self.principal, account, again)?.is_some() {
+        if invitation_obstacle(view, now, self.principal, account, resend)?.is_some() {
             return Ok(Vec::new());
         }
         let earlier = view.invitation(&account.id)?;

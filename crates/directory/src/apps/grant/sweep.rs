@@ -1,7 +1,7 @@
 //! Finds the accounts whose logins a change may have invalidated. The leader visits them
 //! afterwards, because that is too much work for one command.
 //!
-//! **Invariant:** [`concerned_by`] covers changes to everything that
+//! **Invariant:** [`affected_accounts`] covers changes to everything that
 //! [`check_grant`](super::check_grant) reads.
 
 use crate::{

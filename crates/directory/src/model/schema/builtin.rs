@@ -2,7 +2,8 @@
 //!
 //! To add an attribute, add a row here. Storage, the API, the command line, import and export read
 //! this table and name no attributes themselves. A site may have taken the new name, so other code
-//! finds the attribute by its number or by [`Schema::by_usual_name`](super::Schema::by_usual_name).
+//! finds the attribute by its number or by
+//! [`Schema::by_builtin_name`](super::Schema::by_builtin_name).
 
 use std::borrow::Cow;
 

@@ -82,7 +82,7 @@ pub struct ReverseProxyPortConfig {
     /// Connection slots, of which each running request occupies one. The ports for direct clients
     /// may share them.
     pub slots: Arc<ConnectionSlotPool>,
-    /// Maximum number of running requests. Should be the number of slots in `places`.
+    /// Maximum number of running requests. Should be the size of `slots`.
     pub requests_max: usize,
     /// Metric for the number of open connections.
     pub connections: IntGauge,

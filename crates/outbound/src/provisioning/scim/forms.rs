@@ -35,7 +35,7 @@ pub(super) struct Update<'a> {
     pub(super) current: Option<Resource>,
     /// All values that it should have.
     pub(super) values: &'a [Edit],
-    /// The bits of `RemoteCopy::unowned`.
+    /// The bits of `RemoteCopy::unmanaged_bits`.
     pub(super) unowned: u32,
     /// Searches that find it after the change.
     pub(super) filters: &'a [Filter<'a>],

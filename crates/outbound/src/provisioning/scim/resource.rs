@@ -15,8 +15,8 @@ use super::remote::Kind;
 /// Maximum length of an id of the target, in bytes. Ids are stored.
 const ID_BYTES_MAX: usize = 256;
 
-/// The bit of a group's `RemoteCopy::unowned` that means that it may have members that Quorid did
-/// not add.
+/// The bit of a group's `RemoteCopy::unmanaged_bits` that means that it may have members that
+/// Quorid did not add.
 pub(super) const FOREIGN_MEMBERS: u32 = 1 << 11;
 
 /// A user or a group at the target.
@@ -26,7 +26,8 @@ pub(super) struct Resource {
     pub(super) value: Value,
 }
 
-/// An attribute that deliveries set. The numbers are those of the bits in `RemoteCopy::unowned`.
+/// An attribute that deliveries set. The numbers are those of the bits in
+/// `RemoteCopy::unmanaged_bits`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attribute {
     UserName = 0,
@@ -349,7 +350,7 @@ pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -
     values.iter().filter(is_needed).cloned().collect()
 }
 
-/// The values of `RemoteCopy::sent` after these values of a user were sent.
+/// The values of `RemoteCopy::sent_digests` after these values of a user were sent.
 pub(super) fn digests(values: &[Edit]) -> Vec<u64> {
     let mut digests = vec![0; Attribute::ExternalId as usize];
     for edit in values {

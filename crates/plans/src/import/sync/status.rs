@@ -357,7 +357,7 @@ pub(super) fn predict(
     attributes
 }
 
-/// Applies edits to the attributes of an account. Unlike [`after`], it derives nothing.
+/// Applies edits to the attributes of an account. Unlike [`predict`], it derives nothing.
 pub(super) fn apply_edits(account: &[Attribute], edits: &[AttributeEdit]) -> Vec<Attribute> {
     let mut attributes = account.to_vec();
     for edit in edits {

@@ -92,7 +92,7 @@ impl Reader {
 
     /// Returns the kinds and names of the next group members, at most `limit`. The returned list
     /// may be empty although more members follow, until the list [has
-    /// ended](GroupMemberCursor::have_ended).
+    /// ended](GroupMemberCursor::has_ended).
     pub fn next_members(
         &self,
         members: &mut GroupMemberCursor,

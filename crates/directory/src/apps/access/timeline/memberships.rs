@@ -55,7 +55,7 @@ impl Events {
         size_of_val(self.all.as_slice())
     }
 
-    /// Adds the membership changes of a record whose member and group satisfy `is_wanted`.
+    /// Adds the membership changes of a record whose member and group satisfy `is_selected`.
     pub(super) fn add(
         &mut self,
         revision: Revision,
