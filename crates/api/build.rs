@@ -7,7 +7,8 @@ use std::{env, error::Error, fs, path::PathBuf};
 
 use prost::Message as _;
 
-/// Messages that the command line prints as they are, with the feature `json`.
+/// Messages that implement `Serialize` with the feature `json`, so that the command line can print
+/// them directly.
 const PRINTED: &[&str] = &[
     "AccessChange",
     "AccessEntry",
@@ -35,7 +36,7 @@ const PRINTED: &[&str] = &[
     "TokenChange",
 ];
 
-/// Fields of these messages whose JSON differs, with their options of `serde`.
+/// Fields of the `PRINTED` messages that need `serde` options, as (field, options).
 const EXCEPTIONS: [(&str, &str); 7] = [
     ("AttributeDefinition.kinds", r#"rename = "of""#),
     ("Confirmation.pending", "skip"),

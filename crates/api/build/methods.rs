@@ -28,9 +28,14 @@ pub(crate) fn table(descriptors: &FileDescriptorSet) -> String {
 ///     [DeleteGroup -> Deleted] [request_id] [DeleteGroup -> Deleted];
 /// ```
 fn row(descriptors: &FileDescriptorSet, service: &str, method: &MethodDescriptorProto) -> String {
-    let variants = |request: &str, response: &str| {
-        let request = variant(message(descriptors, request), method.input_type())?;
-        let response = variant(message(descriptors, response), method.output_type())?;
+    // A method can use the request stream, or has a dry run, if the two envelope messages of that
+    // feature have variants for its request and its response.
+    let variants = |request_envelope: &str, response_envelope: &str| {
+        let request = variant(message(descriptors, request_envelope), method.input_type())?;
+        let response = variant(
+            message(descriptors, response_envelope),
+            method.output_type(),
+        )?;
         Some(format!("{request} -> {response}"))
     };
     let on_stream = variants("ExchangeRequest", "ExchangeResponse").unwrap_or_default();

@@ -75,7 +75,7 @@ impl Client {
         accounts: &[AccountName],
         read: Read,
     ) -> Result<Vec<AccountInvitation>, Error> {
-        // A request without accounts would list those of everybody.
+        // A request without accounts would list the invitations of all accounts.
         if accounts.is_empty() {
             return Ok(Vec::new());
         }

@@ -27,8 +27,8 @@ struct ExtendedLimit {
 #[derive(Clone, Copy)]
 pub(crate) struct Attempt {
     pub(crate) until: Instant,
-    /// When the previous attempt lost its connection, perhaps because a ping was queued behind the
-    /// request. Pings must not end this attempt too.
+    /// When the previous attempt at this server lost its connection. A ping may have timed out
+    /// because it was queued behind a large request, so this attempt suspends the pings.
     pub(crate) disconnected_at: Option<Instant>,
 }
 
@@ -47,7 +47,8 @@ impl AttemptLimits {
         let extended = self.extended.iter().find(|limit| limit.server == *server);
         let timeout = match extended {
             None => self.initial.min(remaining),
-            // Use all remaining time: what this attempt would leave is too short for a longer one.
+            // If this attempt timed out, the rest would be too short for a longer attempt, so give
+            // this one all the remaining time.
             Some(limit) if limit.timeout >= remaining / 2 => remaining,
             Some(limit) => limit.timeout,
         };
@@ -57,6 +58,7 @@ impl AttemptLimits {
         }
     }
 
+    /// Whether an attempt at this server was interrupted, so that its limit has been doubled.
     pub(crate) fn is_extended(&self, server: &Endpoint) -> bool {
         self.extended.iter().any(|limit| limit.server == *server)
     }

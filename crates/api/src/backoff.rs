@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+/// Upper limit of the first pause.
 const FIRST_MS: u64 = 10;
 const MAX_MS: u64 = 500;
 /// Longest pause that a server can ask for.
@@ -11,6 +12,7 @@ const REQUESTED_MAX: Duration = Duration::from_secs(10);
 /// clients whose calls failed together do not retry together.
 #[derive(Debug, Default)]
 pub(crate) struct RetryBackoff {
+    /// Number of pauses so far. Each one doubles the upper limit.
     rounds: u32,
     /// Minimum of the next pause.
     requested: Duration,

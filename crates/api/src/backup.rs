@@ -47,32 +47,36 @@ impl Client {
             Read::AtLeast(revision) => revision,
             Read::Stale => 0,
         };
+        // List the servers to ask, each only once: the followers, the leader, and then any other
+        // known server. Invalid addresses are skipped.
         let view = self.cluster().await?;
         let mut servers: Vec<_> = view.servers.iter().collect();
         servers.sort_by_key(|server| server.id == view.leader_id);
         let members = servers.iter().map(|server| server.client_address.as_str());
-        let given = self.known_servers();
-        let addresses = members.chain(given.iter().map(String::as_str));
-        let begun = Instant::now();
-        let mut trail = FailedCallTries::default();
-        let mut secret_missing = None;
+        let known_servers = self.known_servers();
+        let addresses = members.chain(known_servers.iter().map(String::as_str));
         let mut endpoints: Vec<Endpoint> = Vec::new();
         for endpoint in addresses.flat_map(str::parse) {
             if !endpoints.contains(&endpoint) {
                 endpoints.push(endpoint);
             }
         }
+
+        let begun = Instant::now();
+        let mut trail = FailedCallTries::default();
+        let mut secret_missing = None;
         let mut timeout = self.inner.attempt_timeout.min(self.deadline);
         for (turn, endpoint) in endpoints.iter().cycle().enumerate() {
             if turn >= endpoints.len() {
-                // Every server gets a second turn. Additional ones are for servers that were too
-                // slow.
-                let is_slow = secret_missing.is_none() && trail.has_silent_server();
-                if is_slow && turn.is_multiple_of(endpoints.len()) {
+                // The first round over all servers is complete. A second round follows if the
+                // deadline allows it. More rounds follow only while a server is reachable but too
+                // slow, and each round then doubles the time limit.
+                let has_slow_server = secret_missing.is_none() && trail.has_silent_server();
+                if has_slow_server && turn.is_multiple_of(endpoints.len()) {
                     timeout = timeout.saturating_mul(2);
                 }
                 timeout = timeout.min(self.deadline.saturating_sub(begun.elapsed()));
-                if timeout.is_zero() || (!is_slow && turn >= 2 * endpoints.len()) {
+                if timeout.is_zero() || (!has_slow_server && turn >= 2 * endpoints.len()) {
                     break;
                 }
             }
@@ -96,7 +100,8 @@ impl Client {
                     });
                 }
                 Err(Error::Unavailable(_) | Error::Tls(_)) => {}
-                // This server may be cut off from one that has the secret.
+                // This server may be cut off from one that has the secret, so ask the others before
+                // reporting the error.
                 Err(Error::Rejected(refused)) if refused.reason == Reason::SecretMissing => {
                     secret_missing = Some(Error::Rejected(refused));
                 }

@@ -166,13 +166,15 @@ struct ClientChangeStreamState {
     since: Since,
     /// Whether any server has sent a message on this stream yet.
     has_answered: bool,
+    /// The server that currently sends the changes, and its response stream.
     source: Option<(Arc<ServerConnectionPool>, Streaming<WatchChangesResponse>)>,
 }
 
 impl ClientChangeStreamState {
     async fn next(&mut self) -> Result<ChangesBatch, Error> {
         let start = Instant::now();
-        let (mut tried, mut trail) = (Vec::new(), FailedCallTries::default());
+        let mut tried = Vec::new();
+        let mut trail = FailedCallTries::default();
         let mut backoff = RetryBackoff::default();
         let mut limits = AttemptLimits::new(self.client.inner.attempt_timeout);
         loop {
@@ -181,7 +183,9 @@ impl ClientChangeStreamState {
             if !self.has_answered {
                 remaining = remaining.saturating_sub(start.elapsed());
             }
-            // An attempt that is cut short would hide the server's last answer.
+            // Give every attempt at least `attempt_timeout`. A shorter one would probably time out,
+            // and that timeout would replace the server's earlier, more informative error in
+            // `trail`.
             let deadline = Instant::now() + remaining.max(self.client.inner.attempt_timeout);
             let failure = match self.receive(&mut tried, &limits, deadline).await {
                 Some(Ok(batch)) => {
@@ -241,6 +245,8 @@ impl ClientChangeStreamState {
                     revision: message.revision,
                 }));
             }
+            // The server closed the stream. Treat that like a timeout, so that the stream continues
+            // at another server.
             Ok(None) => CallTryFailure::timed_out(false),
             Err(status) => CallTryFailure::from(status),
         };

@@ -46,15 +46,17 @@ pub struct Client {
     session: Arc<RevisionsSeenByClient>,
     /// Whether the client only validates changes.
     dry_run: bool,
-    /// Collects the changes in place of making them.
+    /// If set, changes are added to this draft instead of being made.
     draft: Option<Draft>,
 }
 
 pub(crate) struct ApiClientInner {
     pub(crate) caller: RetryingRpcSender,
     pub(crate) attempt_timeout: Duration,
+    /// See [`ClientConfig::any_server`].
     any_server: bool,
     uses_read_leases: AtomicBool,
+    /// The task that watches for elections, once a call has started it.
     watch: OnceLock<AbortHandle>,
 }
 
@@ -436,18 +438,27 @@ impl Client {
             }
             return Ok(answer);
         }
+
+        // A dry run of a change that cannot be validated continues here, and `send` rejects it.
         let mut trail = FailedCallTries::default();
+        // A request id that the caller chose is never replaced.
         if !request.request_id().is_empty() {
             return self.call(&plan, request, &mut trail).await;
         }
+
+        // Generate the request id, and retry once with another if the server rejects the revision
+        // in it. That is safe only if no earlier try may have been executed: under a new id, the
+        // change could be made twice.
         let begun = Instant::now();
-        let first = WithLateId::new(&request, &self.session);
-        let answered = self.send(&plan, &first, &mut trail).await;
-        let other_id = match &answered {
+        let with_late_id = WithLateId::new(&request, &self.session);
+        let result = self.send(&plan, &with_late_id, &mut trail).await;
+        let replacement_id = match &result {
             Err(Error::Rejected(refused)) if !trail.outcome_unknown => self.replacement_id(refused),
             Ok(_) | Err(_) => None,
         };
-        let Some(id) = other_id else { return answered };
+        let Some(id) = replacement_id else {
+            return result;
+        };
         *request.request_id() = id.to_string();
         plan.deadline = plan.deadline.saturating_sub(begun.elapsed());
         self.call(&plan, request, &mut trail).await
@@ -476,6 +487,8 @@ impl Client {
         Some(new_request_id(seen.unwrap_or(self.session_revision())))
     }
 
+    /// Returns the default routing and time limits of a call. `write` says whether the call changes
+    /// data, so that a lost response leaves its outcome unknown.
     pub(crate) fn plan(&self, target: CallTargetServers, write: bool) -> CallRoutingAndRetryPolicy {
         CallRoutingAndRetryPolicy {
             target: if self.inner.any_server && matches!(target, CallTargetServers::Leader) {
@@ -491,6 +504,8 @@ impl Client {
         }
     }
 
+    /// Sends a request with retries, and records the failed tries in `trail`. Unlike
+    /// [`write`](Self::write), it neither generates a request id nor makes a dry run.
     pub(crate) async fn call<R: RpcRequest>(
         &self,
         plan: &CallRoutingAndRetryPolicy,
@@ -529,18 +544,20 @@ where
     F: Future<Output = Result<(Vec<T>, String), Error>> + Send,
 {
     let fetch = move |token| fetch(client.clone(), token);
-    let first = (fetch, VecDeque::new(), Some(String::new()));
-    stream::try_unfold(first, |(mut fetch, mut page, mut token)| async move {
+    // `page` has the items that are not yielded yet. `token` selects the next page: it is empty for
+    // the first page, and `None` after the last.
+    let state = (fetch, VecDeque::new(), Some(String::new()));
+    stream::try_unfold(state, |(mut fetch, mut page, mut token)| async move {
         loop {
             if let Some(item) = page.pop_front() {
                 return Ok(Some((item, (fetch, page, token))));
             }
-            let Some(next) = token.take() else {
+            let Some(page_token) = token.take() else {
                 return Ok(None);
             };
-            let (items, next) = fetch(next).await?;
+            let (items, next_token) = fetch(page_token).await?;
             page = items.into();
-            token = Some(next).filter(|token| !token.is_empty());
+            token = Some(next_token).filter(|token| !token.is_empty());
         }
     })
 }
@@ -586,6 +603,7 @@ fn authorization(credentials: &Credentials) -> HeaderValue {
     value
 }
 
+/// Builds the request that creates an account.
 pub(crate) fn creation(account: NewAccount) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {

@@ -35,16 +35,21 @@ impl Client {
         // asked with a shorter time limit.
         let plan = self.plan(CallTargetServers::Any, false);
         let mut trail = FailedCallTries::default();
-        let first = self.call(&plan, GetClusterRequest {}, &mut trail).await?;
-        let is_member = finder.accept(first.clone()) && !first.servers.is_empty();
-        if is_member && is_from_leader(&first) {
-            return Ok(first);
+        let first_view = self.call(&plan, GetClusterRequest {}, &mut trail).await?;
+        // `accept` is false for a view of another cluster. A server that has not joined a cluster
+        // yet lists no servers.
+        let is_member = finder.accept(first_view.clone()) && !first_view.servers.is_empty();
+        if is_member && is_from_leader(&first_view) {
+            return Ok(first_view);
         }
+
+        // Ask more servers until the leader itself responds, or all servers were asked.
         let mut asked: Vec<Arc<ServerConnectionPool>> = Vec::new();
-        let mut answers = FuturesUnordered::new();
-        let (mut views, mut tries) = (Vec::new(), Vec::new());
+        let mut pending_views = FuturesUnordered::new();
+        let mut views = Vec::new();
+        let mut tries = Vec::new();
         loop {
-            if answers.is_empty() {
+            if pending_views.is_empty() {
                 // Ask the known leader first, then all other servers at once.
                 let unasked = |server: &Arc<ServerConnectionPool>| !server.is_among(&asked);
                 let leader = finder.leadership().borrow().leader.clone();
@@ -60,20 +65,23 @@ impl Client {
                     }
                 };
                 asked.extend(next.iter().cloned());
-                answers.extend(next.into_iter().map(|server| self.view_of(server)));
+                pending_views.extend(next.into_iter().map(|server| self.view_of(server)));
             }
-            match answers.next().await {
+            match pending_views.next().await {
                 Some(Ok(view)) if is_from_leader(&view) => return Ok(view),
                 Some(Ok(view)) => views.push(view),
                 Some(Err(failed)) => tries.push(failed),
                 None => break,
             }
         }
+
+        // No leader responded. Take the view with the highest term, preferably one that names a
+        // leader (`leader_id` is 0 if it names none).
         let newest = views
             .into_iter()
             .max_by_key(|view| (view.term, view.leader_id != 0));
-        // Slow servers may all miss the shorter time limit.
-        newest.or(is_member.then_some(first)).ok_or_else(|| {
+        // Fall back to `first_view`, because slow servers may all miss the shorter time limit.
+        newest.or(is_member.then_some(first_view)).ok_or_else(|| {
             Error::Unavailable(Unavailable {
                 obstacle: Obstacle::Silent,
                 tries,
@@ -209,11 +217,12 @@ impl Client {
         };
         self.change_membership(request, |before, current| {
             let lost = member(before, &expected.server_name);
-            let gone =
+            let is_lost_removed =
                 lost.is_some_and(|lost| current.servers.iter().all(|server| server.id != lost.id));
-            gone && member(current, new_name).is_some_and(|new| {
-                has_addresses(new, &expected.client_address, &expected.peer_address)
-            })
+            is_lost_removed
+                && member(current, new_name).is_some_and(|new| {
+                    has_addresses(new, &expected.client_address, &expected.peer_address)
+                })
         })
         .await
     }
@@ -251,14 +260,16 @@ impl Client {
         if answer.is_ok() || !trail.outcome_unknown {
             return answer;
         }
+        // The response was lost. The transfer has succeeded if a view of the cluster soon shows the
+        // requested leader, or any new leader if none was requested.
         let mut views = self.inner.caller.finder.views();
-        let done = views.wait_for(|view| {
+        let transferred = views.wait_for(|view| {
             view.as_ref().is_some_and(|view| match to {
                 Some(name) => member(view, name).is_some_and(|to| to.id == view.leader_id),
                 None => view.leader_id != 0 && view.leader_id != before.leader_id,
             })
         });
-        match time::timeout(self.inner.attempt_timeout, done).await {
+        match time::timeout(self.inner.attempt_timeout, transferred).await {
             Ok(Ok(view)) => Ok(view.as_deref().cloned().expect("a view was waited for")),
             Ok(Err(_)) | Err(_) => answer,
         }
@@ -335,6 +346,8 @@ impl Client {
                 self.inner.caller.finder.accept(view.clone());
                 Ok(view)
             }
+            // `is_done(&before, &before)` means that the membership was already as requested before
+            // the call. The rejection is then genuine.
             Err(Error::Rejected(rejected))
                 if trail.outcome_unknown && !is_done(&before, &before) =>
             {

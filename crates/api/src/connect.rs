@@ -61,6 +61,7 @@ pub async fn race_addresses<T, E, F: Future<Output = Result<T, E>>>(
     let mut running = FuturesUnordered::new();
     let mut failure = None;
     loop {
+        // Each pass starts the next address. A pass ends when an attempt fails or `delay` elapses.
         running.extend(waiting.next().map(&connect));
         tokio::select! {
             biased;
@@ -72,17 +73,24 @@ pub async fn race_addresses<T, E, F: Future<Output = Result<T, E>>>(
             () = sleep(delay), if waiting.len() > 0 => {}
         }
     }
-    let none = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    failure.map(Err).ok_or_else(none)
+    let no_address = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    failure.map(Err).ok_or_else(no_address)
 }
 
 /// Alternates between IPv6 and IPv4, beginning with the family that the system prefers.
 fn interleave(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
-    let mut seen = [0, 0];
+    // Number the addresses within each family. The stable sort by that rank then alternates between
+    // the families, and keeps the system's order within a rank.
+    let mut ipv4_count = 0;
+    let mut ipv6_count = 0;
     let mut ranked: Vec<_> = addresses
         .into_iter()
         .map(|address| {
-            let rank = &mut seen[usize::from(address.is_ipv6())];
+            let rank = if address.is_ipv6() {
+                &mut ipv6_count
+            } else {
+                &mut ipv4_count
+            };
             *rank += 1;
             (*rank, address)
         })

@@ -139,6 +139,8 @@ struct ObservedTlsDataAndAlert {
 }
 
 impl Http2Connection {
+    /// Keeps pings from closing this connection until the returned guard is dropped, provided that
+    /// the server has sent anything on it since `alive_since`.
     pub(crate) fn suspend_pings(&self, alive_since: Instant) -> PingSuspension {
         self.shared.pings.suspend(alive_since)
     }
@@ -203,12 +205,15 @@ impl ServerDialer {
         ServerConnectError::network(format_args!("no answer within {:?}", self.connect_timeout))
     }
 
+    /// Runs the TLS and HTTP/2 handshakes on `raw`, and spawns the task that drives the connection.
     async fn open(
         self: &Arc<Self>,
         server: &Endpoint,
         raw: BoxedIo,
         closed: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
+        // Report every read to the ping timer: while bytes arrive, a late ping response must not
+        // close the connection.
         let grace = self.keep_alive_timeout.min(self.keep_alive_interval);
         let pings = self.pings.for_connection(grace);
         let timer = pings.clone();
@@ -295,6 +300,7 @@ async fn handshake(
             Some(explained) => explained.into(),
             None => ServerConnectError::network(error),
         })?;
+    // The client offers only HTTP/2, so any negotiated protocol is HTTP/2.
     match stream.get_ref().1.alpn_protocol() {
         Some(_) => Ok(stream),
         None => Err(tls::wrong_protocol(server).into()),
@@ -333,6 +339,9 @@ impl tower::Service<Request<Body>> for Http2Connection {
                 Ok(answer) => return Ok(without_malformed_details(answer)),
                 Err(failed) => failed,
             };
+            // Find out whether the server rejected this client's TLS connection. It has not if it
+            // sent any data. Otherwise its alert may have been lost, and `diagnose` tries to
+            // provoke it again.
             let tls = match &shared.tls {
                 Some((dialer, observed)) => match observed.refusal.get() {
                     Some(refusal) => Some(refusal.clone()),
@@ -346,6 +355,8 @@ impl tower::Service<Request<Body>> for Http2Connection {
             };
             Err(RequestSendError {
                 server: shared.server.clone(),
+                // `hyper` returns the request only if it never sent it. A server that rejected the
+                // TLS connection has not read the request either.
                 maybe_arrived: failed.take_message().is_none() && tls.is_none(),
                 tls,
                 source: failed.into_error(),

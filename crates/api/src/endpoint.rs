@@ -15,6 +15,7 @@ use crate::error::InvalidServer;
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Endpoint {
     text: Arc<str>,
+    /// Length of the host in `text`, including the brackets of an IPv6 address.
     host_end: usize,
     port: u16,
 }
@@ -57,9 +58,9 @@ impl FromStr for Endpoint {
         if text.contains("://") {
             return Err(invalid("it is a URL; remove everything before the host"));
         }
-        let is_bare_ipv6 = text.starts_with('[') && text.ends_with(']');
+        let is_ipv6_without_port = text.starts_with('[') && text.ends_with(']');
         let (host, port) = match text.rsplit_once(':') {
-            Some(parts) if !is_bare_ipv6 => parts,
+            Some(parts) if !is_ipv6_without_port => parts,
             Some(_) | None => return Err(invalid("the port is missing")),
         };
         let bracketed = host.starts_with('[') && host.ends_with(']');

@@ -68,8 +68,10 @@ impl Rejected {
     /// Last revision of the directory, taken from the refusal of a request id with a later
     /// revision.
     pub(crate) fn directory_revision(&self) -> Option<u64> {
-        let request_revision: u64 = self.metadata.get("revision")?.parse().ok()?;
-        request_revision.checked_sub(1)
+        // `revision` is the revision that the rejected command itself would have had, which is one
+        // after the directory's last.
+        let command_revision: u64 = self.metadata.get("revision")?.parse().ok()?;
+        command_revision.checked_sub(1)
     }
 }
 

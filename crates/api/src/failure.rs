@@ -11,6 +11,7 @@ use crate::{
     connection::{RequestSendError, ServerConnectError},
 };
 
+/// Domain of the gRPC `ErrorInfo` details that Quorid servers send. Other domains are ignored.
 const DOMAIN: &str = "quorid";
 
 /// A failed try of a call. The variants differ in what the client does next.
@@ -104,7 +105,8 @@ impl CallTryFailure {
         })
     }
 
-    /// The try got no answer within its time limit.
+    /// The try got no response within its time limit. `maybe_executed` says whether the request had
+    /// been sent by then.
     pub(crate) fn timed_out(maybe_executed: bool) -> Self {
         let obstacle = if maybe_executed {
             Obstacle::Silent
@@ -143,19 +145,20 @@ impl From<Status> for CallTryFailure {
     fn from(status: Status) -> Self {
         if let Some(source) = status.source() {
             // The gRPC error status comes from this client's failed connection, not from a server.
-            let failed = source.downcast_ref::<RequestSendError>();
+            // Only a `RequestSendError` can prove that the request never arrived.
+            let send_error = source.downcast_ref::<RequestSendError>();
             return Self::Undecided(InconclusiveCallFailure {
-                maybe_executed: failed.is_none_or(|failed| failed.maybe_arrived),
-                obstacle: if failed.is_some_and(|failed| !failed.maybe_arrived) {
+                maybe_executed: send_error.is_none_or(|send_error| send_error.maybe_arrived),
+                obstacle: if send_error.is_some_and(|send_error| !send_error.maybe_arrived) {
                     Obstacle::Unreachable
                 } else {
                     Obstacle::Silent
                 },
-                problem: match failed.and_then(|failed| failed.tls.as_ref()) {
+                problem: match send_error.and_then(|send_error| send_error.tls.as_ref()) {
                     Some(refusal) => refusal.problem(),
                     None => format!("the connection broke: {}", chain(source)),
                 },
-                tls: failed.and_then(|failed| failed.tls.clone()),
+                tls: send_error.and_then(|send_error| send_error.tls.clone()),
                 interruption: Some(Interruption::Disconnect),
             });
         }
@@ -174,7 +177,8 @@ impl From<Status> for CallTryFailure {
             (Code::Unavailable, Reason::Behind) => {
                 Self::undecided(false, Obstacle::Behind, rejected.message)
             }
-            // Another server would wait for the same source.
+            // The LDAP server that checks the password is down. Do not retry: every other server
+            // would wait for the same LDAP server.
             (_, Reason::SourceUnavailable) => Self::Final(rejected),
             // The request may have been executed: a server that shuts down may already have written
             // it to its Raft log.
@@ -210,6 +214,7 @@ fn rejected(status: &Status) -> Rejected {
     }
 }
 
+/// Joins the messages of an error and of all its sources.
 fn chain(error: &(dyn std::error::Error + 'static)) -> String {
     let errors = iter::successors(Some(error), |error| (*error).source());
     let texts: Vec<_> = errors.map(ToString::to_string).collect();

@@ -9,10 +9,13 @@ impl ClusterView {
     pub fn cost_of_removal(&self, name: &str) -> Option<String> {
         let voters = || self.servers.iter().filter(|server| server.voter);
         let others: Vec<_> = voters().filter(|server| server.name != name).collect();
+        // The number of voters that can fail while a majority remains.
         let may_fail = |voters: usize| voters.saturating_sub(1) / 2;
-        let (before, after) = (may_fail(voters().count()), may_fail(others.len()));
+        let before = may_fail(voters().count());
+        let after = may_fail(others.len());
         let cost = match others.as_slice() {
             [] => return None, // Servers refuse to remove the last voter.
+            // The server is not a voter, so its removal does not affect the quorum.
             all if all.len() == voters().count() => return None,
             [last] => format!(
                 "only {} will store the directory, so only backups will protect against losing its disk",

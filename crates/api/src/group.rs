@@ -292,8 +292,9 @@ impl Client {
         self.change_members_as("", change).await
     }
 
-    /// Like [`change_members`](Self::change_members), for a source such as `import:hr`: a removed
-    /// member stays if anybody else has added it too.
+    /// Like [`change_members`](Self::change_members), on behalf of a source such as `import:hr`. A
+    /// membership records who added it, so a member that this source removes stays in the group if
+    /// an admin or another source has added it too.
     pub async fn change_members_as(
         &self,
         source: &str,

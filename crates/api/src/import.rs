@@ -1,4 +1,6 @@
 //! Calls that import the credentials of another identity server. Only for admins.
+//!
+//! A *link* connects a user to their identity at an upstream identity provider.
 
 use crate::{
     Account, AccountName, Client, Error, NewAccount,

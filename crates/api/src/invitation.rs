@@ -4,6 +4,8 @@
 //! The secret in the token never leaves these two hosts. Their messages pass through a server,
 //! which can neither forge nor change them: each message contains an HMAC with a key derived from
 //! the secret, and an answer is valid only for its own request.
+//!
+//! To *seal* a message is to prefix it with that HMAC. Messages are not encrypted.
 
 use std::fmt;
 
@@ -69,8 +71,8 @@ impl Invitation {
         let (_, rest) = text.split_once(PREFIX).ok_or(InvalidToken::Other)?;
         let is_base64 = |c: &char| c.is_ascii_alphanumeric() || "-_".contains(*c);
         let rest: String = rest.chars().take_while(is_base64).collect();
-        // Words that follow the token look like more of it. Only the right end has a valid
-        // checksum.
+        // The whitespace is gone, so words that follow the token look like more of it. Try shorter
+        // and shorter prefixes: only the real token has a valid checksum.
         let mut ends = (1..=rest.len()).rev().take(WORDS_CHARS_MAX);
         ends.find_map(|end| Self::from_base64(&rest[..end]).ok())
             .ok_or(InvalidToken::Damaged)
@@ -136,10 +138,13 @@ impl Invitation {
         InvitedAnswer::decode(message).ok()
     }
 
+    /// Returns the HMAC of `message` for one purpose.
     fn seal(&self, purpose: &[u8], message: &[u8]) -> Vec<u8> {
         self.mac(purpose, message).finalize().into_bytes().to_vec()
     }
 
+    /// Verifies the HMAC at the start of `sealed`, and returns the message after it. The HMAC also
+    /// covers `context`, which is not part of `sealed`.
     fn unseal<'a>(&self, purpose: &[u8], context: &[u8], sealed: &'a [u8]) -> Option<&'a [u8]> {
         let (seal, message) = sealed.split_at_checked(SEAL_BYTES)?;
         let expected = self.mac(purpose, &[context, message].concat());

@@ -3,7 +3,7 @@
 use prost_types::Timestamp;
 use serde::Serializer;
 
-/// Writes a time by RFC 3339, and an empty text for none.
+/// Writes a time in RFC 3339 format, or an empty string for `None`.
 pub(crate) fn time<S: Serializer>(
     time: &Option<Timestamp>,
     serializer: S,
@@ -14,6 +14,7 @@ pub(crate) fn time<S: Serializer>(
     }
 }
 
+/// Writes only whether the text is non-empty.
 pub(crate) fn is_set<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_bool(!text.is_empty())
 }

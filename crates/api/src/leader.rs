@@ -1,5 +1,8 @@
 //! The client's knowledge of the servers and their leader. It comes from views of the cluster,
 //! `NOT_LEADER` errors, and successful calls.
+//!
+//! A *view* is one server's account of the members, the term and the leader. Its `leader_id` is 0
+//! if that server knows no leader.
 
 use std::{
     fmt,
@@ -37,6 +40,7 @@ impl LastKnownLeaderAndTerm {
 /// Finds the leader of the cluster, and selects servers for calls that any server can answer.
 pub(crate) struct LeaderFinder {
     dialer: Arc<ServerDialer>,
+    /// The servers from the client's configuration.
     seeds: Vec<Arc<ServerConnectionPool>>,
     /// The members of the cluster, then the configured servers that are not members. The client may
     /// be unable to reach a member's address, for example if ports are forwarded.
@@ -48,6 +52,7 @@ pub(crate) struct LeaderFinder {
     view: watch::Sender<Option<Arc<ClusterView>>>,
     /// Id of the cluster, from the first accepted view that contained an id.
     cluster_id: OnceLock<String>,
+    /// Round-robin counter of [`for_any`](Self::for_any).
     next_server: AtomicUsize,
     /// Notified when a call has waited long for a response from the leader.
     suspicion: Notify,
@@ -174,6 +179,7 @@ impl LeaderFinder {
         }
         let servers = self.servers();
         let others = servers.iter().filter(|server| untried(server));
+        // Prefer a server that has not failed recently, then a connected one (`false` sorts first).
         let best = others.min_by_key(|server| (server.failed_recently(), !server.is_connected()));
         best.or(leader).cloned()
     }
@@ -187,19 +193,21 @@ impl LeaderFinder {
     ) -> Option<Arc<ServerConnectionPool>> {
         let servers = self.servers();
         let turn = self.next_server.fetch_add(1, Ordering::Relaxed) % servers.len().max(1);
-        let (before, from) = servers.split_at(turn.min(servers.len()));
-        let mut next = from
+        let (before_turn, from_turn) = servers.split_at(turn.min(servers.len()));
+        let mut untried = from_turn
             .iter()
-            .chain(before)
+            .chain(before_turn)
             .filter(|server| !server.is_among(tried));
-        let ideal = next.clone().find(|server| !server.failed_recently());
-        match ideal {
-            None => next.next().cloned(),
-            Some(ideal) if ideal.is_connected() => Some(ideal.clone()),
-            Some(ideal) => match next.find(|server| server.is_connected()) {
-                None => Some(ideal.clone()),
+        // The preferred server is the next in turn that has not failed recently. If it is not
+        // connected yet, a connected server takes this call, so that the call need not wait.
+        let preferred = untried.clone().find(|server| !server.failed_recently());
+        match preferred {
+            None => untried.next().cloned(),
+            Some(preferred) if preferred.is_connected() => Some(preferred.clone()),
+            Some(preferred) => match untried.find(|server| server.is_connected()) {
+                None => Some(preferred.clone()),
                 Some(connected) => {
-                    ideal.connect_ahead();
+                    preferred.connect_ahead();
                     Some(connected.clone())
                 }
             },
@@ -309,12 +317,14 @@ impl LeaderFinder {
     ) {
         let _changing = self.lock_changes();
         let known = self.leadership.borrow().clone();
-        let refuted = known.is_led_by(sender);
+        let was_known_as_leader = known.is_led_by(sender);
         if term > known.term {
             self.learn_leader(term, hint.cloned());
-        } else if refuted || known.leader.is_none() {
+        } else if was_known_as_leader || known.leader.is_none() {
+            // The error brings no newer term. Forget `sender` as the leader, and use the hint only
+            // if it is from the current term and names another server.
             let hint = hint.filter(|hint| term == known.term && !hint.is(sender));
-            if refuted || hint.is_some() {
+            if was_known_as_leader || hint.is_some() {
                 self.leadership
                     .send_modify(|known| known.leader = hint.cloned());
             }
@@ -333,6 +343,8 @@ impl LeaderFinder {
         }
         let _changing = self.lock_changes();
         self.leadership.send_if_modified(|known| {
+            // If the client has learned the leader of a later term in the meantime, keep that
+            // leader.
             let is_newer = known.term == known_at_send.term || known.leader.is_none();
             if is_newer {
                 known.leader = Some(server.clone());
@@ -356,6 +368,7 @@ impl LeaderFinder {
     }
 
     fn learn_members(&self, view: &ClusterView) {
+        // With `ClientConfig::any_server`, the client uses only the configured servers.
         if !self.dialer.refuse_if_not_leader {
             return;
         }

@@ -72,9 +72,11 @@ impl Client {
         lifetime: Option<Duration>,
     ) -> Result<CreatePasswordLinkResponse, Error> {
         let admins = self.admins().await?;
-        let [name, password] =
-            [rand::random::<u64>(), rand::random()].map(|half| format!("{half:016x}"));
-        // The servers recognise an unused invitation by these two names.
+        let random_hex = || format!("{:016x}", rand::random::<u64>());
+        let name = random_hex();
+        let password = random_hex();
+        // The servers recognize the account of an unused link by this username pattern and this
+        // full name, so neither may change.
         let account = NewAccount {
             login_name: format!("operator-{}", &name[..8]),
             real_name: "New operator".to_owned(),
@@ -115,6 +117,8 @@ impl Client {
             Err(Error::Rejected(why)) if why.reason != Reason::GroupNotFound => {
                 return Err(why.into());
             }
+            // The group is missing, or exists without the role. In the second case, `create_group`
+            // fails because the name is taken.
             Ok(_) | Err(Error::Rejected(_)) => {}
             Err(error) => return Err(error),
         }

@@ -17,7 +17,9 @@ use std::{
 use hyper::rt::{Sleep, Timer};
 use tokio::time::{Instant, sleep_until};
 
-/// A timer that can be paused, and whose sleeps end one poll late. Clones share the pause.
+/// The timer that `hyper` uses for the interval and the timeout of pings. Extending its sleeps
+/// delays both. A *pause* applies to all of a client's connections while a server is overloaded. A
+/// *suspension* applies to one connection during one call.
 #[derive(Clone, Default)]
 pub(crate) struct PingTimer {
     paused_until: Arc<Mutex<Option<Instant>>>,
@@ -30,6 +32,7 @@ pub(crate) struct PingTimer {
 #[derive(Default)]
 struct Activity {
     last_read: Option<Instant>,
+    /// Number of live [`PingSuspension`] guards.
     suspensions: usize,
     /// Suspensions apply only after a read at this time or later.
     alive_since: Option<Instant>,
@@ -44,6 +47,8 @@ impl Drop for PingSuspension {
     }
 }
 
+/// A sleep that is extended by activity and pauses. It then ends one poll late, so that `hyper`
+/// reads the socket before it sees the timeout.
 struct LateSleep {
     timer: PingTimer,
     /// False after the sleep has elapsed once, so that a server that stays busy cannot delay the
@@ -77,6 +82,8 @@ impl PingTimer {
         PingSuspension(self.clone())
     }
 
+    /// Time before which no sleep of this connection may end. `None` if nothing has been read yet
+    /// and no suspension applies.
     fn active_until(&self) -> Option<Instant> {
         let activity = self.activity();
         if activity.suspensions > 0 && activity.last_read >= activity.alive_since {
@@ -137,6 +144,7 @@ impl Future for LateSleep {
                 None => break,
             }
         }
+        // Yield once, so that `hyper` can read a ping response that is already waiting.
         self.has_elapsed = true;
         context.waker().wake_by_ref();
         Poll::Pending

@@ -1,4 +1,6 @@
 //! Calls about upstream identity providers, and the links of users to them.
+//!
+//! A *link* connects a user to their identity at one provider, so that they can log in through it.
 
 use crate::{
     AccountName, Client, Error, Read,

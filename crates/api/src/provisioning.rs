@@ -1,4 +1,8 @@
 //! Calls about SCIM provisioning and webhooks.
+//!
+//! A *target* (`Receiver` in the API) is an app's SCIM server or webhook endpoint. A *delivery* is
+//! one request to a target. A *receipt* is the deprovisioning status of an account: which targets
+//! have confirmed its current state.
 
 use std::time::Duration;
 
@@ -52,7 +56,7 @@ impl Client {
         Ok(if error.is_empty() { Ok(()) } else { Err(error) })
     }
 
-    /// Like [`test_receiver`](Self::test_receiver), with all that the test has found.
+    /// Like [`test_receiver`](Self::test_receiver), but returns the full result of the test.
     pub async fn examine_receiver(
         &self,
         app: &AccountName,
@@ -139,11 +143,13 @@ impl Client {
         self.write(request).await
     }
 
+    /// Polls until no confirmation is pending or `wait` has passed. With `query_targets`, the first
+    /// call has the SCIM targets queried again.
     async fn wait_for_receipt(
         &self,
         account: &AccountName,
         wait: Duration,
-        mut ask: bool,
+        mut query_targets: bool,
     ) -> Result<Receipt, Error> {
         /// Time for which one call waits. It is below the time limit of an attempt.
         const STEP_MS: u32 = 200;
@@ -155,15 +161,13 @@ impl Client {
             let request = GetReceiptRequest {
                 account: account.to_string(),
                 wait_ms,
-                ask: std::mem::take(&mut ask),
+                ask: std::mem::take(&mut query_targets),
             };
             let receipt = self.read(Read::Linearizable, request).await?;
-            if wait_ms < STEP_MS
-                || receipt
-                    .confirmations
-                    .iter()
-                    .all(|confirmation| !confirmation.pending)
-            {
+            let is_last_step = wait_ms < STEP_MS;
+            let mut confirmations = receipt.confirmations.iter();
+            let is_pending = confirmations.any(|confirmation| confirmation.pending);
+            if is_last_step || !is_pending {
                 return Ok(receipt);
             }
         }

@@ -25,7 +25,7 @@ pub struct Draft(Arc<Mutex<Collected>>);
 #[derive(Default)]
 struct Collected {
     request: PreviewAccessRequest,
-    /// Encoded size of `request`.
+    /// Encoded size of the changes in `request`.
     bytes: usize,
 }
 
@@ -108,6 +108,8 @@ impl Client {
         self.report(request).await
     }
 
+    /// Fetches one page of a report in the form that [`pages`] expects: the whole response as the
+    /// only item, and the next page token. `page` selects the response's paging field.
     async fn report_page<R: RpcRequest>(
         self,
         request: R,
@@ -120,7 +122,8 @@ impl Client {
         Ok((vec![response], next.unwrap_or_default()))
     }
 
-    /// A report may take seconds, so one attempt gets all the time.
+    /// Sends a request for a report. A report may take seconds, so one try may use the whole
+    /// deadline.
     async fn report<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
         let mut plan = self.plan(CallTargetServers::Leader, false);
         plan.attempt_timeout = plan.deadline;

@@ -1,4 +1,7 @@
 //! Request ids, by which a cluster recognises the retries of a change.
+//!
+//! An id contains a revision of the directory that the client has seen. Servers reject an id whose
+//! revision is too old, because they may have forgotten whether that change was made.
 
 use std::sync::OnceLock;
 
@@ -11,8 +14,9 @@ use crate::{
     session::RevisionsSeenByClient,
 };
 
-/// A change whose request id is created from a fresh revision when it is first sent. An id from an
-/// old revision may have expired, and cannot be replaced once a try has got no response.
+/// A change whose request id is created only when it is first sent, from a revision that a server
+/// has just reported. An id from an older revision might be rejected as expired, and replacing it
+/// is unsafe once a try has an unknown outcome.
 pub(crate) struct WithLateId<'a, R> {
     request: &'a R,
     session: &'a RevisionsSeenByClient,
@@ -51,6 +55,7 @@ impl<R: WriteRequest> AnyRequest for WithLateId<'_, R> {
 /// Creates a request id from the highest revision that the client has seen: 60 bits of the revision
 /// around the UUID version, then random bits.
 pub(crate) fn new_request_id(seen: u64) -> Uuid {
+    // Leave bits 12 to 15 free for the UUID version.
     let high_bits = ((seen >> 12) << 16) | (seen & 0xfff);
     let bits = (u128::from(high_bits) << 64) | u128::from(rand::random::<u64>());
     uuid::Builder::from_custom_bytes(bits.to_be_bytes()).into_uuid()

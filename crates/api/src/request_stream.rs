@@ -20,8 +20,8 @@ use crate::{
     connection::Http2Connection,
     failure::CallTryFailure,
     proto::{
-        ExchangeRequest, ExchangeResponse, exchange_request::Request as Asked,
-        exchange_response::Answer as Answered, requests_client::RequestsClient,
+        ExchangeRequest, ExchangeResponse, exchange_request::Request as StreamRequest,
+        exchange_response::Answer as StreamResponse, requests_client::RequestsClient,
     },
 };
 
@@ -32,6 +32,7 @@ const PENDING_MAX: usize = 256;
 /// A request stream to one server. Dropping this value ends the stream.
 pub(crate) struct ClientRequestStream {
     shared: Arc<SharedRequestStreamState>,
+    /// Limits the requests without a response to `PENDING_MAX`.
     permits: Arc<Semaphore>,
 }
 
@@ -49,6 +50,7 @@ struct ClientRequestStreamState {
     sender: Option<Waker>,
     /// Set when the handle of the stream was dropped, so that no more requests follow.
     closed: bool,
+    /// Why the stream has ended; `None` while it is open.
     ended: Option<Status>,
 }
 
@@ -61,6 +63,7 @@ struct QueuedStreamMessage {
 }
 
 struct PendingStreamRequest {
+    /// Whether the request has left the queue, so that the server may have received it.
     sent: bool,
     responder: oneshot::Sender<Result<ExchangeResponse, CallTryFailure>>,
     permit: OwnedSemaphorePermit,
@@ -72,7 +75,7 @@ pub(crate) struct RequestStreamResponse {
     pub(crate) revision: u64,
     /// Content of the response. `Ok(None)` if this version of the library does not know the type of
     /// the response.
-    pub(crate) answer: Result<Option<Answered>, Status>,
+    pub(crate) answer: Result<Option<StreamResponse>, Status>,
 }
 
 impl ClientRequestStream {
@@ -82,7 +85,8 @@ impl ClientRequestStream {
         let outgoing = OutgoingRequestStream(Arc::clone(&shared));
         let receiver_state = Arc::clone(&shared);
         tokio::spawn(async move {
-            // The client is dropped here, so that this task does not keep the connection open.
+            // The gRPC client, and with it this handle of the connection, is dropped after this
+            // statement, so that the task does not keep the connection open.
             let opened = RequestsClient::new(via).exchange(outgoing).await;
             let ended = match opened {
                 Ok(answers) => receiver_state.receive_responses(answers.into_inner()).await,
@@ -105,17 +109,17 @@ impl ClientRequestStream {
     /// is left until `until`. If the caller stops waiting, the server gets a cancellation.
     pub(crate) async fn ask(
         &self,
-        asked: Asked,
+        content: StreamRequest,
         until: Instant,
     ) -> Result<RequestStreamResponse, CallTryFailure> {
         let permit = Arc::clone(&self.permits).acquire_owned().await;
         let permit = permit.expect("the semaphore is never closed");
-        let (waiting, response_rx) = self.shared.ask(asked, until, permit)?;
+        let (cancel_guard, response_rx) = self.shared.enqueue(content, until, permit)?;
         let received = response_rx.await;
-        waiting.answered();
+        cancel_guard.disarm();
         let response = received.unwrap_or_else(|_| Err(CallTryFailure::timed_out(true)))?;
         let answer = match response.answer {
-            Some(Answered::Error(error)) => Err(Status::with_details(
+            Some(StreamResponse::Error(error)) => Err(Status::with_details(
                 Code::from_i32(error.code),
                 error.message,
                 error.details.into(),
@@ -152,9 +156,10 @@ impl SharedRequestStreamState {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn ask(
+    /// Queues a request. Returns a guard that cancels it, and the channel for its response.
+    fn enqueue(
         self: &Arc<Self>,
-        asked: Asked,
+        content: StreamRequest,
         until: Instant,
         permit: OwnedSemaphorePermit,
     ) -> Result<
@@ -183,7 +188,7 @@ impl SharedRequestStreamState {
             // Send a time-out of at least 1 ms, because 0 selects the server's default.
             timeout_ms: u32::try_from(remaining_ms).unwrap_or(u32::MAX).max(1),
             cancel: false,
-            request: Some(asked),
+            request: Some(content),
         };
         state.queue.push_back(QueuedStreamMessage {
             request,
@@ -212,6 +217,7 @@ impl SharedRequestStreamState {
         }
     }
 
+    /// Marks the stream as ended, and fails all requests that have no response.
     fn end(&self, status: &Status) {
         let pending = {
             let mut state = self.lock();
@@ -251,7 +257,7 @@ struct CancelRequestOnDrop {
 }
 
 impl CancelRequestOnDrop {
-    fn answered(mut self) {
+    fn disarm(mut self) {
         self.shared = None;
     }
 }

@@ -1,5 +1,9 @@
 //! The retry loop of a call: selects the next server, waits between rounds of tries, and decides
 //! when the call fails.
+//!
+//! A *try* (or attempt) sends the request to one server. In a *round*, each eligible server gets at
+//! most one try. The call then pauses and starts the next round. The `plan` has the call's routing
+//! and time limits, and the `trail` records its failed tries.
 
 use std::{
     convert::Infallible,
@@ -101,6 +105,7 @@ pub(crate) struct RetryingRpcSender {
 }
 
 impl RetryingRpcSender {
+    /// Tries servers until one returns a result or a final rejection, or the deadline passes.
     pub(crate) async fn call(
         &self,
         plan: &CallRoutingAndRetryPolicy,
@@ -127,6 +132,8 @@ impl RetryingRpcSender {
                 None => hinted.take().or_else(|| self.choose(plan, &known, &round)),
             };
             let Some(server) = chosen else {
+                // The round is over, or a server is busy. Report a TLS error now, unless it is
+                // worth waiting for another server that may be restarting.
                 if let Some(refusal) = trail.decisive_tls_error(&self.finder)
                     && (trail.refused_by_all()
                         || refusal.is_client_fault()
@@ -134,6 +141,7 @@ impl RetryingRpcSender {
                 {
                     return Err(refusal.clone().into());
                 }
+                // `take` ensures that the callback runs only once for each call.
                 if start.elapsed() >= DELAYED_AFTER
                     && let Some(on_delay) = on_delay.take()
                 {
@@ -145,6 +153,7 @@ impl RetryingRpcSender {
                 if Instant::now() >= deadline {
                     return Err(trail.error(start, &self.finder));
                 }
+                // Start the next round at the busy server, unless there is a new leader.
                 hinted = busy.take();
                 if has_new_leader {
                     hinted = None;
@@ -161,8 +170,8 @@ impl RetryingRpcSender {
                 Err(failure) => failure,
             };
             limits.record(&server.endpoint, &failure);
-            // The call's deadline may leave its last try too little time. That must not hide what
-            // the server said before.
+            // The deadline may leave the last try too little time. Its timeout must not replace a
+            // more informative error that this server sent before.
             let is_cut_short = attempt.until >= deadline && failure.obstacle() == Obstacle::Silent;
             if !(is_cut_short && trail.has_response_from(&server)) {
                 trail.note(message.name(), &server, &failure);
@@ -235,10 +244,12 @@ impl RetryingRpcSender {
         let since = Instant::now();
         let exchange = async {
             let connection = server.connection().await?;
+            // A generated request id needs a recent revision, so probe the server for one first.
             if message.needs_revision() {
                 let view = GetClusterRequest {}.send(connection.clone(), until).await;
                 plan.session.note(view.revision);
-                // A rejection also carries a revision, so ignore it: the change gets its own
+                // Only this probe was sent, so the change cannot have been executed. A rejection of
+                // the probe is ignored: it also carries a revision, and the change gets its own
                 // response.
                 if let Err(CallTryFailure::Undecided(mut lost)) = view.result {
                     lost.maybe_executed = false;
@@ -251,6 +262,8 @@ impl RetryingRpcSender {
             plan.session.note(answered.revision);
             answered.result
         };
+        // Completes when another server becomes the leader. A call that is not repeatable keeps
+        // waiting instead, because it could not be sent to the new leader.
         let superseded = async {
             match plan.target {
                 CallTargetServers::Leader if plan.repeatable => {
@@ -269,6 +282,8 @@ impl RetryingRpcSender {
                 }
             }
         };
+        // Never completes. It only reports a slow leader, so that the election watch moves to a
+        // follower.
         let suspicion = async {
             if matches!(plan.target, CallTargetServers::Leader) {
                 time::sleep(SUSPECT_AFTER).await;
@@ -299,18 +314,19 @@ impl RetryingRpcSender {
         }
     }
 
-    /// The leader that a `NOT_LEADER` error names, unless the client has tried that server in this
-    /// round or it failed recently.
+    /// Passes a `NOT_LEADER` error from `sender` to the finder. Returns the leader that it names,
+    /// if the call needs the leader and that server has neither been tried in this round nor failed
+    /// recently.
     fn leader_hint(
         &self,
         plan: &CallRoutingAndRetryPolicy,
-        by: &ServerConnectionPool,
+        sender: &ServerConnectionPool,
         refusal: &Rejected,
         round: &ServersTriedInRound,
     ) -> Option<Arc<ServerConnectionPool>> {
         let (term, leader) = leader_in(refusal);
         let hint = leader.map(|endpoint| self.finder.server_at(&endpoint));
-        self.finder.note_not_leader(by, term, hint.as_ref());
+        self.finder.note_not_leader(sender, term, hint.as_ref());
         let worth_a_try = |hint: &Arc<ServerConnectionPool>| {
             !hint.is_among(&round.tried) && !hint.failed_recently()
         };
@@ -349,6 +365,7 @@ async fn pause(
 }
 
 impl FailedCallTries {
+    /// Records a failed try. It replaces an earlier failure at the same server.
     pub(crate) fn note(
         &mut self,
         call: &str,
@@ -379,6 +396,8 @@ impl FailedCallTries {
             .any(|failure| failure.obstacle == Obstacle::Silent)
     }
 
+    /// Whether the last recorded failure at this server was a response. `Obstacle` orders those
+    /// after `Unreachable` and `Silent`.
     fn has_response_from(&self, server: &ServerConnectionPool) -> bool {
         let mut failures = self.failures.iter();
         failures.any(|failure| failure.server.is(server) && failure.obstacle > Obstacle::Silent)
@@ -420,6 +439,7 @@ impl FailedCallTries {
                 failure.server.is(voter) && failure.obstacle == Obstacle::Unreachable
             })
         };
+        // With half of the voters or more unreachable, the others are no majority.
         if 2 * voters.iter().filter(is_unreachable).count() >= voters.len() {
             Obstacle::NoMajority
         } else {
@@ -449,6 +469,7 @@ impl FailedCallTries {
         refused.find(decides)?.tls.as_ref()
     }
 
+    /// Whether TLS failed at every server that was tried.
     fn refused_by_all(&self) -> bool {
         self.failures.iter().all(|failure| failure.tls.is_some())
     }
@@ -460,15 +481,18 @@ impl ServersTriedInRound {
         self.tried.clear();
     }
 
-    /// Starts a new round of tries after an election. Servers that failed recently and were not
-    /// elected are skipped until the next pause.
+    /// Starts a new round of tries for a newer term. Servers that stay in `tried` are skipped until
+    /// the next pause.
     fn restart_for(&mut self, known: &LastKnownLeaderAndTerm, limits: &AttemptLimits) {
         self.tried.retain(|server| {
             if limits.is_extended(&server.endpoint) {
-                // A longer try waits until the other servers have had their turn. The first term
-                // that a client learns does not indicate an election.
+                // A try at this server was interrupted, so its next one may take longer. Skip it,
+                // so that the other servers get their turn first, unless it has just been elected.
+                // The first term that a client learns (`self.term` is 0) does not indicate an
+                // election.
                 self.term == 0 || !known.is_led_by(server)
             } else {
+                // Skip a server that failed recently, unless it is the leader.
                 server.failed_recently() && !known.is_led_by(server)
             }
         });

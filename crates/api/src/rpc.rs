@@ -1,4 +1,7 @@
 //! The calls of the API. The type of a request identifies its call.
+//!
+//! A request travels either as a gRPC call of its own, or on the connection's *request stream*: one
+//! long-lived gRPC stream that carries many short requests at once.
 
 use std::any::Any;
 
@@ -196,6 +199,8 @@ macro_rules! define_requests {
     )*};
 }
 
+/// Implements `WriteRequest` if the request has a request id. The brackets hold the id's field, and
+/// the variants for the request and the result of a dry run.
 macro_rules! define_write {
     ($Request:ident [] []) => {};
     ($Request:ident [$id_field:ident] [$($Change:ident -> $Validated:ident)?]) => {

@@ -27,6 +27,7 @@ const AVOID_FOR: Duration = Duration::from_secs(1);
 pub(crate) struct ServerConnectionPool {
     pub(crate) endpoint: Endpoint,
     dialer: Arc<ServerDialer>,
+    /// One slot for each connection to the server. Calls use them in turn.
     slots: Box<[Mutex<ConnectionPoolSlot>]>,
     next_slot: AtomicUsize,
     created_at: Instant,
@@ -123,6 +124,8 @@ impl ServerConnectionPool {
         self.failed_at.store(self.age_ms() + 1, Ordering::Relaxed);
     }
 
+    /// Returns the open connection in slot `turn`. If there is none, `Err` has the connection
+    /// attempt to wait for, which this function starts unless it is already running.
     fn ready_or_connecting(
         self: &Arc<Self>,
         turn: usize,

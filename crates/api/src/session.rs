@@ -39,6 +39,7 @@ impl RevisionsSeenByClient {
         self.last.load(Ordering::Acquire)
     }
 
+    /// Whether a response has arrived recently enough to use the revision in a new request id.
     pub(crate) fn is_fresh(&self) -> bool {
         let noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
         noted.is_some_and(|time| time.elapsed() < FRESH_FOR)

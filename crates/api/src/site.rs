@@ -23,7 +23,7 @@ impl Client {
 
     /// Changes the settings for email or backups, and returns the new ones. Only for admins.
     pub async fn change_site(&self, change: ChangeSiteRequest) -> Result<SiteSettings, Error> {
-        // The server first tries the SMTP server or the bucket.
+        // The server tests the SMTP server or the bucket before it responds, which can take long.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         let mut trail = FailedCallTries::default();
         self.call(&plan, change, &mut trail).await
@@ -61,13 +61,12 @@ impl Client {
             .call(&plan, RunChecksRequest {}, &mut tries)
             .await?
             .checks;
-        if !checks
-            .iter()
-            .any(|check| check.id == "quorum" && check.status == "failed")
-        {
+        let is_quorum_failure = |check: &Check| check.id == "quorum" && check.status == "failed";
+        if !checks.iter().any(is_quorum_failure) {
             return Ok(checks);
         }
-        // That server may be cut off from a majority that still works.
+        // The server that responded may be cut off from a majority that still works. If a leader
+        // can be found, its checks are the better result.
         let plan = CallRoutingAndRetryPolicy {
             deadline: LEADER_WAIT,
             ..self.long_call_plan(CallTargetServers::Leader, false)

@@ -1,4 +1,7 @@
 //! Calls about the sources of users. Only admins can make them.
+//!
+//! A *source* is an HR file or an LDAP server from which users are synced. A *hold* is a source's
+//! mark on a user that keeps the user disabled.
 
 use std::time::Duration;
 

@@ -21,9 +21,10 @@ const LEAVE_LEADER_AFTER: Duration = Duration::from_secs(1);
 /// Time after which the client, if it still watches for elections at the leader, tries again to
 /// change to a follower. This applies if no other server could be reached before.
 const LEAVE_LEADER_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// Bound for the time limit of the first view, which doubles in each round with a timeout.
+/// Maximum time to wait for a server's first view. The wait doubles after each round over the
+/// servers in which one timed out.
 const TIMEOUT_MAX: Duration = Duration::from_secs(60);
-/// Servers of version 0.5 may delay the first view of a watch without this header.
+/// Value of the header `user-agent`. Without it, servers of version 0.5 may delay the first view.
 const USER_AGENT: &str = concat!("quorid-rust/", env!("CARGO_PKG_VERSION"));
 
 /// Watches the cluster at one server at a time, and passes the server's views of the cluster to
@@ -33,7 +34,7 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
     let mut has_timed_out = false;
     let mut tried = Vec::new();
     let mut backoff = RetryBackoff::default();
-    let mut moving = false;
+    let mut left_leader = false;
     loop {
         let Some(server) = finder.for_watch(&tried) else {
             if std::mem::take(&mut has_timed_out) && timeout < TIMEOUT_MAX {
@@ -56,8 +57,8 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
                 tracing::debug!(%server.endpoint, error, "cannot watch the cluster");
                 tried.push(server);
             }
-            Ok((first, views)) => {
-                if !finder.accept(first) {
+            Ok((first_view, views)) => {
+                if !finder.accept(first_view) {
                     tried.push(server);
                     continue;
                 }
@@ -65,16 +66,19 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
                 backoff = RetryBackoff::default();
                 timeout = initial_timeout;
                 has_timed_out = false;
-                let leave_leader_after = if moving && finder.is_leader_of_several(&server) {
+                // If the watch has just left the leader and is back at it, no follower was
+                // reachable. Wait longer before the next attempt to leave.
+                let leave_leader_after = if left_leader && finder.is_leader_of_several(&server) {
                     LEAVE_LEADER_AGAIN_AFTER
                 } else {
                     LEAVE_LEADER_AFTER
                 };
                 let end_reason = follow_views(&finder, &server, views, leave_leader_after).await;
-                moving = matches!(end_reason, LeaderWatchEndReason::Moving);
+                left_leader = matches!(end_reason, LeaderWatchEndReason::Moving);
                 if let LeaderWatchEndReason::Lost(error) = end_reason {
                     tracing::debug!(%server.endpoint, error, "watch of the cluster lost");
                 }
+                // Try all other servers before this one again.
                 tried.clear();
                 tried.push(server);
             }
@@ -117,6 +121,9 @@ async fn open(
     Ok((first, views))
 }
 
+/// Passes the views from `server` to `finder` until the stream is lost. If `server` is the leader
+/// of several servers, it also returns after `leave_leader_after`, or when a call finds the leader
+/// slow.
 async fn follow_views(
     finder: &LeaderFinder,
     server: &ServerConnectionPool,

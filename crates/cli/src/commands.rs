@@ -211,48 +211,53 @@ pub(crate) enum CliCommand {
 }
 
 impl CliCommand {
-    /// `outer` are the options before the command's name. `definition` makes the definition of the
-    /// whole command line.
+    /// Runs the command. `outer` has the connection options that were given before the command's
+    /// name. `definition` builds the `clap` definition of the whole command line, for completions
+    /// and manual pages.
     pub(crate) fn run(
         self,
         outer: ConnectionOptions,
         definition: fn() -> clap::Command,
     ) -> ExitCode {
         match self {
-            Self::Serve(c) => local(&outer, None, |_| serve::run(*c)),
+            Self::Serve(command) => local(&outer, None, |_| serve::run(*command)),
             Self::User(command) => command.run(outer),
             Self::UserVerb(verb) => verb.run(outer),
-            Self::Lookup(c) => client(outer, c, lookup::run),
-            Self::SshKeys(c) => client(outer, c, ssh_keys::run),
-            Self::ReverseLookup(c) => client(outer, c, reverse_lookup::run),
-            Self::PasswordLink(c) => client(outer, c, password_link::run),
-            Self::Get(c) => client(outer, c, get::run),
-            Self::Changes(c) => client(outer, c, changes::changes),
-            Self::Revert(c) => client(outer, c, changes::revert),
-            Self::History(c) => client(outer, c, changes::history),
-            Self::Access(c) => client(outer, c, access::run),
-            Self::Logins(c) => client(outer, c, logins::run),
-            Self::Restore(c) if c.args.server.are_given() => {
-                let options = c.options.over(outer);
+            Self::Lookup(command) => client(outer, command, lookup::run),
+            Self::SshKeys(command) => client(outer, command, ssh_keys::run),
+            Self::ReverseLookup(command) => client(outer, command, reverse_lookup::run),
+            Self::PasswordLink(command) => client(outer, command, password_link::run),
+            Self::Get(command) => client(outer, command, get::run),
+            Self::Changes(command) => client(outer, command, changes::changes),
+            Self::Revert(command) => client(outer, command, changes::revert),
+            Self::History(command) => client(outer, command, changes::history),
+            Self::Access(command) => client(outer, command, access::run),
+            Self::Logins(command) => client(outer, command, logins::run),
+            // `quorid restore` restores a backup if an option such as `--data-dir` is given, and
+            // otherwise a deleted account or group.
+            Self::Restore(command) if command.args.server.are_given() => {
+                let options = command.options.over(outer);
                 local(&options, None, |out| {
-                    restore::run(&c.args.of, &c.args.server, out)
+                    restore::run(&command.args.of, &command.args.server, out)
                 })
             }
-            Self::Restore(c) => client(outer, *c, deleted::restore),
-            Self::Purge(c) => client(outer, c, deleted::purge),
-            Self::FreeName(c) => client(outer, c, deleted::free_name),
-            Self::CheckPassword(c) => client(outer, c, check_password::run),
-            Self::Import(c) => client(outer, c, import::run),
-            Self::Migrate(migrate::MigrateCliCommand::Ldap(c)) => client(outer, *c, migrate::ldap),
-            Self::Migrate(migrate::MigrateCliCommand::Keycloak(c)) => {
-                client(outer, *c, import::keycloak::run)
+            Self::Restore(command) => client(outer, *command, deleted::restore),
+            Self::Purge(command) => client(outer, command, deleted::purge),
+            Self::FreeName(command) => client(outer, command, deleted::free_name),
+            Self::CheckPassword(command) => client(outer, command, check_password::run),
+            Self::Import(command) => client(outer, command, import::run),
+            Self::Migrate(migrate::MigrateCliCommand::Ldap(command)) => {
+                client(outer, *command, migrate::ldap)
             }
-            Self::Apply(c) if c.args.schema => local(&outer, None, |out| {
+            Self::Migrate(migrate::MigrateCliCommand::Keycloak(command)) => {
+                client(outer, *command, import::keycloak::run)
+            }
+            Self::Apply(command) if command.args.schema => local(&outer, None, |out| {
                 out.line(quorid_plans::document::SCHEMA.trim_end())
             }),
-            Self::Apply(c) => client(outer, c, apply::run),
-            Self::Export(c) => client(outer, c, export::run),
-            Self::Bench(c) => client(outer, c, bench::run),
+            Self::Apply(command) => client(outer, command, apply::run),
+            Self::Export(command) => client(outer, command, export::run),
+            Self::Bench(command) => client(outer, command, bench::run),
             Self::Backup(command) => command.run(outer),
             Self::Cluster(command) => command.run(outer),
             Self::Group(command) => command.run(outer),
@@ -268,19 +273,19 @@ impl CliCommand {
             Self::Cert(command) => command.run(&outer),
             Self::Source(command) => command.run(outer),
             Self::Email(command) => command.run(outer),
-            Self::Init(c) => offline(&outer, *c, init::run),
-            Self::Join(c) => offline(&outer, *c, join::run),
-            Self::Check(c) => offline(&outer, c, check::run),
-            Self::Recover(c) => offline(&outer, c, recover::run),
-            Self::Salvage(c) => client(outer, c, salvage::run),
+            Self::Init(command) => offline(&outer, *command, init::run),
+            Self::Join(command) => offline(&outer, *command, join::run),
+            Self::Check(command) => offline(&outer, command, check::run),
+            Self::Recover(command) => offline(&outer, command, recover::run),
+            Self::Salvage(command) => client(outer, command, salvage::run),
             Self::Health(args) => local(&outer, None, |out| health::run(&args, out)),
-            Self::Doctor(c) => client(outer, c, doctor::run),
+            Self::Doctor(command) => client(outer, command, doctor::run),
             Self::Acme(command) => command.run(outer),
             Self::Admin(command) => command.run(outer),
             Self::Platform(command) => command.run(outer),
-            Self::Keepalived(c) => offline(&outer, c, keepalived::run),
-            Self::Demo(c) => local(&outer, Some(c.display), |out| {
-                Ok(demo::run(c.args, out.screen())?)
+            Self::Keepalived(command) => offline(&outer, command, keepalived::run),
+            Self::Demo(command) => local(&outer, Some(command.display), |out| {
+                Ok(demo::run(command.args, out.screen())?)
             }),
             Self::Completions(args) => {
                 local(&outer, None, |_| completions::run(&args, definition()))

@@ -75,11 +75,11 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
         Some(account) => context.user(account).await?.to_string(),
         None => String::new(),
     };
-    let question = args.question(user);
+    let query = args.query(user);
     if context.out.is_json() && args.csv.is_none() {
-        return stream(question, context).await;
+        return stream(query, context).await;
     }
-    let table = Table::read(&context.client, question, usize::MAX).await?;
+    let table = Table::read(&context.client, query, usize::MAX).await?;
     context.out.warn_all(gaps(&table.state));
     if let Some(path) = &args.csv {
         let mut destination = CliOutputDestination::overwrite(Some(path)).await?;
@@ -103,7 +103,9 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
 }
 
 impl AccessArgs {
-    fn question(&self, user: String) -> Query {
+    /// Builds the request for the report. `user` is the account's name in the API, or empty for all
+    /// accounts.
+    fn query(&self, user: String) -> Query {
         let account = |name: &String| AccountName::meant_by(name).to_string();
         let group = |name: &String| GroupName::meant_by(name).to_string();
         let group = self.group.as_ref().map(group);
@@ -121,6 +123,7 @@ impl AccessArgs {
                 only_privileged: self.privileged,
             });
         }
+        // Admin certificates are listed only in the complete report of current privileged access.
         let is_unfiltered = self.account.is_none() && self.app.is_none() && self.group.is_none();
         let is_current = self.at.is_none() && self.unused.is_none();
         Query::Entries(ListAccessRequest {
@@ -134,8 +137,8 @@ impl AccessArgs {
 }
 
 /// Prints each row as a line of JSON, when its page arrives.
-async fn stream(question: Query, context: &Context) -> CommandResult {
-    match question {
+async fn stream(query: Query, context: &Context) -> CommandResult {
+    match query {
         Query::Entries(request) => {
             let mut responses = pin!(context.client.access(request));
             while let Some(response) = responses.try_next().await? {

@@ -23,7 +23,8 @@ use crate::shared::{
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// Longer than two attempts usually take. The servers continue without this command.
+/// Time for which the command waits for a certificate: longer than two orders usually take. After
+/// that, the servers keep trying on their own.
 const WAIT_MAX: Duration = Duration::from_secs(240);
 /// The command waits for a retry that is due within this time, in ms.
 const RETRY_WAIT_MAX_MS: u64 = 30_000;
@@ -101,7 +102,7 @@ pub(crate) struct AcmeOptions {
 impl AcmeCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Set(c) => client(outer, *c, async |args, context| {
+            Self::Set(command) => client(outer, *command, async |args, context| {
                 let stored = context.client.certificates().await?.acme;
                 let request = args
                     .options
@@ -112,17 +113,17 @@ impl AcmeCommand {
                 }
                 change(request, context).await
             }),
-            Self::Show(c) => client(outer, c, async |_, context| {
+            Self::Show(command) => client(outer, command, async |_, context| {
                 show(&context.client.certificates().await?, context.out)
             }),
-            Self::Renew(c) => client(outer, c, async |_, context| {
+            Self::Renew(command) => client(outer, command, async |_, context| {
                 let request = ChangeCertificatesRequest {
                     renew_now: true,
                     ..ChangeCertificatesRequest::default()
                 };
                 change(request, context).await
             }),
-            Self::Off(c) => client(outer, c, async |_, context| {
+            Self::Off(command) => client(outer, command, async |_, context| {
                 let request = ChangeCertificatesRequest {
                     remove_acme: true,
                     ..ChangeCertificatesRequest::default()
@@ -146,6 +147,8 @@ impl AcmeOptions {
         };
         let is_new_ca = directory != stored.directory;
         let email = self.email.clone().unwrap_or(stored.email.clone());
+        // The root certificate, account binding and profile belong to one CA, so a new CA does not
+        // inherit them. The email address is kept.
         let defaults = if is_new_ca {
             AcmeSettings::default()
         } else {
@@ -171,6 +174,7 @@ impl AcmeOptions {
                 profile: self.profile.clone().unwrap_or(defaults.profile),
             }),
             eab_key: eab_key.map_or_else(String::new, |key| key.reveal().to_owned()),
+            // For a new CA, consent was given above: with `--agree-tos` or at the prompt.
             agree_tos: is_new_ca,
             ..ChangeCertificatesRequest::default()
         })
@@ -208,13 +212,13 @@ pub(crate) async fn wait(
         let Some(acme) = &status.acme else {
             return Ok(status);
         };
-        let mut servers = status.servers.iter();
-        if !acme.is_pending
-            && servers.all(|server| {
-                server.acme_expires_ms == acme.expires_ms
-                    && (server.serves_https || !server.port_error.is_empty())
-            })
-        {
+        // The expiry identifies the certificate. A server that cannot open its port is not waited
+        // for; it only causes a warning.
+        let is_deployed = status.servers.iter().all(|server| {
+            let has_certificate = server.acme_expires_ms == acme.expires_ms;
+            has_certificate && (server.serves_https || !server.port_error.is_empty())
+        });
+        if !acme.is_pending && is_deployed {
             warn_of_ports(&status, out);
             return Ok(status);
         }

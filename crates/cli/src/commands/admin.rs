@@ -72,9 +72,9 @@ pub(crate) struct RecoverArgs {
 impl AdminCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Invite(c) => client(outer, c, invite::admin),
-            Self::Recover(c) => offline(&outer, c, recover),
-            Self::TakeBackupKey(c) => offline(&outer, c, take_backup_key),
+            Self::Invite(command) => client(outer, command, invite::admin),
+            Self::Recover(command) => offline(&outer, command, recover),
+            Self::TakeBackupKey(command) => offline(&outer, command, take_backup_key),
         }
     }
 }
@@ -92,9 +92,10 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
         .clone()
         .unwrap_or_else(|| format!("admin@{}", config.own.name));
     certs::check_applicant(&NewCertificateSubject::Admin(&name))?;
-    let sealed = read_ca_key(&config.data_dir);
-    let sealed = sealed.or_failure(CommandFailure::io, "cannot read the encrypted CA key")?;
-    if sealed.is_empty() {
+    let encrypted_ca_keys = read_ca_key(&config.data_dir);
+    let encrypted_ca_keys =
+        encrypted_ca_keys.or_failure(CommandFailure::io, "cannot read the encrypted CA key")?;
+    if encrypted_ca_keys.is_empty() {
         return Err(
             CommandFailure::usage("this server has no encrypted copy of the CA key").hint(
                 "run this on another server, or run `quorid cert manage` on the host that \
@@ -102,14 +103,18 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
             ),
         );
     }
-    let ca = ca_key::recover(sealed.iter().map(Vec::as_slice), &args.keys, &config.tls.ca)?;
+    let ca = ca_key::recover(
+        encrypted_ca_keys.iter().map(Vec::as_slice),
+        &args.keys,
+        &config.tls.ca,
+    )?;
 
+    // Write the admin's credentials. Existing ones of the same cluster are replaced.
     let folder = args.admin.begin_or_replace(true)?;
     let files = CertPaths::authority(&folder.dir);
     let existing_cas = quorid_api::pem::authorities(&files.certificate);
-    if !args.force
-        && existing_cas.is_ok_and(|existing_cas| !existing_cas.contains(ca.certificate()))
-    {
+    let is_for_other_cluster = existing_cas.is_ok_and(|cas| !cas.contains(ca.certificate()));
+    if is_for_other_cluster && !args.force {
         let why = format!("{} belongs to another cluster", folder.dir.display());
         return Err(CommandFailure::usage(why).hint("another --client-dir, or --force"));
     }
@@ -120,6 +125,7 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
     if args.save_ca_key && !files.key.exists() {
         ca.save_key(&folder.dir)?;
     }
+    // List this server first in the client configuration.
     let mut servers = known_members(&config.data_dir);
     servers.retain(|address| *address != config.own.client_address);
     servers.insert(0, config.own.client_address);
@@ -138,6 +144,7 @@ fn take_backup_key(admin: &ClientDirOption, out: CliOutputWriter) -> CommandResu
     let key = fs::read_to_string(&path).map(zeroize::Zeroizing::new);
     let key = key.or_cannot_read(path.display())?;
     out.result(&json!({ "backup_key": key.trim() }), key.trim())?;
+    // Delete the file only after the key has really been printed.
     out.flush()?;
     fs::remove_file(&path).or_failure(CommandFailure::io, path.display())
 }

@@ -167,19 +167,19 @@ pub(crate) struct RemoveAppArgs {
 impl AppCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Create(c) => client(outer, *c, async |args, context| {
+            Self::Create(command) => client(outer, *command, async |args, context| {
                 add::run(args, Expectation::New, context).await
             }),
-            Self::Modify(c) => client(outer, *c, async |args, context| {
+            Self::Modify(command) => client(outer, *command, async |args, context| {
                 add::run(args, Expectation::Existing, context).await
             }),
-            Self::Apply(c) => client(outer, c, apply::run),
-            Self::List(c) => client(outer, c, list),
-            Self::Show(c) => client(outer, c, show::run),
-            Self::Preview(c) => client(outer, c, preview::run),
-            Self::Icon(c) => client(outer, c, icon::run),
-            Self::Delete(c) => client(outer, c, remove),
-            Self::Secret(c) => client(outer, c, secret::run),
+            Self::Apply(command) => client(outer, command, apply::run),
+            Self::List(command) => client(outer, command, list),
+            Self::Show(command) => client(outer, command, show::run),
+            Self::Preview(command) => client(outer, command, preview::run),
+            Self::Icon(command) => client(outer, command, icon::run),
+            Self::Delete(command) => client(outer, command, remove),
+            Self::Secret(command) => client(outer, command, secret::run),
         }
     }
 }
@@ -205,6 +205,7 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     for service in &mut services {
         names.normalize(&mut service.attributes);
     }
+    // Only the service accounts that are apps, APIs or M2M apps are listed.
     let apps = services.iter().filter(|service| stored::is_client(service));
     for app in apps.clone() {
         context

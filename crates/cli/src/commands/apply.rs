@@ -1,4 +1,8 @@
 //! `quorid apply`: makes the configuration of the directory equal to a file.
+//!
+//! The setting `whole` declares the file complete, so that what it omits is removed. A *foreign*
+//! file is a whole export of another cluster; what it omits is kept instead. *Leftovers* are
+//! differences that applying never removes, such as an account that was disabled manually.
 
 use std::{path::PathBuf, time::SystemTime};
 
@@ -89,6 +93,7 @@ pub(crate) async fn run_with(
     context: &Context,
     progress: &mut impl Progress<Error = CommandFailure>,
 ) -> CommandResult {
+    // Read and merge the files.
     let mut document = Document::default();
     let mut is_foreign = false;
     for path in &args.file {
@@ -97,10 +102,12 @@ pub(crate) async fn run_with(
         if part.is_foreign(&context.client).await? {
             context.out.warn(&format!("{name} {FOREIGN_FILE_WARNING}"));
             is_foreign = true;
-            // A check removes nothing, and must still find drift after a restore changes the ID.
+            // `--check` removes nothing, so it still compares what the file omits. It must find
+            // drift even after a restore, which gives the cluster a new ID.
             if !args.check {
                 part.keep_omitted();
             }
+            // Drop the app options that only the exporting cluster would accept.
             part.drop_leftovers();
         }
         part.allow_plain_http(&context.client).await?;
@@ -113,6 +120,8 @@ pub(crate) async fn run_with(
         )
         .hint("add managed_by = \"git\" as the file's first line"));
     }
+
+    // Compare the document with the directory.
     document::load(&mut document)?;
     let options = Options {
         prunes: args.prune,
@@ -153,6 +162,9 @@ pub(crate) async fn run_with(
             context.note_unknown_effects(&error);
         }
     }
+
+    // Check for mass removals and admin lockouts before anything is changed. A dry run also gets
+    // here, so that it fails as the real run would.
     let dangers = plan
         .dangers(context.username().await?.as_deref(), &context.client)
         .await?;

@@ -201,14 +201,17 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     } else {
         context.client.backup(read).await?
     };
-    let (mut writer, keys) = BackupWriter::new(destination, &recipients).map_err(write_failure)?;
+    let (mut writer, verification_keys) =
+        BackupWriter::new(destination, &recipients).map_err(write_failure)?;
+
+    // Copy the backup to the destination. Only its tail proves that it is complete.
     let progress = ProgressBar::new_spinner();
     let mut rows = 0;
     let mut is_complete = false;
     while let Some(part) = backup.next().await? {
         writer.write(&part).map_err(write_failure)?;
         match part.part {
-            Some(Part::Rows(more)) => rows += more.keys.len(),
+            Some(Part::Rows(batch)) => rows += batch.keys.len(),
             Some(Part::Tail(_)) => is_complete = true,
             Some(Part::Head(_)) | None => {}
         }
@@ -221,6 +224,9 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
     let mut destination = writer.finish().map_err(write_failure)?;
+
+    // Read a regular file back and verify it, before `destination.finish()` gives it its final
+    // name. Standard output and special files cannot be read back.
     let summary = match &mut destination {
         CliOutputDestination::Stdout(_) | CliOutputDestination::Special(..) => None,
         CliOutputDestination::File(file) => {
@@ -229,7 +235,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
             let bytes = written.metadata().map_err(write_failure)?.len();
             // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still
             // ends the command.
-            let summary = spawn_blocking(move || check(written, &keys));
+            let summary = spawn_blocking(move || check(written, &verification_keys));
             let summary = summary
                 .await
                 .or_failure(CommandFailure::fault, "checking the backup")?;
@@ -250,12 +256,12 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         json["file_bytes"] = json!(bytes);
         return out.json(&json);
     }
-    let keys: String = recipients
+    let key_lines: String = recipients
         .iter()
         .map(|recipient| format!("\nkey       {recipient}"))
         .collect();
     out.line(format!(
-        "{}{keys}\n{} written to {} and verified",
+        "{}{key_lines}\n{} written to {} and verified",
         to_text(&summary),
         HumanBytes(bytes),
         escape_path(path)

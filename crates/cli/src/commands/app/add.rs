@@ -42,11 +42,13 @@ pub(super) async fn run(
         dry_run,
     } = args;
     spec.flags = flags.0;
-    // A missing flag parses as false, but it leaves the property unchanged.
+    // Without `--everybody`, clap yields `Some(false)`. Turn that into `None`, which leaves the
+    // setting unchanged.
     spec.everybody.take_if(|flag| !*flag);
     let issuer = Issuer::read(context).await?;
     let client = &context.client;
     let spec = spec.check(&LocalFiles)?;
+    // `modify` must not create an app, so fail if the account does not exist.
     if expected == Expectation::Existing {
         let name = AccountName::meant_by(&spec.name);
         let found = client.get_account(&name, Read::Linearizable).await;
@@ -59,6 +61,7 @@ pub(super) async fn run(
         })?;
     }
     let plan = Plan::single(spec, Mode::Add, client, &LocalFiles).await?;
+    // `create` must neither change an existing app nor take over a service account.
     if expected == Expectation::New && plan.changes_existing_app() {
         return Err(expectation::exists("app", &plan.spec.name));
     }
@@ -75,6 +78,7 @@ pub(super) async fn run(
         Plan::draft(&[&plan], client, &context.draft).await?;
         return show_preview(&plan, context);
     }
+    // `prepare` creates the account and changes its groups. Only `finish` makes a new app usable.
     let prepared = plan.prepare(client).await?;
     context.out.warn_all(&plan.warnings);
     let access = AppGroups::read(client, Read::Linearizable).await?;

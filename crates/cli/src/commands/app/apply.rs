@@ -58,6 +58,8 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     context.out.flush()
 }
 
+/// Validates and prints the plan of each app. If all are valid, adds their changes to the draft
+/// from which the dry run's effects on access are computed.
 async fn preview(batch: &Batch, context: &Context) -> CommandResult {
     let mut failed = 0;
     for plan in batch.iter() {

@@ -1,4 +1,5 @@
-//! The command-line options for the flags in the table of app options.
+//! Command-line options for the Boolean settings of an app, such as `--pkce`. They are generated
+//! from the table in `quorid_directory::app_options`.
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
 use quorid_directory::app_options::{Flag, flags};
@@ -27,7 +28,8 @@ impl FromArgMatches for FlagArgs {
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
         for (option, flag) in flags() {
-            // A flag without a value parses as `false` if it is not given.
+            // A flag that takes no value parses as `false` if it is not given. Skip it then, so
+            // that the setting stays unchanged.
             if let Some(&value) = matches.get_one::<bool>(flag.key)
                 && (value || flag.takes_value)
             {

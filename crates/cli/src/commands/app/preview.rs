@@ -83,6 +83,7 @@ pub(super) async fn run(args: PreviewArgs, context: &Context) -> CommandResult {
     context.show(&preview, preview.to_text())
 }
 
+/// Parses the claims of one token. `None` if `json` is empty, because the app gets no such token.
 fn claims(json: &str) -> CommandResult<Option<Claims>> {
     let claims = (!json.is_empty()).then(|| serde_json::from_str(json));
     let claims = claims.transpose();
@@ -93,7 +94,8 @@ impl Preview {
     fn to_text(&self) -> String {
         let app = &self.name;
         let user = &self.login_name;
-        let verdict = match (self.allowed, app == user) {
+        let is_own_token = app == user;
+        let verdict = match (self.allowed, is_own_token) {
             (true, true) => format!("{app} gets a token"),
             (true, false) => format!("{user} has access to {app}"),
             (false, true) => format!("{app} gets no token"),

@@ -1,6 +1,8 @@
 //! `quorid app show`: prints an app, and the settings of its preset.
 //!
-//! The directory does not store the preset, so it is recognized from the app's registered URLs.
+//! A *preset* is an entry of the app catalog, and a *snippet* is its configuration filled in for
+//! one app. The directory does not store the preset, so it is recognized from the app's registered
+//! URLs.
 
 use clap::Args;
 use quorid_api::{Account, Read};
@@ -64,7 +66,8 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
         .and_then(|url| spec::parse_url(url).ok())
         .unwrap_or_default();
     let presets = presets(&app, &url, args.preset.as_deref())?;
-    // Reading the issuer requires an admin and a quorum. Everything else is shown without them.
+    // Reading the issuer requires an admin and a quorum, so a failure is an error only with
+    // `--preset`. Otherwise the app is shown without snippets.
     let issuer = if args.preset.is_some() {
         Some(Issuer::read(context).await?)
     } else if !presets.is_empty() && matches!(read, Read::Linearizable) {
@@ -91,6 +94,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     text.extend(advice.map(|advice| format!("\n\n{advice}")));
     text.extend(snippets.iter().map(snippet::to_text));
     text.extend(saml.iter().map(|saml| format!("\n\n{}", saml.to_text())));
+    // The JSON output has a snippet only if there is exactly one.
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
     let output = Output {
         record,

@@ -1,4 +1,9 @@
 //! Restores from a bucket or a directory of scheduled backups, for `restore` and `init`.
+//!
+//! An *archive* is such a location, with its backups and archived Raft log. A *lineage* is one
+//! history in it, identified by a cluster ID and a timeline number. A restore starts a new cluster.
+//! A rollback of the cluster's data starts a new *timeline*, and the earlier ones are then
+//! *abandoned*.
 
 use std::{
     cell::Cell,
@@ -38,7 +43,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) struct ArchiveOptions {
     /// Restore the state at this time, such as 2027-01-04T09:30:00Z, or at this revision [default:
     /// the latest point]
-    #[arg(long, value_name = "TIME|REVISION", value_parser = until)]
+    #[arg(long, value_name = "TIME|REVISION", value_parser = parse_until)]
     until: Option<RebuildTarget>,
     /// Cluster to restore if the location holds backups of several clusters; `quorid backup list`
     /// shows them
@@ -130,6 +135,8 @@ impl ArchiveOptions {
             .filter(|lineage| lineage.is_abandoned)
             .map(Lineage::label)
             .collect();
+        // `--cluster ID.TIMELINE` selects any timeline. Otherwise only the latest timeline of a
+        // cluster counts. `lineage.cluster` has only the first characters of the ID.
         let requested = self.cluster.as_deref().map(str::to_ascii_lowercase);
         lineages.retain(|lineage| match &requested {
             Some(requested) if requested.contains('.') => {
@@ -138,6 +145,7 @@ impl ArchiveOptions {
             Some(requested) => !lineage.is_abandoned && requested.starts_with(&lineage.cluster),
             None => !lineage.is_abandoned,
         });
+        // Exactly one lineage must remain. The length is taken after the `pop`.
         let why = match (lineages.pop(), lineages.len()) {
             (Some(lineage), 0) => {
                 let until = self.until.unwrap_or(RebuildTarget::Latest);
@@ -251,6 +259,8 @@ impl ClusterArchive {
                 "this location has no archived log for the cluster, so only the backup was restored",
             );
         }
+        // The restored settings have the backup keys of that time. Warn if the admin has given a
+        // key that is not among them, because the key may have been replaced since.
         let recipients = &rebuilt.summary.recipients;
         let mut given_keys = keys.public.iter().map(ToString::to_string);
         if !recipients.is_empty() && given_keys.any(|key| !recipients.contains(&key)) {
@@ -279,7 +289,7 @@ impl ClusterArchive {
     }
 }
 
-fn until(text: &str) -> Result<RebuildTarget, &'static str> {
+fn parse_until(text: &str) -> Result<RebuildTarget, &'static str> {
     const EXPECTED: &str =
         "expected a revision, or a time such as 2027-01-04T09:30:00Z or 2027-01-04T10:30:00+01:00";
     if let Ok(revision) = text.parse() {
