@@ -1,5 +1,10 @@
 //! `quorid join`: uses an invitation to become a server or an admin. The private key is generated
 //! on this host and never leaves it.
+//!
+//! The *inviter* is a running `quorid cluster invite` or `quorid admin invite`, and this command is
+//! the *invitee*. The servers relay messages between the two. The invitee first asks for a
+//! certificate. Once that is installed, it repeats the request with `settled` set, which lets the
+//! inviter add a new server to the cluster.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -117,7 +122,7 @@ async fn join(
     let invitee = InviteeClient {
         invitation,
         client: Client::new(config)?,
-        run: InvitedRequest::of_new_run(),
+        base_request: InvitedRequest::of_new_run(),
     };
     match &invitation.invited {
         Some(Invited::Server(name)) => join_as_server(&invitee, name, args, out).await,
@@ -144,14 +149,15 @@ async fn join_as_server(
         hosts: &hosts,
     })?;
     args.install.files.check_certificate(None)?;
-    let invitation = invitee.invitation.id_text();
-    let installed = LocalServerInstallation::begin(&args.install, name, Some(&invitation))?;
+    let invitation_id = invitee.invitation.id_text();
+    let installed = LocalServerInstallation::begin(&args.install, name, Some(&invitation_id))?;
     let server = installed.server(&hosts[0]);
     server
         .check()
         .or_failure(CommandFailure::usage, "cannot join as this server")?;
     // An earlier run of `quorid join` may have been interrupted when the server was already a
-    // member of the cluster. Then only the final output of that run is missing.
+    // member of the cluster. Then the server is running, or only has to be started. `started` is
+    // `None` if the user starts the server later.
     let started = if installed.is_running() && is_ready(&installed.config()).await {
         Some(LaunchMethod::AlreadyRunning)
     } else if installed.config().exists() && invitee.is_member(&server).await? {
@@ -200,7 +206,7 @@ async fn become_member(
         client_address: server.client_address.clone(),
         peer_address: server.peer_address.clone(),
         starts_later,
-        ..invitee.run.clone()
+        ..invitee.base_request.clone()
     };
     let (answer, shared) = invitee.require_answer(&request).await?;
     let config = installed.configuration(server, "join = true", &shared);
@@ -230,7 +236,8 @@ async fn become_member(
         }
         Ok(Some(started))
     };
-    let refused = match invitee.ask(&settled).await {
+    // The server is running, so the inviter can now add it to the cluster.
+    let failure = match invitee.ask(&settled).await {
         Ok(Some(_)) => return finish_join(started).await,
         // The inviting command's answer was lost, for example in a leader failure. The new server
         // is ready, so it has joined the cluster anyway.
@@ -241,7 +248,7 @@ async fn become_member(
     // Joining failed. Stop the new server, because the user may give it another address for the
     // next try.
     started.stop()?;
-    Err(refused)
+    Err(failure)
 }
 
 /// Configures keepalived as on the other hosts. Returns whether it was started.
@@ -250,6 +257,7 @@ fn share_floating_ip(
     shared: &SharedSettings,
     out: CliOutputWriter,
 ) -> bool {
+    // There is no address to parse if the cluster has no floating IP.
     let Ok(address) = shared.floating_ip.parse() else {
         return false;
     };
@@ -304,7 +312,7 @@ async fn join_as_admin(
     let files = folder.certificate(name);
     let request = InvitedRequest {
         public_key: certs::key_of(&files.key)?,
-        ..invitee.run.clone()
+        ..invitee.base_request.clone()
     };
     let (answer, _) = invitee.require_answer(&request).await?;
     write_file(&files.certificate, &answer.certificate, 0o644, true)?;
@@ -327,7 +335,7 @@ struct InviteeClient<'a> {
     invitation: &'a Invitation,
     client: Client,
     /// Fields shared by all requests during one run of `quorid join`.
-    run: InvitedRequest,
+    base_request: InvitedRequest,
 }
 
 impl InviteeClient<'_> {
@@ -344,15 +352,16 @@ impl InviteeClient<'_> {
                 invitation_id: self.invitation.id(),
                 request: sealed.clone(),
             };
-            let taken = self.client.take_invitation(request).await;
-            let taken = taken.map_err(connection_failure)?;
-            if let Some(answer) = self.invitation.open_answer(&sealed, &taken.answer) {
+            let response = self.client.take_invitation(request).await;
+            let response = response.map_err(connection_failure)?;
+            if let Some(answer) = self.invitation.open_answer(&sealed, &response.answer) {
                 return match refusal(&answer) {
-                    None => Ok(Some((answer, taken.settings.unwrap_or_default()))),
+                    None => Ok(Some((answer, response.settings.unwrap_or_default()))),
                     Some(refused) => Err(refused),
                 };
             }
-            if taken.held {
+            // `held` means that an inviter still keeps the invitation open.
+            if response.held {
                 inviter_last_seen = Instant::now();
             } else if inviter_last_seen.elapsed() >= INVITER_TIMEOUT {
                 return Ok(None);
@@ -400,6 +409,7 @@ impl InviteeClient<'_> {
     }
 }
 
+/// Returns the failure to report if the inviter has rejected the request.
 pub(crate) fn refusal(answer: &InvitedAnswer) -> Option<CommandFailure> {
     let hint = match answer.refusal() {
         Refusal::Unspecified => return None,

@@ -52,7 +52,8 @@ pub(crate) fn run(args: &KeepalivedArgs, out: CliOutputWriter) -> CommandResult 
         return Err(CommandFailure::usage(why).hint("--dir DIR"));
     }
     floating.install(&config)?;
-    let checked = runtime()?.block_on(wait_ready_for_browsers(&config, true));
+    let has_floating_ip = true;
+    let checked = runtime()?.block_on(wait_ready_for_browsers(&config, has_floating_ip));
     checked.map_err(|failure| failure.after("keepalived is configured"))?;
     out.result(
         &json,

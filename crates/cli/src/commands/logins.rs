@@ -141,6 +141,7 @@ fn show_hours(response: &CountLoginsResponse, context: &Context) -> CommandResul
     context.out.result(&json, table.to_string())
 }
 
+/// Each server keeps its own recent logins, so the result is incomplete if some did not respond.
 fn warn_about_missing_servers(servers: &[String], context: &Context) {
     if !servers.is_empty() {
         let servers = servers.join(", ");

@@ -46,6 +46,8 @@ fn pages(cli: Command) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(pages)
 }
 
+/// Adds the pages of `command` and of all its subcommands. `parent_page` is the page to name under
+/// SEE ALSO, or empty for `quorid` itself.
 fn add_pages(
     command: &Command,
     parent_page: &str,
@@ -97,6 +99,7 @@ fn add_part(part: &str, page: &mut Roff) {
         _ => return add_paragraph(part, page),
     };
     page.control("SH", [heading.as_str()]);
+    // The roff request `nf` turns off line filling, and `fi` turns it on again.
     page.control("nf", []);
     for line in lines.lines() {
         page.text([roman(line.strip_prefix("  ").unwrap_or(line))]);

@@ -131,7 +131,9 @@ const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandResult {
     let query = Query::new(args.base.clone(), &args.people, &args.groups)?;
     let schema = schema::load_schema(context).await?;
-    let columns = args.options.columns(schema, true)?;
+    let updates_existing = true;
+    let columns = args.options.columns(schema, updates_existing)?;
+    // Connect to the LDAP server, and read all users and groups.
     let password = match &args.bind {
         Some(_) => Some(bind_password(&args)?),
         None => None,
@@ -155,6 +157,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandR
         base,
         referrals,
     } = query.read(&mut server, converter).await?;
+    // Referrals are not followed, so the users behind them would look as if they had left.
     let has_referrals = !referrals.is_empty() && !args.ignore_referrals;
     for why in referrals {
         if args.delete && !args.ignore_referrals {
@@ -190,6 +193,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandR
             }
         })?;
     }
+    // Import the entries in the same way as an LDIF file.
     let origin = SourceInfo {
         name,
         bytes: None,

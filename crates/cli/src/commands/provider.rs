@@ -135,12 +135,12 @@ async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     let tested = context.client.test_provider(&name).await?;
     tested.map_err(|why| CommandFailure::check_failed(Cause::ProviderFailed, why))?;
     let preset = Preset::parse(&settings.preset).unwrap_or_default();
-    let skipped = untestable_reason(preset, &settings.keys);
-    let result = match skipped {
+    let untestable = untestable_reason(preset, &settings.keys);
+    let result = match untestable {
         Some(why) => format!("its settings are valid, but nothing was fetched: {why}"),
         None => "the leader fetched its endpoints and keys".to_owned(),
     };
-    let json = json!({"name": name, "passed": true, "fetched": skipped.is_none()});
+    let json = json!({"name": name, "passed": true, "fetched": untestable.is_none()});
     context.show(&json, format!("{}: {result}", escape(&name)))
 }
 
@@ -166,6 +166,7 @@ async fn unlink(args: UnlinkArgs, context: &Context) -> CommandResult {
     let account = context.user(&user.login_name).await?;
     let name = escape(&user.login_name);
     let links = client.provider_links(&account, Read::Linearizable).await?;
+    // A link to a deleted provider has an empty name, which an empty argument must not match.
     let is_named = |key: &str| !provider.is_empty() && key.eq_ignore_ascii_case(&provider);
     let link = links
         .iter()

@@ -1,4 +1,6 @@
 //! `quorid provisioning`: manages SCIM targets and webhooks, and shows their progress.
+//!
+//! A *target* is an app's SCIM server or webhook endpoint; the API calls it a `Receiver`.
 
 mod add;
 mod receipt;
@@ -244,6 +246,7 @@ impl Selection {
     }
 }
 
+/// Sends a request such as pause or resume for each selected target, and prints its new state.
 async fn control(selection: Selection, control: Control, context: &Context) -> CommandResult {
     let client = &context.client;
     let app = selection.app.name();
@@ -257,6 +260,7 @@ async fn control(selection: Selection, control: Control, context: &Context) -> C
 async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
     let selection = args.app.into_selection(Protocol::Scim);
     let target = selection.targets(context).await?.remove(0);
+    // `held` counts the deactivations that await approval, and `held_creations` the creations.
     let held = target.held + target.held_creations;
     if held == 0 || held > args.count {
         let what = if target.held_creations > 0 {
@@ -302,6 +306,7 @@ async fn remove(selection: Selection, context: &Context) -> CommandResult {
     let mut change = UpdateAccount::of(selection.app.name());
     for target in &targets {
         if let Some(protocol) = Protocol::parse(&target.protocol) {
+            // A target is removed by clearing its URL in the app's service account.
             let attribute = names.by_number(protocol.address());
             change.edits.push(AttributeEdit::clear(attribute));
         }

@@ -93,6 +93,7 @@ fn save_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
     )
 }
 
+/// Explains what the recovery keeps, loses and revokes. The user reads this before confirming.
 fn warning(survivor: &SurvivingServerSummary) -> String {
     let last = survivor.last.unwrap_or_default();
     let committed = survivor.committed.map_or(0, |at| at.index);

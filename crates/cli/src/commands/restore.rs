@@ -79,6 +79,7 @@ impl TargetOptions {
             || self.source.archive.are_given()
     }
 
+    /// Returns the data directory to create, and the name and addresses of its server.
     fn server(&self) -> CommandResult<(PathBuf, NamedServer)> {
         if let Some(path) = &self.server_config {
             let args = ServeArgs {
@@ -123,6 +124,8 @@ pub(crate) fn restore_as(
     out: CliOutputWriter,
 ) -> CommandResult {
     let keys = options.keys.keys()?;
+    // If `file` is a bucket or a directory with backups, the state is first rebuilt from a backup
+    // and the archived log entries. Otherwise `file` is restored as it is.
     let chosen = options.archive.choose(file.as_ref())?;
     let rebuilt = chosen
         .map(|chosen| chosen.rebuild(&keys, directory, out))

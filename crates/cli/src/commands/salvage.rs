@@ -1,5 +1,7 @@
 //! `quorid salvage`: lists the changes that exist on a stopped server but not in the cluster, and
 //! reapplies them.
+//!
+//! The stopped server's data is the *copy*. The changes that only the copy has are *lost*.
 
 mod net_effect;
 mod redo;
@@ -131,10 +133,13 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         let change = change.or_failure(CommandFailure::input, READ_ERROR)?;
         CommandResult::Ok(change.as_ref().map(change_message))
     };
+    // The copy has all changes after `floor`.
     let Revision(floor) = copy.floor().or_failure(CommandFailure::input, READ_ERROR)?;
     // Start at 1 or later: when asked for changes after revision 0, the cluster does not report
     // that older ones were pruned. This skips nothing, because revision 1 has no change.
     let floor = floor.max(1);
+    // The comparison starts after `since`. That is `floor`, unless the cluster has pruned more of
+    // its history than the copy. A page size of 0 selects the default.
     let (since, mut page) = match client.list_changes(floor, 0, Read::Linearizable).await {
         Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
             let page = client.list_changes(0, 0, Read::Linearizable).await?;
@@ -144,6 +149,9 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         }
         page => (floor, page?),
     };
+    // Merge the two histories by revision. `local` is the next change of the copy, and `remote`
+    // that of the cluster. Once a change is lost, the histories have diverged, and all further
+    // changes of the cluster count as `later` ones.
     let mut difference = HistoryDifference::default();
     let mut local = local_after(since)?;
     loop {
@@ -170,6 +178,8 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
             .list_changes(page.revision, 0, Read::Linearizable)
             .await?;
     }
+    // The changes up to `since` could not be compared. Only a common change after them shows that
+    // the cluster had them too.
     let has_older_changes = local_after(floor)?.is_some_and(|first| first.revision <= since);
     if has_older_changes && difference.last_common.is_none() {
         return Err(CommandFailure::input(format!(
@@ -177,6 +187,7 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
              keep this data"
         )));
     }
+    // The rest of the copy's history is newer than the cluster's last change.
     while let Some(change) = local {
         local = local_after(change.revision)?;
         difference.lost.push(change);

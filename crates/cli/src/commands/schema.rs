@@ -56,6 +56,7 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
         request_id: None,
     };
     let added = context.client.add_attribute(new).await?;
+    // The new attribute has the default name of a built-in one, which then gets another name.
     if Schema::builtin().by_name(&added.name).is_ok() {
         let names = Names::read(&context.client, Read::Session).await?;
         let name = &added.name;

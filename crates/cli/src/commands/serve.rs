@@ -33,8 +33,8 @@ pub(crate) fn run(args: ServeArgs) -> CommandResult {
     let check_config = args.check_config;
     let has_file = args.config.is_some();
     quorid_server::serve::run(args).map_err(|error| {
-        let written = error.downcast_ref::<io::Error>();
-        if check_config && written.is_some_and(|error| error.kind() == ErrorKind::BrokenPipe) {
+        let io_error = error.downcast_ref::<io::Error>();
+        if check_config && io_error.is_some_and(|error| error.kind() == ErrorKind::BrokenPipe) {
             return CommandFailure::closed_pipe();
         }
         let message = format!("{error:#}");

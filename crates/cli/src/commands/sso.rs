@@ -147,7 +147,7 @@ impl SsoCliCommand {
 }
 
 impl AppearanceOptions {
-    fn change(self) -> CommandResult<ChangeSsoRequest> {
+    fn into_request(self) -> CommandResult<ChangeSsoRequest> {
         let read = |path: String| match path.as_str() {
             "" => Ok(Vec::new()),
             path => fs::read(path).or_cannot_read(format!("`{path}`")),
@@ -177,7 +177,7 @@ impl AppearanceOptions {
 }
 
 async fn set(args: AppearanceOptions, context: &Context) -> CommandResult {
-    let change = args.change()?;
+    let change = args.into_request()?;
     if change == ChangeSsoRequest::default() {
         let failure = CommandFailure::usage("no changes specified");
         return Err(failure.hint("--name, --accent or --logo"));
@@ -220,11 +220,12 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     let change = ChangeSsoRequest {
         issuer,
         replace_issuer: args.replace,
-        ..args.appearance.change()?
+        ..args.appearance.into_request()?
     };
-    let mut affected = None;
+    // Stays `None` unless an existing issuer is replaced.
+    let mut reinvite_count = None;
     if args.replace {
-        affected = domain::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
+        reinvite_count = domain::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
         if args.dry_run {
             return Ok(());
         }
@@ -239,7 +240,7 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     out.note(&format!(
         "make sure that browsers can reach the servers at {issuer}"
     ));
-    match affected {
+    match reinvite_count {
         None => out.note(
             "then add an app, such as: quorid app create gitea --url https://git.example.org --everybody",
         ),
@@ -313,8 +314,8 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
         let text = format!("{}, created {}", key.id, day(&time(key.publish_time)));
         rows.push("SAML key", &text);
     }
-    let waiting = &format!("no: the leader does not have the cluster secret; {ADVICE}");
-    rows.push("ready", if sso.ready { "yes" } else { waiting });
+    let not_ready = &format!("no: the leader does not have the cluster secret; {ADVICE}");
+    rows.push("ready", if sso.ready { "yes" } else { not_ready });
     context.out.line(rows.to_text())
 }
 

@@ -44,7 +44,7 @@ impl ClusterCache {
         };
         let path = dir
             .join("quorid")
-            .join(format!("{}.json", key(servers, ca)));
+            .join(format!("{}.json", file_stem(servers, ca)));
         let content = read(&path).unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
                 tracing::info!(path = %path.display(), %error, "cannot use the cached server list");
@@ -101,7 +101,7 @@ pub(crate) fn cache_dir(environment: &dyn Fn(&str) -> Option<OsString>) -> Optio
     dir("XDG_CACHE_HOME").or_else(|| Some(dir("HOME")?.join(".cache")))
 }
 
-fn key(servers: &[String], ca: &[u8]) -> String {
+fn file_stem(servers: &[String], ca: &[u8]) -> String {
     let mut sorted: Vec<_> = servers.iter().map(String::as_str).collect();
     sorted.sort_unstable();
     let mut hash = Sha256::new();

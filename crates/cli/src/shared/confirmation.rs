@@ -23,6 +23,7 @@ impl ConfirmationOption {
         if self.yes {
             return Ok(());
         }
+        // Ask only if the cluster is reachable and accepts this client. The settings are not used.
         match context.client.settings().await {
             Ok(_) => {}
             // The servers will reject the command itself too, with a more specific reason.

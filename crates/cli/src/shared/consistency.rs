@@ -56,6 +56,8 @@ impl ConsistencyOptions {
     fn level(&self, cached_revision: u64) -> CommandResult<Read> {
         use Consistency::{Leased, Linearizable, Session, Stale};
         match (self.consistency, self.min_revision) {
+            // A leased read is requested as a linearizable one; `read` switches the client to
+            // leases.
             (None | Some(Linearizable | Leased), None) => Ok(Read::Linearizable),
             (Some(Stale), None) => Ok(Read::Stale),
             (None, Some(revision)) => Ok(Read::AtLeast(revision)),

@@ -61,6 +61,7 @@ impl Context {
         let Some(token) = PresentedToken::parse(credentials.password.reveal()) else {
             return Ok(Some(stored_username(&credentials.login_name)));
         };
+        // The password is a token, so look up the account that owns it.
         let tokens = self.client.tokens(None, Read::Linearizable);
         let tokens: Vec<_> = tokens.try_collect().await?;
         let id = token.id.to_string();
@@ -263,14 +264,14 @@ fn credentials(settings: &ClientSettings) -> CommandResult<Option<Credentials>> 
 
 fn missing_setting(
     settings: &ClientSettings,
-    what: &str,
+    message: &str,
     key: &str,
     example: &str,
 ) -> CommandFailure {
     let file = settings.config.as_deref().map_or_else(String::new, |path| {
         format!(", or `{key}` in {}", path.display())
     });
-    CommandFailure::usage(what).hint(format!(
+    CommandFailure::usage(message).hint(format!(
         "--{key} {example}, or the environment variable QUORID_{}{file}",
         key.to_uppercase()
     ))

@@ -41,6 +41,7 @@ pub(crate) struct Report {
 
 /// Fails unless the client may invite users and the servers can email them.
 pub(crate) async fn check_possible(context: &Context) -> CommandResult {
+    // A dry run without any accounts runs only the server's general checks.
     let client = context.client(true);
     client.send_invitations(&[], false, None).await?;
     Ok(())
@@ -126,6 +127,7 @@ impl Tally {
         let mut tally = Self::default();
         for chunk in accounts.chunks(INVITATIONS_MAX) {
             for result in call(chunk).await? {
+                // `skipped` is the reason for skipping the account, or empty on success.
                 if result.skipped.is_empty() {
                     tally.accounts.insert(result.account_id);
                     continue;
@@ -136,21 +138,30 @@ impl Tally {
                     context.out.warn(&format!("{name}: {why}"));
                 }
                 let reason = tally.skipped.0.entry(result.skipped);
-                let (count, _) = reason.or_insert((0, result.message));
-                *count += 1;
+                let skips = reason.or_insert(SkipCount {
+                    count: 0,
+                    message: result.message,
+                });
+                skips.count += 1;
             }
         }
         Ok(tally)
     }
 }
 
-/// Maps each reason to the number of skipped accounts and a human-readable message.
+/// The number of skipped accounts by reason, which is the name of an [`InvitationObstacle`].
 #[derive(Default)]
-pub(super) struct Skipped(BTreeMap<String, (usize, String)>);
+pub(super) struct Skipped(BTreeMap<String, SkipCount>);
+
+struct SkipCount {
+    count: usize,
+    /// Human-readable form of the reason, from the first account that was skipped for it.
+    message: String,
+}
 
 impl Skipped {
     fn count(&self) -> usize {
-        self.0.values().map(|(count, _)| count).sum()
+        self.0.values().map(|skips| skips.count).sum()
     }
 
     /// Fails if the user has named an account that was skipped.
@@ -181,7 +192,10 @@ impl fmt::Display for Skipped {
         if self.0.is_empty() {
             return Ok(());
         }
-        let parts = self.0.values().map(|(n, why)| format!("{why}: {n}"));
+        let parts = self
+            .0
+            .values()
+            .map(|SkipCount { count, message }| format!("{message}: {count}"));
         let parts = parts.collect::<Vec<_>>().join("; ");
         write!(f, "; {} skipped ({parts})", self.count())
     }
@@ -189,6 +203,6 @@ impl fmt::Display for Skipped {
 
 impl Serialize for Skipped {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(reason, (count, _))| (reason, count)))
+        serializer.collect_map(self.0.iter().map(|(reason, skips)| (reason, skips.count)))
     }
 }

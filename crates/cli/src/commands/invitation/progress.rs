@@ -66,6 +66,8 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
         let batch: Vec<_> = pending
             .drain(..POLL_BATCH_SIZE.min(pending.len()))
             .collect();
+        // Sort the batch by stage. A deferred email, which the servers will retry, goes to the back
+        // of `pending`, so that it does not hold up the others.
         let invitations = context.client.invitations_of(&batch, Read::Linearizable);
         let mut queued = Vec::new();
         let mut deferral = None;
@@ -88,7 +90,8 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
                 }
             }
         }
-        let is_behind = !queued.is_empty() || deferral.is_some();
+        let has_unsent = !queued.is_empty() || deferral.is_some();
+        // Emails that are still waiting return to the front, in their original order.
         for account in queued.into_iter().rev() {
             pending.push_front(account);
         }
@@ -102,11 +105,12 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
             warn(format!("{why}; the servers will retry"));
             has_warned = true;
         }
+        // After a stall, stop waiting only if an SMTP error explains it.
         if last_progress.elapsed() >= context.timeout.unwrap_or(STALL_TIMEOUT) {
             progress.smtp_error = smtp_error(context).await?;
             last_progress = Instant::now();
         }
-        if is_behind {
+        if has_unsent {
             sleep(POLL_INTERVAL).await;
         }
     }

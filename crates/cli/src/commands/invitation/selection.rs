@@ -48,6 +48,7 @@ impl Selection {
         let names: BTreeSet<String> = if let Some(group) = &self.group {
             members(client, group).await?
         } else if self.unanswered {
+            // An empty state selects all invitations that have not been accepted.
             let invitations = client.invitations("", read);
             invitations
                 .map_ok(|invitation| invitation.account_id)
@@ -76,6 +77,7 @@ async fn members(client: &Client, group: &str) -> Result<BTreeSet<String>, Error
     while let Some(group) = groups.pop() {
         let members = client.members(GroupName::meant_by(&group), Read::Linearizable);
         for member in members.try_collect::<Vec<_>>().await? {
+            // Only nested groups have a `group_name`.
             if member.group_name.is_empty() {
                 accounts.insert(member.id);
             } else if seen.insert(member.id.clone()) {

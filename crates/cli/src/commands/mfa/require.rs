@@ -71,7 +71,8 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
     }
     context.out.warn_all(affected.warnings());
     if !stored.is_set {
-        if !(dry_run || args.yes || affected.users.is_empty()) {
+        let needs_confirmation = !dry_run && !args.yes && !affected.users.is_empty();
+        if needs_confirmation {
             let question = format!("Require {}?", stored.description());
             let refusal =
                 "nothing was changed: the requirement affects users, so it needs confirmation";
@@ -131,6 +132,7 @@ struct StoredLoginRequirement {
     requirement: LoginRequirement,
     holder: LoginRequirementHolder,
     is_set: bool,
+    /// The names that the built-in attributes have in this directory.
     names: Names,
 }
 
@@ -152,6 +154,7 @@ impl StoredLoginRequirement {
             let mut app = client.get_account(&app, Read::Linearizable).await?;
             names.normalize(&mut app.attributes);
             let service = to_service(&app);
+            // An API can require MFA, but not re-authentication.
             let applies = is_app(&service) || (is_api(&service) && !options.fresh_login);
             if !applies {
                 let why = format!("`{name}` is not an app, because it has no redirect URI");
@@ -160,6 +163,8 @@ impl StoredLoginRequirement {
             let is_set = requirement.is_set_by(&service);
             (LoginRequirementHolder::App(app.login_name), is_set)
         } else {
+            // The option is --everybody or --roles. Only MFA has a setting for everybody, and clap
+            // rejects --everybody with --reauthenticate.
             let (setting, holder) = match requirement.setting_for_everybody() {
                 Some(setting) if options.everybody => {
                     (setting, LoginRequirementHolder::Everybody(setting))

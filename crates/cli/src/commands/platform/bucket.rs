@@ -79,7 +79,8 @@ pub(crate) struct ConfigureArgs {
 
 pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) -> CommandResult {
     let config = args.server.load()?;
-    let admin = args.admin.begin_or_replace(true)?;
+    let may_replace = true;
+    let admin = args.admin.begin_or_replace(may_replace)?;
     let store = Store::open(&args.bucket, &admin.dir)?;
     let own_prefix = format!("servers/{}/", config.own.name);
     let files = [
@@ -88,13 +89,18 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
         (SERVER_KEY, &config.tls.key),
     ];
     let object = |name: &str| format!("{own_prefix}{name}");
+    let has_own_files = |objects: &[String]| {
+        files
+            .iter()
+            .all(|(name, _)| objects.contains(&object(name)))
+    };
     let mut poll = Poll::new(out);
     loop {
         // A new IAM role can take a minute to become effective, so keep waiting after errors.
-        let status = match store.names().await {
-            Ok(names) if files.iter().all(|(name, _)| names.contains(&object(name))) => break,
-            Ok(names) if may_create(&config, &admin, &names) => {
-                create(&store, &config, &admin, &names).await?;
+        let status = match store.object_names().await {
+            Ok(objects) if has_own_files(&objects) => break,
+            Ok(objects) if may_create(&config, &admin, &objects) => {
+                create(&store, &config, &admin, &objects).await?;
                 out.note("created the CA and the certificates");
                 continue;
             }
@@ -115,18 +121,20 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
 fn may_create(
     config: &ValidatedServerConfig,
     admin: &AdminCredentialsFolder,
-    names: &[String],
+    objects: &[String],
 ) -> bool {
     let Some((first, others)) = config.initial_servers.split_first() else {
         return false;
     };
-    let has_certificates = names
+    let has_certificates = objects
         .iter()
         .any(|name| name.starts_with("servers/") || name.starts_with("admin/"));
-    // The certificates of an older cluster may never have been in the bucket.
+    // An empty bucket is not enough, because the certificates of an older cluster may never have
+    // been in it. So also look for local data and for running servers.
     let is_new =
         || !has_certificates && !has_data(&config.data_dir) && !others.iter().any(is_listening);
-    *first == config.own && (admin.dir.join(CA_KEY).exists() || is_new())
+    let has_started_creating = || admin.dir.join(CA_KEY).exists();
+    *first == config.own && (has_started_creating() || is_new())
 }
 
 fn is_listening(server: &NamedServer) -> bool {
@@ -138,12 +146,13 @@ fn is_listening(server: &NamedServer) -> bool {
     addresses.any(|address| std::net::TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
 }
 
-/// Uploads the missing files. This server's own certificate goes last, and so marks completion.
+/// Uploads the admin's files, and those of each server that has no certificate among the bucket's
+/// `objects`. This server's own certificate goes last, and so marks completion.
 async fn create(
     store: &Store<'_>,
     config: &ValidatedServerConfig,
     admin: &AdminCredentialsFolder,
-    names: &[String],
+    objects: &[String],
 ) -> CommandResult {
     let mut files = credentials::issue_admin(&admin.dir)?;
     let servers = config.initial_servers.iter();
@@ -157,9 +166,10 @@ async fn create(
     for (name, content) in &files {
         store.put(&format!("admin/{name}"), content).await?;
     }
+    // This server is the first initial server, so the reverse order puts it last.
     for server in servers.rev() {
         let object = |name| format!("servers/{}/{name}", server.name);
-        if names.contains(&object(SERVER_CERT)) && *server != config.own {
+        if objects.contains(&object(SERVER_CERT)) && *server != config.own {
             continue;
         }
         let endpoint: Endpoint = server.client_address.parse()?;
@@ -179,7 +189,7 @@ pub(super) async fn configure(args: ConfigureArgs, context: &Context) -> Command
         context.out.note(&note);
     }
     let object = format!("admin/{FIRST_LOGIN}");
-    if !store.names().await?.contains(&object) {
+    if !store.object_names().await?.contains(&object) {
         let link = context.client.create_operator_link(None).await?;
         store.put(&object, &format!("{}\n", link.url)).await?;
     }
@@ -199,7 +209,7 @@ impl<'a> Store<'a> {
         Ok(Self { client, admin_dir })
     }
 
-    async fn names(&self) -> CommandResult<Vec<String>> {
+    async fn object_names(&self) -> CommandResult<Vec<String>> {
         let objects = self.client.list("", "").await;
         let objects = objects.or_failure(CommandFailure::io, "cannot list the bucket")?;
         Ok(objects.into_iter().map(|(name, _)| name).collect())
@@ -222,18 +232,21 @@ impl KeyStore for Store<'_> {
         let path = self.admin_dir.join(BACKUP_KEY_FILE);
         let object = format!("admin/{BACKUP_KEY_FILE}");
         if may_create && !path.exists() {
-            if self.names().await?.contains(&object) {
+            // A new key would overwrite the one in the bucket, which older backups may need.
+            if self.object_names().await?.contains(&object) {
                 let why = format!("the bucket already has {object}");
                 return Err(
                     CommandFailure::usage(why).hint(format!("copy it to {}", path.display()))
                 );
             }
-            write_file(&path, &BackupPublicKey::generate().1, 0o600, false)?;
+            let (_, private_key) = BackupPublicKey::generate();
+            write_file(&path, &private_key, 0o600, false)?;
         }
         if !path.exists() {
             return Ok(None);
         }
         let key = credentials::read(&path)?;
+        // Upload an existing key too: an earlier run may have stopped right after writing it.
         if may_create {
             self.put(&object, &key).await?;
         }

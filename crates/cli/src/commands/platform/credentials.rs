@@ -49,8 +49,8 @@ pub(super) fn issue_server(
     Ok((read(&files.certificate)?, read(&files.key)?))
 }
 
-/// Whether a certificate is from the CA in `dir`, lasts as long as that, and is valid for all these
-/// hosts.
+/// Whether a certificate was issued by the CA in `dir`, expires no earlier than that CA, and is
+/// valid for all `hosts`.
 pub(super) fn is_current(pem: &str, dir: &Path, hosts: &[String]) -> bool {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
     let Some(leaf) = der.and_then(|der| certs::parse_details(&der).ok()) else {

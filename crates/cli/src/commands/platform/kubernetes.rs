@@ -97,10 +97,11 @@ impl OperatorArgs {
 }
 
 pub(super) async fn run(args: &OperatorArgs, out: CliOutputWriter) -> CommandResult {
+    let may_replace = true;
     let mut operator = Operator {
         args,
         api: Api::in_pod()?,
-        admin: args.admin.begin_or_replace(true)?,
+        admin: args.admin.begin_or_replace(may_replace)?,
         session: None,
         revoked: Vec::new(),
         out,
@@ -125,7 +126,7 @@ struct Operator<'a> {
     api: Api,
     admin: AdminCredentialsFolder,
     session: Option<Session>,
-    /// The cluster's revocations as of the last round.
+    /// The cluster's certificate revocations as of the last round.
     revoked: Vec<Revocation>,
     out: CliOutputWriter,
 }
@@ -135,8 +136,14 @@ struct Session {
     files: Files,
     client: Client,
     probe: Probe,
-    /// When the setup was last checked, and its notes.
-    setup: Option<(Instant, Vec<String>)>,
+    last_setup: Option<SetupCheck>,
+}
+
+/// Result of [`setup::run`], which is reused for [`SETUP_INTERVAL`].
+struct SetupCheck {
+    checked_at: Instant,
+    /// What an admin still has to do.
+    notes: Vec<String>,
 }
 
 impl Operator<'_> {
@@ -151,6 +158,7 @@ impl Operator<'_> {
         };
         let files = secrets.ensure(&self.revoked).await?;
         let servers = args.servers();
+        // Create a new client whenever the admin's Secret has changed.
         let session = match &mut self.session {
             Some(session) if session.files == files => session,
             outdated => {
@@ -163,7 +171,7 @@ impl Operator<'_> {
                     files,
                     probe: Probe::new(&CertPaths::authority(&self.admin.dir).certificate)?,
                     client: self.admin.client(ADMIN, &addresses)?,
-                    setup: None,
+                    last_setup: None,
                 })
             }
         };
@@ -182,19 +190,23 @@ impl Operator<'_> {
             client: &session.client,
             probe: &session.probe,
         };
-        // A failure of one of the two steps must not block the other.
+        // Reconcile the members, then check the setup. An error in `status` is returned only at the
+        // end, so that neither step blocks the other.
         let status = members.reconcile(&args.name, &servers, &view).await;
         if let Ok(revoked) = session.client.revocations().await {
             self.revoked = revoked;
         }
-        let notes = match &mut session.setup {
-            Some((checked, notes)) if checked.elapsed() < SETUP_INTERVAL => notes,
+        let check = match &mut session.last_setup {
+            Some(check) if check.checked_at.elapsed() < SETUP_INTERVAL => check,
             outdated => {
                 let client = &session.client;
                 let notes = setup::run(client, &args.site, &self.admin.dir, &secrets, out).await?;
-                &mut outdated.insert((Instant::now(), notes)).1
+                outdated.insert(SetupCheck {
+                    checked_at: Instant::now(),
+                    notes,
+                })
             }
         };
-        Ok([&[status?], notes.as_slice()].concat().join("; "))
+        Ok([&[status?], check.notes.as_slice()].concat().join("; "))
     }
 }

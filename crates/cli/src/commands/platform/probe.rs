@@ -36,6 +36,7 @@ impl Probe {
         let request = Request::get(format!("https://{}{JOINABLE_PATH}", server.client_address));
         match self.0.send(request, Bytes::new()).await {
             Ok(_) => State::Empty,
+            // The server responded with an HTTP error status, so it is not waiting to join.
             Err(Error::Refused(_)) => State::HasData,
             Err(_) => State::Unreachable,
         }

@@ -1,8 +1,8 @@
 //! `quorid platform restore`: a restore that is safe to run before every start of every server.
 //!
-//! It follows the rule for forming a cluster: all other initial servers must answer, and have no
-//! data. So a first server that loses its volume later rejoins, instead of serving the old backup
-//! as a second cluster.
+//! It follows the rule for forming a cluster: all other initial servers must be reachable and
+//! empty. So if the first server later loses its volume, it rejoins the cluster instead of serving
+//! the old backup as a second cluster.
 
 use clap::Args;
 use futures_util::future::join_all;
@@ -54,6 +54,7 @@ pub(super) fn run(args: &RestoreArgs, out: CliOutputWriter) -> CommandResult {
     )
 }
 
+/// Waits until one of the other initial servers has data (`true`), or all are empty (`false`).
 async fn cluster_exists(
     config: &ValidatedServerConfig,
     out: CliOutputWriter,

@@ -75,6 +75,8 @@ pub(super) async fn run(
         Some(_) | None => {}
     }
 
+    // *Recipients* are the public keys to which backups are encrypted. `current` are those that the
+    // cluster reports, and `trusted` those that this command knows itself.
     let site = client.site().await?;
     let current = quorid_plans::backups::recipients(&site);
     let trusted = trusted_recipients(options, keys, current.is_empty()).await?;
@@ -116,11 +118,11 @@ pub(super) async fn run(
 async fn trusted_recipients(
     options: &SiteOptions,
     keys: &impl KeyStore,
-    is_needed: bool,
+    may_create: bool,
 ) -> CommandResult<Vec<String>> {
     let mut stored = BackupDecryptionKeys::default();
     if options.recipients.is_empty()
-        && let Some(key) = keys.backup_key(is_needed).await?
+        && let Some(key) = keys.backup_key(may_create).await?
     {
         let added = stored.add_text(&key);
         added.or_failure(CommandFailure::input, "invalid backup key")?;
@@ -129,6 +131,8 @@ async fn trusted_recipients(
     Ok(all.map(ToString::to_string).collect())
 }
 
+/// Stores the CA key in the cluster, encrypted to `recipients`, and signs the servers' certificate
+/// renewals. Does nothing if the cluster already has a copy of this key for each recipient.
 async fn seal_ca(
     client: &Client,
     ca: &CertificateAuthority,
@@ -143,5 +147,6 @@ async fn seal_ca(
     if recipients.iter().all(is_sealed_to) {
         return Ok(());
     }
-    manage::hand_over(client, ca, recipients, false).await
+    let is_only_copy = false;
+    manage::hand_over(client, ca, recipients, is_only_copy).await
 }

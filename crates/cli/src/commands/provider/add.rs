@@ -21,7 +21,7 @@ use crate::shared::{
     terminal::escape,
 };
 
-const ACCOUNTS: &str = "Users";
+const USERS_HEADING: &str = "Users";
 
 #[derive(Args, Debug)]
 pub(crate) struct AddArgs {
@@ -58,36 +58,36 @@ pub(crate) struct AddArgs {
     #[arg(long, value_name = "FILE")]
     keys_file: Option<PathBuf>,
     /// Allow only users from this domain; may be given more than once
-    #[arg(long = "domain", value_name = "DOMAIN", help_heading = ACCOUNTS)]
+    #[arg(long = "domain", value_name = "DOMAIN", help_heading = USERS_HEADING)]
     domains: Vec<String>,
     /// Allow only members of this organization (GitHub) or group (other identity providers); may be
     /// given more than once
-    #[arg(long = "organization", value_name = "NAME", help_heading = ACCOUNTS)]
+    #[arg(long = "organization", value_name = "NAME", help_heading = USERS_HEADING)]
     organisations: Vec<String>,
     /// Allow only users with this claim; may be given more than once
-    #[arg(long = "admit", value_name = "CLAIM=VALUE", help_heading = ACCOUNTS)]
+    #[arg(long = "admit", value_name = "CLAIM=VALUE", help_heading = USERS_HEADING)]
     admits: Vec<String>,
     /// Create an account when an allowed user first logs in
-    #[arg(long, help_heading = ACCOUNTS)]
+    #[arg(long, help_heading = USERS_HEADING)]
     create_accounts: bool,
     /// Let users created by this identity provider also log in with their own password, passkey or
     /// token
-    #[arg(long, help_heading = ACCOUNTS)]
+    #[arg(long, help_heading = USERS_HEADING)]
     allow_local_logins: bool,
     /// Also allow guest users of the Entra ID tenant
-    #[arg(long, help_heading = ACCOUNTS)]
+    #[arg(long, help_heading = USERS_HEADING)]
     allow_guests: bool,
     /// Mark the usernames of new users as confirmed, so that they can have SSH keys; use only if
     /// users cannot choose their own username at the identity provider
-    #[arg(long, help_heading = ACCOUNTS)]
+    #[arg(long, help_heading = USERS_HEADING)]
     confirm_names: bool,
     /// Link a login to the existing user whose external ID equals the value of CLAIM. CLIENT is the
     /// SCIM client that assigned the external IDs
-    #[arg(long, value_name = "CLAIM=CLIENT", help_heading = ACCOUNTS)]
+    #[arg(long, value_name = "CLAIM=CLIENT", help_heading = USERS_HEADING)]
     link_by: Option<String>,
     /// Value of the amr claim that satisfies MFA in Quorid, such as mfa; may be given more than
     /// once
-    #[arg(long = "trust-amr", value_name = "VALUE", help_heading = ACCOUNTS)]
+    #[arg(long = "trust-amr", value_name = "VALUE", help_heading = USERS_HEADING)]
     trusted_amr: Vec<String>,
 }
 
@@ -145,6 +145,7 @@ impl AddArgs {
         let domains = self.domains.iter().map(|domain| preset.domain(domain));
         let organizations = self.organisations.iter();
         let organizations = organizations.map(|name| preset.organisation(name));
+        // Each of these options becomes a `CLAIM=VALUE` rule for who may log in.
         let mut admits: Vec<_> = domains.chain(organizations).chain(self.admits).collect();
         // Replace only the rules for the given claims, so that a new domain does not lift a
         // restriction to an organization.
@@ -182,6 +183,7 @@ fn read_keys(path: &Path) -> CommandResult<String> {
     Ok(text)
 }
 
+/// Creates or modifies a provider. `expected` says whether it must be new or must exist.
 pub(super) async fn add(
     mut args: AddArgs,
     expected: Expectation,
@@ -189,8 +191,8 @@ pub(super) async fn add(
 ) -> CommandResult {
     args.name.make_ascii_lowercase();
     let secret = password::from_optional_file(args.secret_file.as_deref())?;
-    let issuer = context.client.sso().await?.issuer;
-    if issuer.is_empty() {
+    let quorid_issuer = context.client.sso().await?.issuer;
+    if quorid_issuer.is_empty() {
         return Err(CommandFailure::usage(
             "identity providers need single sign-on, which is not set up",
         )
@@ -210,11 +212,12 @@ pub(super) async fn add(
         .and_then(|provider| provider.settings.clone())
         .unwrap_or_default();
     let preset = args.preset(&stored);
+    // Called with only a name, the command explains how to register Quorid at the provider.
     if existing.is_none() && args.client_id.is_none() && args.given_issuer().is_none() {
         let why = format!(
             "the identity provider needs a client ID. {} Its redirect URI is {}",
             preset.registration(),
-            redirect_uri(&issuer, &args.name)
+            redirect_uri(&quorid_issuer, &args.name)
         );
         let issuer_option = match preset {
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => " --issuer URL",
@@ -226,6 +229,8 @@ pub(super) async fn add(
         return Err(CommandFailure::usage(why).hint(hint));
     }
     let former_issuer = stored.issuer.clone();
+    // Permissions and quirks are attributes of the provider's service account, so they are set by a
+    // second request after the settings are saved.
     let names = Names::read(&context.client, Read::Linearizable).await?;
     let mut edits = args.permission_edits(&names);
     if !args.quirks.is_empty() {

@@ -19,7 +19,7 @@ use crate::shared::{
     run::NoArgs,
 };
 
-/// A provider, with the names of the API.
+/// A provider as it is printed. The JSON field names are those of the API.
 #[derive(Serialize)]
 pub(super) struct Output {
     #[serde(flatten)]
@@ -41,7 +41,9 @@ struct Permissions {
 /// Usernames of the accounts that a provider has created, and that an admin should look at.
 #[derive(Default, Serialize)]
 struct Exceptions {
+    /// Users who have a password besides their login at the provider.
     accounts_with_password: Vec<String>,
+    /// Users who have SSH keys, although no manager has confirmed their current username.
     unconfirmed_names_with_ssh_keys: Vec<String>,
 }
 
@@ -109,6 +111,7 @@ impl Output {
         rows.push("preset", &settings.preset);
         rows.push("issuer", &settings.issuer);
         rows.push_if(!settings.keys.is_empty(), "keys", "stored, not fetched");
+        // A provider without a client ID is only for workloads, so the login settings do not apply.
         if settings.client_id.is_empty() {
             return rows.to_text();
         }

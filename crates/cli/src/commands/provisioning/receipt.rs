@@ -60,10 +60,13 @@ pub(crate) struct Checklist {
 #[derive(Serialize)]
 pub(crate) struct Line {
     app: String,
+    /// `scim` or `webhook`. Empty for an app that is not provisioned.
     protocol: String,
     status: Status,
+    /// Why the app has not confirmed, or what an admin has to do.
     reason: String,
     remark: String,
+    /// Who marked the app as done. Empty if nobody has.
     ticked_by: String,
     tick_time: String,
 }
@@ -76,6 +79,7 @@ enum Status {
     /// there is none.
     NoAccountFound,
     MarkedDone,
+    /// An admin has to deprovision the user in the app, and then mark the app as done.
     ManualStep,
     /// The app may still confirm without intervention.
     Pending,
@@ -84,6 +88,8 @@ enum Status {
 
 impl From<Confirmation> for Line {
     fn from(line: Confirmation) -> Self {
+        // If no account was found but the user had access to the app, `reason` says what to do, and
+        // the app counts as a manual step.
         let status = if line.no_account_found && line.reason.is_empty() {
             Status::NoAccountFound
         } else if line.confirmed {
@@ -197,15 +203,16 @@ impl Checklist {
 
 pub(super) async fn show(args: StatusArgs, context: &Context) -> CommandResult {
     let account = context.user(&args.login_name).await?;
-    let receipt = if args.wait {
-        Checklist::wait(&account, &args.login_name, false, context).await?
+    let checklist = if args.wait {
+        let was_just_disabled = false;
+        Checklist::wait(&account, &args.login_name, was_just_disabled, context).await?
     } else {
         let status = context.client.receipt(&account, Duration::ZERO).await?;
         Checklist::new(status, &args.login_name)
     };
-    context.show(&receipt, receipt.to_text())?;
-    receipt.check()?;
-    let manual_steps = receipt.apps_with(&[Status::ManualStep]);
+    context.show(&checklist, checklist.to_text())?;
+    checklist.check()?;
+    let manual_steps = checklist.apps_with(&[Status::ManualStep]);
     if args.strict && !manual_steps.is_empty() {
         let why = format!("not marked as done: {}", manual_steps.join(", "));
         return Err(CommandFailure::partly_done(Cause::NotDelivered, why));
@@ -220,6 +227,6 @@ pub(super) async fn mark_done(args: MarkDoneArgs, context: &Context) -> CommandR
         let app = AccountName::meant_by(app);
         receipt = context.client.tick_off(&account, &app, !args.undo).await?;
     }
-    let receipt = Checklist::new(receipt, &args.login_name);
-    context.show(&receipt, receipt.to_text())
+    let checklist = Checklist::new(receipt, &args.login_name);
+    context.show(&checklist, checklist.to_text())
 }

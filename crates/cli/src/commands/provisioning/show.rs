@@ -47,6 +47,7 @@ fn describe(target: &Receiver) -> String {
     let unsupported: Vec<_> = target.lacks.iter().map(|feature| &*feature.name).collect();
     rows.push("lacks", &unsupported.join(", "));
     rows.push_if(!target.header_fingerprint.is_empty(), "header", "is set");
+    // Deactivations (`held`) and creations that await an admin's approval.
     let total = target.held + target.held_creations;
     if total > 0 {
         let creations = match target.held_creations {

@@ -28,7 +28,7 @@ pub(super) struct NetEffect {
     /// The last change of each member, by id.
     pub(super) members: BTreeMap<String, MemberChange>,
     /// For each member whose expiry changed, by ID: whether the membership now expires.
-    pub(super) ends: BTreeMap<String, bool>,
+    pub(super) expiries: BTreeMap<String, bool>,
     /// The last change of each token or MFA method, by ID.
     pub(super) tokens: BTreeMap<String, TokenChange>,
 }
@@ -38,6 +38,7 @@ pub(super) struct NetEffect {
 pub(super) fn combine(schema: &Schema, changes: &[Change]) -> Vec<NetEffect> {
     let mut effects = Vec::<NetEffect>::new();
     let mut positions = HashMap::new();
+    // A change without an ID concerns the directory as a whole, not an account or a group.
     for change in changes.iter().filter(|change| !change.id.is_empty()) {
         let position = *positions.entry(&change.id).or_insert(effects.len());
         if position == effects.len() {
@@ -83,8 +84,9 @@ impl NetEffect {
         for member in &change.members {
             self.members.insert(member.id.clone(), member.clone());
         }
-        for end in &change.ends {
-            self.ends.insert(end.id.clone(), end.after.is_some());
+        for expiry in &change.ends {
+            self.expiries
+                .insert(expiry.id.clone(), expiry.after.is_some());
         }
         for token in &change.tokens {
             // A token that the changes create and revoke never reached the cluster.

@@ -1,5 +1,8 @@
 //! Reapplies lost changes with ordinary requests. Values that have since changed in the cluster are
 //! left alone.
+//!
+//! The *copy* is the data of the stopped server, and *lost* changes are those that only the copy
+//! has.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -81,6 +84,15 @@ struct ClusterObject {
     values: BTreeMap<String, Vec<String>>,
 }
 
+/// The lost changes of one object's attributes, split by whether they can be reapplied.
+struct AttributePlan {
+    /// Name and new values of each attribute that has not changed in the cluster since.
+    edits: Vec<(String, Vec<String>)>,
+    /// Attributes that have changed in the cluster too, or that refer to an object that could not
+    /// be created again.
+    conflicts: Vec<String>,
+}
+
 impl<'a> LostChangeWriter<'a> {
     /// Turns a rejection that affects only one object into a warning. Other failures are returned.
     fn warn_if_rejected(&mut self, effect: &NetEffect, result: CommandResult) -> CommandResult {
@@ -117,26 +129,27 @@ impl<'a> LostChangeWriter<'a> {
         };
         let name = object_name(effect, id);
         let later = self.later(id);
-        match (self.find(&name).await?, effect.is_deleted, later) {
-            (Some(_), true, None) => self.delete(&name).await?,
-            (Some(_), true, Some(_)) => {
+        let exists = self.find(&name).await?.is_some();
+        if exists && effect.is_deleted {
+            if later.is_some() {
                 let why = "not deleted, because it has since been changed in the cluster";
                 self.warn(effect, why);
+            } else {
+                self.delete(&name).await?;
             }
-            (None, false, None) if effect.is_restored => {
-                drop(self.client.restore(&name, None).await?)
-            }
-            (Some(_) | None, _, _) => {}
+        } else if !exists && !effect.is_deleted && effect.is_restored && later.is_none() {
+            drop(self.client.restore(&name, None).await?);
         }
         if effect.is_purged && !later.is_some_and(|later| later.is_purged) {
             let why =
                 format!("it was purged, which cannot be undone; repeat that manually for ID {id}");
             self.warn(effect, &why);
         }
+        // Only rename here. `change` applies the other attributes.
         if !effect.is_deleted
             && let Some(current) = self.find(&name).await?
         {
-            let (mut edits, _) = self.edits(effect, &current);
+            let mut edits = self.plan_attributes(effect, &current).edits;
             edits.retain(|(attribute, _)| [LOGIN_NAME, GROUP_NAME].contains(&attribute.as_str()));
             self.update(effect, &current, edits, PasswordChange::Keep)
                 .await?;
@@ -181,21 +194,24 @@ impl<'a> LostChangeWriter<'a> {
         Ok(())
     }
 
-    /// Creates an object. If its POSIX number is taken in the cluster, retries with the next free
-    /// one.
+    /// Creates an object. If a unique value is taken in the cluster, retries with the next free
+    /// POSIX number instead of the old one. The array has the request IDs for the two attempts.
     async fn try_create(
         &self,
         effect: &NetEffect,
         mut values: BTreeMap<String, Vec<String>>,
         [first_id, second_id]: [Option<Uuid>; 2],
     ) -> CommandResult<Result<Uuid, Error>> {
-        let first_attempt = self.send_create(effect, values.clone(), false, first_id);
+        let assign_posix_number = false;
+        let first_attempt = self.send_create(effect, values.clone(), assign_posix_number, first_id);
         match first_attempt.await? {
             Err(Error::Rejected(rejection))
                 if rejection.reason == Reason::ValueTaken
                     && values.remove(POSIX_NUMBER_NAME).is_some() =>
             {
-                self.send_create(effect, values, true, second_id).await
+                let assign_posix_number = true;
+                self.send_create(effect, values, assign_posix_number, second_id)
+                    .await
             }
             created => Ok(created),
         }
@@ -256,7 +272,7 @@ impl<'a> LostChangeWriter<'a> {
             self.warn(effect, "it was deleted in the cluster");
             return Ok(());
         };
-        let (edits, conflicts) = self.edits(effect, &current);
+        let AttributePlan { edits, conflicts } = self.plan_attributes(effect, &current);
         for attribute in conflicts {
             let why = format!(
                 "{attribute} keeps its value in the cluster; the salvaged value is not applied"
@@ -280,13 +296,9 @@ impl<'a> LostChangeWriter<'a> {
         self.change_members(effect, id).await
     }
 
-    /// Returns the edits for attributes that have not changed in the cluster since, and the names
-    /// of the conflicting attributes.
-    fn edits(
-        &self,
-        effect: &NetEffect,
-        current: &ClusterObject,
-    ) -> (Vec<(String, Vec<String>)>, Vec<String>) {
+    /// Compares the attributes that the lost changes have set with those in the cluster.
+    fn plan_attributes(&self, effect: &NetEffect, current: &ClusterObject) -> AttributePlan {
+        // Translates a reference to a recreated object to its new ID; `None` if it has none.
         let in_cluster = |value: &String| match self.new_ids.get(value) {
             Some(new_id) => new_id.map(|id| id.to_string()),
             None => Some(value.clone()),
@@ -300,6 +312,7 @@ impl<'a> LostChangeWriter<'a> {
             let current_values = current.values.get(attribute).cloned().unwrap_or_default();
             let salvaged: Option<Vec<_>> = values.after.iter().map(in_cluster).collect();
             match salvaged {
+                // The cluster already has the values, or the lost changes cancel each other out.
                 Some(after) if after == current_values || after == values.before => {}
                 Some(after) if current_values == values.before && is_untouched(attribute) => {
                     edits.push((attribute.clone(), after))
@@ -307,7 +320,7 @@ impl<'a> LostChangeWriter<'a> {
                 Some(_) | None => conflicts.push(attribute.clone()),
             }
         }
-        (edits, conflicts)
+        AttributePlan { edits, conflicts }
     }
 
     async fn update(
@@ -351,6 +364,7 @@ impl<'a> LostChangeWriter<'a> {
         }
     }
 
+    /// Revokes tokens again. New tokens and all changes of MFA methods only produce a warning.
     async fn change_tokens(&mut self, effect: &NetEffect) -> CommandResult {
         for token in effect.tokens.values() {
             let is_factor = ["passkey", "totp", "recovery_code", "remembered_device"]
@@ -369,7 +383,7 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Changes members one at a time, so that a deleted member does not block the others.
     async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
-        for id in effect.ends.keys() {
+        for id in effect.expiries.keys() {
             if !effect.members.contains_key(id) {
                 let why =
                     format!("the membership expiry of {id} was changed: repeat this manually");
@@ -382,7 +396,8 @@ impl<'a> LostChangeWriter<'a> {
             if name.is_empty() {
                 continue;
             }
-            if member.added && effect.ends.get(&member.id) == Some(&true) {
+            let is_temporary = effect.expiries.get(&member.id) == Some(&true);
+            if member.added && is_temporary {
                 let why = format!("{name} was a temporary member, and is not added again");
                 self.warn(effect, &why);
                 continue;

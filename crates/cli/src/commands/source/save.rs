@@ -181,6 +181,8 @@ impl SourceOptions {
             let texts = texts.iter().filter(|text| !text.is_empty());
             texts.cloned().collect()
         };
+        // `--ldap-ca ''` clears the stored CA, which the spec expresses as an empty `ca`. Any other
+        // value is a path.
         let ca_file = self.ldap_ca.as_ref().filter(|path| !path.is_empty());
         Ok(SourceSpec {
             name: name.to_owned(),

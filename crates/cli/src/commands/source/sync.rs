@@ -46,11 +46,11 @@ pub(super) async fn run(args: SyncArgs, context: &Context) -> CommandResult {
         approve: args.approve.unwrap_or_default(),
         adopt: args.adopt,
     };
-    let request = context.client.request_sync(request).await?;
+    let request_number = context.client.request_sync(request).await?;
     context
         .out
         .note("waiting for the leader; Ctrl-C stops waiting, but not the sync");
-    let Some(run) = context.client.wait_for_sync(&name, request).await? else {
+    let Some(run) = context.client.wait_for_sync(&name, request_number).await? else {
         let why = "the result is unknown: the source was changed, removed or synced again";
         return Err(CommandFailure::check_failed(Cause::SyncFailed, why)
             .hint(format!("quorid source show {name}")));

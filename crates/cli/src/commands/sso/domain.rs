@@ -1,5 +1,9 @@
 //! Changing the domain: the confirmation for `quorid sso init --replace`, and `quorid sso
 //! reinvite`.
+//!
+//! Passkeys work only on the domain for which they were created. A user is *stranded* if none of
+//! their passkeys works on the new domain, and *locked out* if they also have neither an
+//! authenticator app nor recovery codes.
 
 use std::time::Duration;
 
@@ -77,12 +81,14 @@ pub(super) async fn confirm(
         .iter()
         .map(|user| &user.login_name)
         .collect();
+    // Users without a password cannot log in with an authenticator app or recovery codes either.
+    let anyone_loses_access = !names.is_empty() || !stranded.without_password.is_empty();
     if dry_run {
         let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
         let count = names.len();
         let text = format!("would change the public URL; users locked out: {count}");
         context.out.result(&json, text)?;
-    } else if should_prompt && !(names.is_empty() && stranded.without_password.is_empty()) {
+    } else if should_prompt && anyone_loses_access {
         terminal::confirm("Change the public URL?".to_owned(), "nothing was changed").await?;
     }
     Ok(Some(names.len() + stranded.invitations.len()))

@@ -55,6 +55,7 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
         );
     }
     let change = ChangeSsoRequest {
+        // Ask for one more key than there is; the servers generate the missing one.
         saml_keys_min: if count == 0 { 1 } else { 2 },
         ..ChangeSsoRequest::default()
     };
@@ -74,6 +75,7 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
     let filter = format!("{}=*", names.by_number(SAML_ENTITY));
     let apps = client.accounts_of(AccountKinds::Services, &filter, read);
     let apps: Vec<_> = apps.try_collect().await?;
+    // An app uses the key that it names, or the first key if it names no existing one.
     let uses_key = |app: &&Account| {
         let chosen = values(&app.attributes, names.by_number(SAML_KEY))
             .iter()

@@ -64,16 +64,19 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
         let text = format!("would disable {}", account.login_name);
         return context.report("would_disable", &account.login_name, text);
     }
+    // Read the apps first, because disabling revokes the account's sessions.
     let apps = connected_apps(&name, &context.client).await?;
     let account = set_disabled(name, "true", &context.client).await?;
     let revision = context.client.session_revision();
     let tokens_expire_time = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
     let username = escape(&account.login_name);
-    let receipt = async || {
+    let wait_for_apps = async || {
+        // The etag is the revision of the last change, so it is older if the account was already
+        // disabled.
         let was_just_disabled = account.etag == Revision(revision).etag();
         let id = AccountName::meant_by(&account.id);
-        let receipt = Checklist::wait(&id, &account.login_name, was_just_disabled, context).await;
-        receipt.map_err(|failure| failure.after(&format!("{username} is disabled")))
+        let checklist = Checklist::wait(&id, &account.login_name, was_just_disabled, context).await;
+        checklist.map_err(|failure| failure.after(&format!("{username} is disabled")))
     };
     if context.out.is_json() {
         let mut json = json!({
@@ -85,11 +88,11 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
         if !args.wait {
             return context.out.json(&json);
         }
-        let receipt = receipt().await?;
-        json["receipt"] = json!(receipt.receipt);
-        json["by_hand"] = json!(receipt.by_hand);
+        let checklist = wait_for_apps().await?;
+        json["receipt"] = json!(checklist.receipt);
+        json["by_hand"] = json!(checklist.by_hand);
         context.out.json(&json)?;
-        return receipt.check();
+        return checklist.check();
     }
     context.out.line(format!(
         "{username} is disabled: all servers deny access as of revision {revision}"
@@ -109,15 +112,16 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
         return Ok(());
     }
     context.out.flush()?;
-    let receipt = receipt().await?;
-    context.out.line(receipt.to_text())?;
-    receipt.check()
+    let checklist = wait_for_apps().await?;
+    context.out.line(checklist.to_text())?;
+    checklist.check()
 }
 
 /// Enables an account, and warns about sources or SCIM clients that may disable it again.
 pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let name = context.user(&args.login_name).await?;
+    // A *hold* records who has disabled the account. Enabling lifts all holds, so read them first.
     let before = client.get_account(&name, Read::Linearizable).await;
     let account = set_disabled(name, "false", client).await?;
     let revision = client.session_revision();
@@ -145,6 +149,7 @@ pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandRe
     context.out.result(&json, text)
 }
 
+/// Sets the `disabled` attribute to `value`, which is `"true"` or `"false"`.
 pub(crate) async fn set_disabled(
     name: AccountName,
     value: &str,

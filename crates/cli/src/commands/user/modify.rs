@@ -84,6 +84,8 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     change.edits = edits;
     change.password = password;
     change.etag = args.etag;
+    // The account may be an app on which the edits set a login requirement. Prepare those warnings
+    // before the change, which may lock out this client.
     let scope = Scope::App(change.account.clone());
     let warnings = Warnings::for_edits(&context.client, &change.edits, scope).await;
     let client = context.client(args.dry_run);

@@ -88,7 +88,8 @@ pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> Comm
     context.out.line(escape(&link.url))
 }
 
-/// Errors are ignored, because the link has already been created and this is only advice.
+/// Notes that the link is not enough to log in if the user has an MFA method. Errors are ignored,
+/// because the link has already been created and this is only advice.
 async fn note_if_mfa_required(user: &AccountName, context: &Context) {
     let listed = context.client.list_factors(user, Read::Linearizable).await;
     if let Ok(listed) = listed

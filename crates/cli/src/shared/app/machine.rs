@@ -15,6 +15,7 @@ use crate::shared::{record::if_empty, terminal::escape};
 const ASSERTION: &str = " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
                          -d \"client_assertion=$ASSERTION\"";
 
+/// Returns a `curl` command for each API that the M2M app calls, and notes on how it gets access.
 /// `secret` is empty unless it was just generated.
 pub(crate) fn snippet(
     machine: &Account,
@@ -37,6 +38,8 @@ pub(crate) fn snippet(
         curl += &format!(" --cacert {}", quoted(ca));
     }
     let mut form = "-d grant_type=client_credentials".to_owned();
+    // A workload authenticates with a token from its identity provider. Any other app uses a client
+    // secret, or a JWT that it signs with its own key.
     if !values(machine, WORKLOAD).is_empty() {
         notes.push(format!(
             "$ASSERTION is a JWT from the workload's identity provider. Its aud claim must contain \

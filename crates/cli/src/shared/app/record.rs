@@ -66,6 +66,7 @@ pub(crate) struct AppRecord {
     calls: Vec<String>,
     /// Maps each claim name to its source attribute.
     claims: BTreeMap<String, String>,
+    /// Like `claims`, but the source may be an attribute that only staff can read.
     staff_claims: BTreeMap<String, String>,
     group_filter: Vec<String>,
     /// Attribute that is the claim `sub`. Empty for the default.
@@ -124,13 +125,15 @@ impl AppRecord {
     ) -> Self {
         let grants = Grants::read(&account, access);
         let calls = call_names(&account, apis);
-        let [claims, staff_claims] = [CLAIM, STAFF_CLAIM].map(|attribute| {
+        let read_claims = |attribute| -> BTreeMap<String, String> {
             let pairs = values(&account, attribute).iter();
             let pairs = pairs.filter_map(|pair| pair.split_once('='));
             pairs
                 .map(|(name, source)| (name.to_owned(), source.to_owned()))
                 .collect()
-        });
+        };
+        let claims = read_claims(CLAIM);
+        let staff_claims = read_claims(STAFF_CLAIM);
         let open_to = access.open_to(&account);
         let service = to_service(&account);
         let mut flags = Flags::read(&service);
@@ -140,6 +143,8 @@ impl AppRecord {
                 .map(str::to_owned)
                 .collect()
         };
+        // `all` and `first` move the values out of the map, so each attribute can be read only
+        // once.
         let mut attributes = by_name(account.attributes);
         let mut all = |name: &str| attributes.remove(name).unwrap_or_default();
         let mut first = |name: &str| all(name).into_iter().next().unwrap_or_default();
@@ -292,7 +297,7 @@ impl AppRecord {
     }
 }
 
-/// Describes who has access to an app with these groups.
+/// Describes who has access to an app with these groups. `needs_scope` is for an API with scopes.
 pub(crate) fn open_to(everybody: bool, groups: &[String], needs_scope: bool) -> String {
     match groups {
         [] if !everybody => "nobody: no group is assigned".to_owned(),

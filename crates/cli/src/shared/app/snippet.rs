@@ -1,4 +1,7 @@
 //! Fills in a preset for one app.
+//!
+//! A *preset* is the app catalog's template for one product. Filled in, it is a *snippet*: the
+//! settings to paste into that product.
 
 use std::{net::Ipv4Addr, path};
 

@@ -19,8 +19,8 @@ use crate::{
     },
 };
 
-const ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-const VALUES_HASH: &str = "checksum/values";
+const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const VALUES_HASH_ANNOTATION: &str = "checksum/values";
 
 pub(crate) struct Api {
     http: Client,
@@ -30,6 +30,7 @@ pub(crate) struct Api {
 
 pub(super) struct Secret {
     pub(super) files: Files,
+    /// The `resourceVersion`, with which Kubernetes rejects a write after a concurrent change.
     version: Value,
 }
 
@@ -50,7 +51,7 @@ impl Api {
         };
         let host = variable("KUBERNETES_SERVICE_HOST")?;
         let port = variable("KUBERNETES_SERVICE_PORT")?;
-        let account = Path::new(ACCOUNT_DIR);
+        let account = Path::new(SERVICE_ACCOUNT_DIR);
         let tls = tls_trusting(&account.join("ca.crt"))?;
         Ok(Self {
             http: Client::new(Arc::new(TcpNetwork), Some(tls)),
@@ -109,9 +110,10 @@ impl Api {
             set.ok_or_else(|| CommandFailure::io(format!("there is no StatefulSet {name}")))?;
         let replicas = &set["spec"]["replicas"];
         let status = &set["status"];
+        let annotations = &set["metadata"]["annotations"];
         Ok(StatefulSet {
             replicas: usize::deserialize(replicas).unwrap_or_default(),
-            values_hash: String::deserialize(&set["metadata"]["annotations"][VALUES_HASH]).ok(),
+            values_hash: String::deserialize(&annotations[VALUES_HASH_ANNOTATION]).ok(),
             is_updated: status["observedGeneration"] == set["metadata"]["generation"]
                 && status["updatedReplicas"] == *replicas,
         })
@@ -136,7 +138,7 @@ impl Api {
     ) -> CommandResult<Option<Value>> {
         let what = format!("Kubernetes: {method} {path}");
         // Read the token for each request, because the kubelet rotates it.
-        let token = read(&Path::new(ACCOUNT_DIR).join("token"))?;
+        let token = read(&Path::new(SERVICE_ACCOUNT_DIR).join("token"))?;
         let content_type = if method == Method::PATCH {
             "application/merge-patch+json"
         } else {
@@ -149,17 +151,17 @@ impl Api {
             .header(header::CONTENT_TYPE, content_type)
             .header(header::USER_AGENT, "quorid");
         let body = body.map(|body| body.to_string()).unwrap_or_default();
-        let answer = self.http.session().send(request, body.into()).await;
-        let answer = answer.or_failure(CommandFailure::io, &what)?;
-        if answer.status == StatusCode::NOT_FOUND {
+        let response = self.http.session().send(request, body.into()).await;
+        let response = response.or_failure(CommandFailure::io, &what)?;
+        if response.status == StatusCode::NOT_FOUND {
             return Ok(None);
         }
-        let body = answer.body.or_failure(CommandFailure::io, &what)?;
+        let body = response.body.or_failure(CommandFailure::io, &what)?;
         let object = serde_json::from_slice::<Value>(&body);
-        if !answer.status.is_success() {
+        if !response.status.is_success() {
             let object = object.unwrap_or_default();
             let message = object["message"].as_str().unwrap_or_default();
-            let why = format!("{what}: {}: {message}", answer.status);
+            let why = format!("{what}: {}: {message}", response.status);
             return Err(CommandFailure::io(why));
         }
         object.map(Some).or_failure(CommandFailure::io, &what)

@@ -47,6 +47,7 @@ pub(crate) async fn run(args: JobArgs, context: &Context) -> CommandResult {
     };
     let apply = ApplyArgs::for_file(args.file, args.prune);
     let applied = apply::run_with(apply, context, &mut collector).await;
+    // Store the secrets even if applying has failed, because some apps may already have new ones.
     if !collector.secrets.is_empty() {
         let apps: Vec<_> = collector.secrets.keys().map(String::as_str).collect();
         let apps = apps.join(", ");
@@ -77,6 +78,7 @@ impl<P: Progress<Error = CommandFailure>> Progress for Collector<P> {
 
     fn done(&mut self, difference: &Difference, secret: Option<&str>) -> CommandResult {
         if let Some(secret) = secret {
+            // The key of a Kubernetes Secret allows only these characters.
             let is_invalid = |c: char| !c.is_ascii_alphanumeric() && !"-._".contains(c);
             let key = difference.name.replace(is_invalid, "_");
             self.secrets.insert(key, secret.to_owned());

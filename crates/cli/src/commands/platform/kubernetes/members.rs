@@ -31,15 +31,18 @@ enum Step {
     Report(&'static str),
 }
 
-/// Chooses the step for a pod that should run. `entries` are the members with its name.
-fn next_step(entries: &[&Server], state: State) -> Option<Step> {
-    let has_voter = entries.iter().any(|entry| entry.voter);
-    match (state, entries.len()) {
+/// Chooses the step for a pod that should run, or `None` if it needs none. `members` are the
+/// cluster members with the pod's name.
+fn next_step(members: &[&Server], state: State) -> Option<Step> {
+    let has_voter = members.iter().any(|member| member.voter);
+    match (state, members.len()) {
         (State::Unreachable, _) => Some(Step::Report("is not responding")),
         (State::HasData, 0) => Some(Step::Report("has data, but is not a member")),
         (State::Empty, 0) => Some(Step::Add),
-        // A second entry, or a learner, is left from an interrupted change.
+        // An empty member has lost its volume. A second member with the same name is left over from
+        // an interrupted replacement.
         (State::Empty, _) | (State::HasData, 2..) => Some(Step::Replace),
+        // A learner is left over from an interrupted addition, so add it again.
         (State::HasData, _) => (!has_voter).then_some(Step::Add),
     }
 }
@@ -55,30 +58,31 @@ fn removal_step(state: State) -> Step {
 }
 
 impl Members<'_> {
-    /// Makes at most one change, and returns a status line.
+    /// Makes at most one change, and returns a status line. `servers` are all servers that the
+    /// StatefulSet can have, by ordinal.
     pub(super) async fn reconcile(
         &self,
-        name: &str,
+        statefulset: &str,
         servers: &[NamedServer],
         view: &ClusterView,
     ) -> CommandResult<String> {
-        let replicas = self.api.statefulset(name).await?.replicas;
+        let replicas = self.api.statefulset(statefulset).await?.replicas;
         if !(SERVERS_MIN..=SERVERS_MAX).contains(&replicas) {
             return Ok(format!(
                 "not changing any members: the number of replicas must be between {SERVERS_MIN} and {SERVERS_MAX}"
             ));
         }
-        let entries_of = |server: &NamedServer| {
+        let members_named_as = |server: &NamedServer| {
             view.servers
                 .iter()
-                .filter(|entry| entry.name == server.name)
+                .filter(|member| member.name == server.name)
                 .collect::<Vec<_>>()
         };
         let steps = servers.iter().enumerate().map(async |(ordinal, server)| {
-            let entries = entries_of(server);
+            let members = members_named_as(server);
             if ordinal < replicas {
-                next_step(&entries, self.probe.state(server).await)
-            } else if entries.is_empty() {
+                next_step(&members, self.probe.state(server).await)
+            } else if members.is_empty() {
                 None
             } else {
                 Some(removal_step(self.probe.state(server).await))

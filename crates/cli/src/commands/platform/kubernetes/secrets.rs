@@ -1,5 +1,8 @@
-//! Creates the missing Secrets. If the admin's Secret has no `ca.key`, the certificates are managed
-//! externally.
+//! Creates the missing Secrets, and keeps their certificates current.
+//!
+//! An *external* Secret is one named by `--external-secret`: the operator waits for it, and never
+//! writes it. Independently of that, the operator issues no certificates if the admin's Secret has
+//! no `ca.key`.
 
 use std::{fs, path::Path};
 
@@ -37,12 +40,15 @@ pub(super) struct Secrets<'a> {
 }
 
 impl Secrets<'_> {
-    /// Completes the Secrets of the admin and of the servers. Returns the admin's files.
+    /// Adds missing or outdated certificates to the Secrets of the admin and of the servers.
+    /// Returns the files of the admin's Secret.
     pub(super) async fn ensure(&self, revoked: &[Revocation]) -> CommandResult<Files> {
         let admin_secret = &self.args.admin_secret;
         let server_secret = &self.args.server_secret;
         let admin = self.read(admin_secret).await?;
         let servers = self.read(server_secret).await?;
+        // The servers already have a CA. Creating the admin's Secret would generate a different
+        // one.
         if admin.is_none() && servers.is_some() {
             let why = format!("the Secret {admin_secret} is missing, but {server_secret} exists");
             return Err(CommandFailure::usage(why).hint(SECRETS_PAGE));
@@ -51,7 +57,10 @@ impl Secrets<'_> {
             .as_ref()
             .map(|secret| secret.files.clone())
             .unwrap_or_default();
+        // This must precede `issue_admin`, which generates a new CA if `dir` has none, and would
+        // otherwise reuse one that never reached the Secret.
         self.mirror(&files)?;
+        // Without the CA key nothing can be issued, so the servers' Secret must already exist.
         if admin.is_some() && !files.contains_key(CA_KEY) {
             if servers.is_none() {
                 let why = format!(
@@ -61,6 +70,7 @@ impl Secrets<'_> {
             }
             return Ok(files);
         }
+        // Write the admin's Secret first, so that the CA is stored before any server depends on it.
         if !self.is_external(admin_secret) {
             let mut issued = credentials::issue_admin(self.dir)?;
             issued.retain(|name, content| files.get(name) != Some(content));
@@ -144,14 +154,17 @@ impl Secrets<'_> {
     }
 }
 
+/// Whether a server's certificate is revoked. A revocation covers all certificates that were issued
+/// to its holder until `issued_until_ms`.
 fn is_revoked(pem: &str, revoked: &[Revocation]) -> bool {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
     let Some(certificate) = der.as_ref().and_then(tls::issuance_of) else {
         return false;
     };
     revoked.iter().any(|revocation| {
-        matches!(&revocation.holder, Some(Holder::Server(name)) if name == certificate.holder.name().as_str())
-            && certificate.issued_at.0 <= revocation.issued_until_ms
+        let is_same_server = matches!(&revocation.holder, Some(Holder::Server(name))
+            if name == certificate.holder.name().as_str());
+        is_same_server && certificate.issued_at.0 <= revocation.issued_until_ms
     })
 }
 
@@ -171,7 +184,8 @@ impl KeyStore for Secrets<'_> {
                 key.map(Some).ok_or_else(|| CommandFailure::input(why))
             }
             None if may_create => {
-                let key = BackupPublicKey::generate().1.to_string();
+                let (_, private_key) = BackupPublicKey::generate();
+                let key = private_key.to_string();
                 let files = Files::from([(BACKUP_KEY_FILE.to_owned(), key.clone())]);
                 self.write(name, None, &files).await?;
                 Ok(Some(key))
