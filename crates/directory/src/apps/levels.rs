@@ -76,9 +76,9 @@ impl<'a> Level<'a> {
             Some((strength, seconds)) => (strength, Some(seconds.parse().ok()?)),
             None => (rule, None),
         };
-        let is_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic());
-        let is_free = BUILT_IN.iter().all(|(built_in, _)| *built_in != name);
-        if !is_name || !is_free {
+        let is_valid_name = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic());
+        let is_built_in = BUILT_IN.iter().any(|(built_in, _)| *built_in == name);
+        if !is_valid_name || is_built_in {
             return None;
         }
         Some(Self {
@@ -110,8 +110,8 @@ impl<'a> Level<'a> {
         known.min_by_key(Self::rank)
     }
 
-    /// The first level among `names` that a login of this strength meets. `age_s` gives the time
-    /// since the user has proved a strength.
+    /// The first level among `names` that a login of this strength meets. `age_s` returns the
+    /// seconds since the user last authenticated with a given strength.
     pub fn first_met(
         app: &'a DirectoryObject,
         names: &[String],
@@ -127,8 +127,11 @@ impl<'a> Level<'a> {
         })
     }
 
-    /// Whether `acr` describes the login as `pwd` or `mfa`, although it meets this requested level.
-    /// APIs compare with these two, so only a request that needs another name gets one.
+    /// Whether the claim `acr` should be the generic `pwd` or `mfa` instead of `name`, the
+    /// requested level that the login meets.
+    ///
+    /// APIs compare `acr` with these two values, so they are preferred. That is possible if `name`
+    /// is built in, and either any login meets it or `requested` also has `pwd` or `mfa`.
     pub fn has_plain_acr(name: &str, requested: &[String]) -> bool {
         let accepts_plain = requested.iter().any(|name| name == "pwd" || name == "mfa");
         BUILT_IN.into_iter().any(|(built_in, strength)| {

@@ -37,6 +37,7 @@ pub fn refresh_token_ms<O: ObjectView>(
     services: &[&DirectoryObject],
     is_offline: bool,
 ) -> Result<Option<u64>, O::Error> {
+    // A setting of 0 means that there is no limit.
     let limit_ms =
         Some(view.setting(DirectorySetting::RefreshTokenLimit)?).filter(|limit_ms| *limit_ms > 0);
     let chosen_ms = services.iter().filter_map(|service| {

@@ -28,7 +28,7 @@ use crate::model::schema::{
 pub struct AppOption {
     /// The attribute that stores it. The schema has its name and syntax.
     pub attribute: AttributeNumber,
-    /// The kinds whose form has it.
+    /// The kinds of service (app, API, M2M app) whose form in the console shows it.
     pub kinds: &'static [Kind],
     /// The protocols that it applies to.
     pub protocols: Protocols,
@@ -91,11 +91,11 @@ pub fn flags() -> impl Iterator<Item = (&'static AppOption, &'static Flag)> {
 pub enum Protocols {
     /// Both OAuth and SAML.
     Any,
-    /// Only OAuth. On a SAML app, it is a violation.
+    /// Only OAuth. Setting it on a SAML app is rejected.
     Oauth,
-    /// Only OAuth, but it is not a violation on a SAML app.
+    /// Only OAuth. A SAML app may have it, but it has no effect there.
     IgnoredBySaml,
-    /// Only SAML. On an OAuth client, it is a violation.
+    /// Only SAML. Setting it on an OAuth client is rejected.
     Saml,
 }
 

@@ -1,7 +1,7 @@
 //! Combinations of app options that contradict each other.
 //!
-//! A change is rejected only if it adds a violation. Earlier versions stored them, and such an app
-//! must remain editable.
+//! A change is rejected only if it adds a violation. Earlier versions accepted such combinations,
+//! and an app that has one must remain editable.
 
 use super::{
     app::{App, Protocol},
@@ -49,15 +49,15 @@ pub enum Violation {
     },
     /// It is neither an app, an API nor an M2M app.
     NoKind,
-    /// It is public, but has no logins.
+    /// It is a public client, but users cannot log in to it.
     PublicWithoutLogin,
-    /// It must push its authorization requests, but has no logins.
+    /// It requires pushed authorization requests (PAR), but users cannot log in to it.
     PushedWithoutLogin,
     /// It is an M2M app, but has this option for claims or refresh tokens.
     AudienceOption(AttributeNumber),
     /// It is public, but has a client key.
     PublicWithKey,
-    /// It is public, but has a workload.
+    /// It is public, but authenticates as a workload: with tokens from an identity provider.
     PublicWithWorkload,
     /// It allows dynamic client registration, but is not public.
     RegistrationWithoutPublic,
@@ -143,6 +143,8 @@ impl App<'_> {
         claims
     }
 
+    /// Returns a violation for each template in `attribute`, such as `mail={email}`, whose name in
+    /// braces is neither a claim of this service nor a [`Source`].
     fn unknown_claims(&self, attribute: AttributeNumber) -> Vec<Violation> {
         let known = self.template_claims(attribute);
         self.service

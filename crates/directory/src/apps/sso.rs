@@ -41,7 +41,7 @@ pub struct SsoConfiguration {
     pub saml_keys: Vec<SsoSigningKey>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
-    /// Email, backups and former names.
+    /// Settings for email and backups, and the hosts that the issuer had earlier.
     pub site: Site,
     /// Revision of the last change of this configuration.
     pub version: Revision,
@@ -73,7 +73,7 @@ pub struct LoginPageAppearance {
     pub color: String,
     /// Image file of the logo: PNG, JPEG, WebP or SVG. Empty if there is none.
     pub logo: Vec<u8>,
-    /// The logo for dark pages. Empty if they show the other one.
+    /// The logo for dark pages. If it is empty, they show `logo`.
     pub dark_logo: Vec<u8>,
     /// The site's own texts. None of them is empty.
     pub texts: BTreeMap<SiteText, String>,
@@ -178,18 +178,23 @@ impl SsoConfiguration {
 
     /// The change of an algorithm's signing keys that is due at this time. Each algorithm has its
     /// own schedule.
+    ///
+    /// A key is published, signs for `SIGNS_FOR_MS`, is replaced, and is removed. It is published
+    /// for `PUBLISHED_FOR_MS` before and after it signs, so that apps can verify all tokens.
     pub fn next_rotation_step(&self, algorithm: &str, now: Time) -> Option<SigningKeyRotationStep> {
         let has_elapsed = |since: Time, ms: u64| since.after(ms) <= now;
-        let oldest = self.keys_for(algorithm).next().and_then(|key| key.replaced);
-        if oldest.is_some_and(|replaced| has_elapsed(replaced, Self::PUBLISHED_FOR_MS)) {
+        let oldest_replaced_at = self.keys_for(algorithm).next().and_then(|key| key.replaced);
+        if oldest_replaced_at.is_some_and(|replaced| has_elapsed(replaced, Self::PUBLISHED_FOR_MS))
+        {
             return Some(SigningKeyRotationStep::Remove);
         }
         let signs_from = self.signing_key(algorithm).and_then(|key| key.signs_from);
         match self.keys_for(algorithm).next_back() {
+            // The newest key is published, but does not sign yet.
             Some(next) if next.signs_from.is_none() => {
-                let is_known = has_elapsed(next.published, Self::PUBLISHED_FOR_MS);
+                let is_known_to_apps = has_elapsed(next.published, Self::PUBLISHED_FOR_MS);
                 let is_needed = signs_from.is_none_or(|from| has_elapsed(from, Self::SIGNS_FOR_MS));
-                (is_known && is_needed).then_some(SigningKeyRotationStep::Activate)
+                (is_known_to_apps && is_needed).then_some(SigningKeyRotationStep::Activate)
             }
             _ => {
                 let publish_after_ms = Self::SIGNS_FOR_MS - Self::PUBLISHED_FOR_MS;
@@ -289,6 +294,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let (version, site) = stored
             .map(|stored| (stored.version, stored.site))
             .unwrap_or_default();
+        // A configuration that is outdated or too large is ignored, not rejected.
         if version != new.version || !new.is_within_limits() {
             return Ok(self.no_change());
         }
@@ -297,11 +303,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             keys: new.keys.len(),
             settings: new.site.changed_since(&site),
         };
-        let stored = StateChangeEvent::SsoConfigured(Box::new(SsoConfiguration {
+        let event = StateChangeEvent::SsoConfigured(Box::new(SsoConfiguration {
             version: self.revision,
             ..new.clone()
         }));
-        let mut events = vec![stored];
+        let mut events = vec![event];
         events.extend(ends_logins.then_some(StateChangeEvent::LoginEpochBegun(self.revision)));
         Ok(self.directory_result(Some(change), events))
     }
@@ -352,6 +358,8 @@ pub(crate) fn backchannel_logouts<V: StateView>(
         if has_subjects {
             notice.subject =
                 NoticeSubject::Known(grant.subject.unwrap_or_else(|| account.to_string()));
+            // Only one notice is stored per session and app. If this one replaces a notice with
+            // another subject, it can name neither subject.
             let replaced = notices
                 .remove(&key)
                 .or(view.backchannel_logout(&grant.session, &grant.app)?);

@@ -4,6 +4,9 @@
 //! signature verifies it. The rules here decide everything on which servers must agree: that each
 //! code and signature is accepted once, how many wrong codes an account gets, and who adds and
 //! removes factors.
+//!
+//! Two kinds of link occur here. A *password link* is a password reset link or an invitation. A
+//! [`Link`] connects a user to their account at an identity provider.
 
 mod enrolment;
 mod first_passkey;
@@ -125,9 +128,11 @@ pub struct SecondFactorLogin {
     /// Token by which the browser skips the second factor at later logins; `None` if the user did
     /// not ask for that.
     pub device: Option<NewTokenSpec>,
-    /// Whether the browser has also used a password link, which confirms the account's factors.
+    /// Whether the browser has also used a password link, which a stolen password alone does not
+    /// give. A login with a factor then clears [`FactorCredential::is_unconfirmed`] on all of them.
     pub confirms: bool,
-    /// The link by which a provider has replaced the password. The provider is the principal then.
+    /// The user's link to the identity provider at which they logged in instead of giving a
+    /// password. If it is set, the command's principal is that provider.
     pub link: Option<Link>,
 }
 
@@ -169,7 +174,8 @@ impl LoginMethod {
         self.is_trusted() || !matches!(self, Self::Password | Self::Provider(_))
     }
 
-    /// Whether a provider's second factor has replaced that of this directory.
+    /// Whether the user passed MFA at an identity provider, with a method that this directory
+    /// trusts instead of its own second factors.
     pub fn is_trusted(self) -> bool {
         matches!(self, Self::Provider(login) if login.is_trusted)
     }
@@ -189,7 +195,7 @@ impl LoginMethod {
         )
     }
 
-    /// Whether a remembered device has replaced the second factor.
+    /// Whether the user skipped the second factor because the browser was remembered.
     pub fn is_remembered(self) -> bool {
         matches!(
             self,
@@ -197,7 +203,7 @@ impl LoginMethod {
         )
     }
 
-    /// Whether a provider has replaced the password.
+    /// Whether the user logged in at an identity provider instead of giving a password.
     pub fn is_by_provider(self) -> bool {
         matches!(
             self,

@@ -29,14 +29,15 @@ pub struct WorkingMethods {
     pub password: bool,
     /// Whether an active identity provider can log the user in.
     pub provider: bool,
-    /// Whether the user gets a password reset email. It sets a first password too, but skips no
-    /// MFA. If a source checks the password, its link only confirms MFA methods.
+    /// Whether the user can get a password reset email. Its link can also set a first password, but
+    /// does not bypass MFA. If an LDAP source checks the password, the link only confirms MFA
+    /// methods.
     pub reset_email: bool,
     /// Number of passkeys that work at the present host.
     pub passkeys: usize,
     /// Whether the user has an authenticator app, and can reach the step that asks for its code.
     pub totp: bool,
-    /// The same for unused recovery codes.
+    /// Whether the user has unused recovery codes, and can reach the step that asks for one.
     pub recovery_codes: bool,
     /// Why losing one credential would lock the user out; `None` if a recovery method works.
     pub gap: Option<RecoveryGap>,
@@ -64,6 +65,7 @@ impl WorkingMethods {
     ) -> Result<Self, V::Error> {
         let has_source = PasswordSource::find(view, user)?.is_some();
         let password = has_source || has_matchable_password(view, user)?;
+        // A user who is bound to an identity provider and has no password must log in through it.
         let sole_provider = match bound_to(view, user)? {
             Some(provider) if user.password_version.is_none() => Some(provider),
             _ => None,
@@ -74,6 +76,7 @@ impl WorkingMethods {
         let reset_email = support.sends_email
             && (!has_source || view.level()? >= FeatureLevel::SAFE_DEFAULTS)
             && authorize(view, now, &Principal::Unauthenticated, request)?.is_ok();
+        // Codes are only a second step, so they are useless unless one of these comes first.
         let has_first_step = password || provider || reset_email;
 
         let tokens = view.tokens_at(&user.id, None)?;
@@ -93,6 +96,7 @@ impl WorkingMethods {
                 .sso_configuration()?
                 .map(|sso| sso.site)
                 .unwrap_or_default();
+            // A passkey works only at the host at which it was created.
             passkeys = stored(SecondFactorKind::Passkey)
                 .filter(|passkey| {
                     site.former_host_at(passkey.created.time)
@@ -102,7 +106,7 @@ impl WorkingMethods {
         }
 
         let gap = if !has_second_factor(user) {
-            // A source or a provider has its own recovery.
+            // An LDAP source or an identity provider has its own way to recover an account.
             (!reset_email && !has_source && !provider).then_some(RecoveryGap::NoReset)
         } else if recovery_codes || passkeys + usize::from(totp) > 1 {
             None

@@ -13,8 +13,9 @@ use crate::model::profile::{compose_hangul, rejected_character, until_stable};
 /// wiped when it is dropped. (Temporary copies on the heap from normalising are not wiped.)
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClearTextPassword {
+    /// The normalised password.
     normal: Zeroizing<String>,
-    /// The text of a login, if normalising has changed it.
+    /// The password as it was typed at a login, if that differs from `normal`.
     typed: Option<Zeroizing<String>>,
 }
 
@@ -47,8 +48,9 @@ impl ClearTextPassword {
         })
     }
 
-    /// Parses the password of a login, and keeps it as it was typed: other servers hash that text.
-    /// It may have characters that no new password has, such as the variation selector of an emoji.
+    /// Parses the password of a login, and also keeps it as it was typed, because an imported hash
+    /// may have been computed from that text. It may have characters that are not allowed in a new
+    /// password, such as the variation selector of an emoji.
     pub fn parse_login(text: &str) -> Result<Self, MalformedPasswordReason> {
         let typed = Zeroizing::new(text.to_owned());
         let is_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
@@ -118,7 +120,8 @@ impl ClearTextPassword {
         }
     }
 
-    /// Whether the password has no other letters than those of a name, once or repeated.
+    /// Whether the letters of the password spell `name`, once or repeatedly. Case and all other
+    /// characters are ignored, so `Ana1ana2` spells `ana`.
     fn spells(&self, name: &str) -> bool {
         let password = letters(&self.normal);
         let name = letters(name);
@@ -312,6 +315,7 @@ pub enum MalformedPasswordReason {
     Unstable,
 }
 
+/// Normalises a text once with the profile OpaqueString.
 fn enforce(text: &str) -> Result<String, MalformedPasswordReason> {
     let composed = compose_hangul(text);
     let error = match OpaqueString::enforce(composed.as_ref()) {

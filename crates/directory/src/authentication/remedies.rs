@@ -3,6 +3,9 @@
 //! **Invariant:** a rule that revokes credentials names its [`Remedy`], and selects no tokens
 //! itself. SECURITY.md is generated from [`Remedy::fate`], and a test runs every cell against a
 //! server.
+//!
+//! The table is [`Remedy::fate`]: each pair of a [`Remedy`] (the event) and a [`Credential`] has a
+//! [`Fate`].
 
 use strum::VariantArray;
 
@@ -95,25 +98,25 @@ impl Remedy {
         };
         use Fate::{Absent, Ends, Stays};
 
-        const LISTED: Fate = Stays("the account lists them, so review them after a break-in");
-        const SAME_PASSWORD: Fate = Stays("the password is the same");
-        const NO_BYPASS: Fate = Stays("they do not bypass MFA");
+        const STAYS_LISTED: Fate = Stays("the account lists them, so review them after a break-in");
+        const STAYS_SAME_PASSWORD: Fate = Stays("the password is the same");
+        const STAYS_NO_BYPASS: Fate = Stays("they do not bypass MFA");
         match self {
             Self::PasswordChanged => match credential {
                 Session | AppLogin | ForwardAuth | OfflineToken | RememberedDevice
                 | PasswordToken | TrustedToken | Link | Bind => {
                     Ends("someone else may have known the old password")
                 }
-                MfaMethod | SshKey => LISTED,
+                MfaMethod | SshKey => STAYS_LISTED,
             },
             Self::MfaAdded => match credential {
                 Session | AppLogin | ForwardAuth | OfflineToken | PasswordToken => Ends(
                     "they rest on the password alone; only the browser that adds the method stays logged in",
                 ),
                 TrustedToken => Stays("an admin created them"),
-                Link => NO_BYPASS,
+                Link => STAYS_NO_BYPASS,
                 Bind => Stays("LDAP cannot prompt for MFA, so the password keeps limited access"),
-                SshKey => LISTED,
+                SshKey => STAYS_LISTED,
                 RememberedDevice | MfaMethod => Absent,
             },
             Self::MfaRemoved => match credential {
@@ -122,8 +125,8 @@ impl Remedy {
                     "the method may have been stolen; a user who removes one method keeps the others, and stays logged in",
                 ),
                 Link => Stays("the user may need one to log in again"),
-                Bind => SAME_PASSWORD,
-                SshKey => LISTED,
+                Bind => STAYS_SAME_PASSWORD,
+                SshKey => STAYS_LISTED,
                 PasswordToken => Absent,
             },
             Self::MfaRequired => match credential {
@@ -131,8 +134,8 @@ impl Remedy {
                     Ends("those that rest on the password alone are denied while MFA is required")
                 }
                 RememberedDevice | TrustedToken | MfaMethod => Stays("they meet the requirement"),
-                Link => NO_BYPASS,
-                SshKey => LISTED,
+                Link => STAYS_NO_BYPASS,
+                SshKey => STAYS_LISTED,
             },
             Self::RoleGained => match credential {
                 Session | AppLogin | ForwardAuth | OfflineToken | PasswordToken | Bind => {
@@ -142,7 +145,7 @@ impl Remedy {
                     "the help desk must not get the role; links from an admin or the user stay",
                 ),
                 RememberedDevice | TrustedToken | MfaMethod => Stays("they meet the requirement"),
-                SshKey => LISTED,
+                SshKey => STAYS_LISTED,
             },
             Self::EmailRemoved => match credential {
                 Link => Ends("they may have been sent to that address"),
@@ -154,8 +157,8 @@ impl Remedy {
             Self::Revoked => match credential {
                 Session | AppLogin | ForwardAuth | OfflineToken | RememberedDevice
                 | PasswordToken | TrustedToken | Link => Ends("any of them may have been stolen"),
-                Bind => SAME_PASSWORD,
-                MfaMethod | SshKey => LISTED,
+                Bind => STAYS_SAME_PASSWORD,
+                MfaMethod | SshKey => STAYS_LISTED,
             },
             Self::Disabled => match credential {
                 Session | AppLogin | ForwardAuth | OfflineToken | RememberedDevice
@@ -181,16 +184,16 @@ impl Remedy {
                     "someone else may hold the external account; a user who removes the link stays logged in",
                 ),
                 Link => Stays("the user may need one to log in again"),
-                Bind => SAME_PASSWORD,
-                MfaMethod | SshKey => LISTED,
+                Bind => STAYS_SAME_PASSWORD,
+                MfaMethod | SshKey => STAYS_LISTED,
             },
             Self::ProviderDenied => match credential {
                 Session | AppLogin | ForwardAuth | OfflineToken | RememberedDevice
                 | PasswordToken | TrustedToken | Link => {
                     Ends("the user may have left the organization")
                 }
-                Bind => SAME_PASSWORD,
-                MfaMethod => LISTED,
+                Bind => STAYS_SAME_PASSWORD,
+                MfaMethod => STAYS_LISTED,
                 SshKey => Stays("only a user whom that provider created loses them"),
             },
             Self::ProviderDisabled => match credential {
@@ -244,6 +247,7 @@ impl Remedy {
 
     /// Whether this event removes a stored token.
     fn revokes(self, token: &AccountToken, level: FeatureLevel) -> bool {
+        // `Absent` counts as revoked, in case such a token exists after all.
         let revokes = |credential| !matches!(self.fate(credential), Fate::Stays(_));
         match token.purpose {
             TokenPurpose::Session => revokes(Credential::Session),
@@ -258,7 +262,8 @@ impl Remedy {
                 revokes(Credential::TrustedToken)
             }
             TokenPurpose::Program => revokes(Credential::PasswordToken),
-            // The rules for MFA methods choose among them, and update the account.
+            // The rules for MFA methods remove these tokens themselves, because they must also
+            // update the account.
             TokenPurpose::SecondFactor(_) => false,
             // These belong to service accounts.
             TokenPurpose::ClientSecret
@@ -268,14 +273,14 @@ impl Remedy {
     }
 
     /// Returns the events that revoke the account's credentials for this remedy and notify its
-    /// apps. The session `kept` and its app logins stay valid, as do the API tokens of a service
+    /// apps. `kept_session` and its app logins stay valid, as do the API tokens of a service
     /// account.
     pub fn apply<V: StateView>(
         self,
         view: &V,
         now: Time,
         account: &ObjectId,
-        kept: Option<TokenId>,
+        kept_session: Option<TokenId>,
     ) -> Result<Vec<StateChangeEvent>, V::Error> {
         let level = view.level()?;
         let is_user = view
@@ -283,7 +288,7 @@ impl Remedy {
             .is_some_and(|account| account.kind == ObjectKind::User);
         end_tokens(view, now, account, |token| {
             let session = token.grant.as_ref().map_or(token.id, |grant| grant.session);
-            Some(session) != kept
+            Some(session) != kept_session
                 && (is_user || token.purpose != TokenPurpose::Program)
                 && self.revokes(token, level)
         })

@@ -1,5 +1,8 @@
 //! Revoked certificates. The replicated state has a time for each certificate holder: all servers
 //! refuse certificates that were issued to the holder up to that time.
+//!
+//! A *pseudo-holder* is a made-up server name, beginning with `(` or `+`, under which the
+//! revocation of a whole set of certificates is stored.
 
 use std::fmt;
 
@@ -15,8 +18,8 @@ pub enum HolderName {
 }
 
 impl HolderName {
-    /// The pseudo-holder whose revocation covers the renewals of a server, by their time of
-    /// signing.
+    /// The pseudo-holder for the renewals of a server: the certificates that were signed for it in
+    /// advance. Its revocation time is compared with the time at which they were signed.
     pub fn renewals_of(server: &CommonName) -> Self {
         let mut name = format!("(renewals) {server}");
         if name.len() > CommonName::CHARS_MAX {
@@ -26,6 +29,8 @@ impl HolderName {
     }
 
     /// The pseudo-holder whose revocation covers the certificates of all servers.
+    ///
+    /// A restore from a backup revokes it.
     pub fn all_servers() -> Self {
         Self::Server(CommonName::from_certificate("(before the restore)"))
     }

@@ -139,14 +139,17 @@ impl TokenPurpose {
 }
 
 /// Operations that a token allows. Each scope includes the scopes before it.
+///
+/// The `strum` names are stored, so they must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Display, IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
 pub enum TokenScope {
     /// The token allows reading all data that its account can read. This is enough for an
     /// application that checks users' passwords.
+    #[strum(serialize = "read")]
     Read,
     /// The token allows every operation of its account, except those whose effect would outlive the
     /// token, such as setting the password.
+    #[strum(serialize = "write")]
     Write,
 }
 
@@ -297,16 +300,17 @@ impl AccountToken {
         Some(kind)
     }
 
-    /// Whether the token has expired, has lost its identity provider, or is a login from before the
-    /// keys of single sign-on were replaced.
+    /// Whether the token has expired, came from an identity provider that is now disabled or
+    /// deleted, or is a login from before the keys of single sign-on were replaced.
     pub fn has_ended<O: ObjectView>(&self, objects: &O, now: Time) -> Result<bool, O::Error> {
         Ok(self.is_expired(now)
             || (self.purpose.is_login() && self.epoch != objects.login_epoch()?)
             || self.has_lost_provider(objects, now)?)
     }
 
-    /// Whether a session has exceeded its lifetime or belongs to an earlier login epoch. A session
-    /// that is only idle can be continued by a login.
+    /// Whether a session is over for good: it has exceeded its lifetime or belongs to an earlier
+    /// login epoch. Unlike [`is_expired`](Self::is_expired), this ignores the idle time-out,
+    /// because a new login can continue an idle session.
     pub fn is_finished(&self, epoch: Revision, now: Time) -> bool {
         self.epoch != epoch || self.expires.is_some_and(|end| end <= now)
     }
@@ -346,6 +350,7 @@ impl AccountToken {
             | TokenPurpose::RememberedDevice
             | TokenPurpose::ProviderSecret => Time::NEVER,
             TokenPurpose::Session => last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)),
+            // The device has not fetched its tokens yet, and must do so before its code expires.
             TokenPurpose::Grant if state == Some(GrantState::Approved) => {
                 last.after(OauthAppGrant::DEVICE_CODE_MS)
             }

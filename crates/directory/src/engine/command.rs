@@ -93,14 +93,15 @@ pub enum Operation {
     },
     /// Adds members to a group until a time, or makes their memberships permanent.
     AddTimedMembers(TimedMembers),
-    /// Adds members to a group for a source, and removes those that only this source has added.
+    /// Adds and removes group members on behalf of a source, such as an HR file or an LDAP server.
+    /// A member leaves the group only if nothing but this source has added it.
     ChangeSourceMembers(SourceMembers),
-    /// Adds the client to a group for a while, or ends that early.
+    /// Adds the caller's own account to a group for a limited time, or ends that membership early.
     Join(TemporaryJoin),
     /// Makes or closes a request for membership.
     Delegation(delegation::Step),
-    /// Does the task of the first deadline, if it is due. Only servers propose this operation;
-    /// clients cannot.
+    /// Runs the earliest scheduled task, such as the expiry of a membership, if it is due. Only
+    /// servers propose this operation; clients cannot.
     PassDeadline,
     /// Pauses, resumes or otherwise controls provisioning or webhooks for an app.
     ControlTarget(ControlRequest),
@@ -112,7 +113,8 @@ pub enum Operation {
     AskTargets(Recheck),
     /// Marks an offboarded user as deprovisioned in an app, or undoes that.
     MarkDone(DoneMark),
-    /// Stores accounts that a group will get and lose when their staged change is committed.
+    /// Stores a part of a membership change that is too large for one command. These *staged*
+    /// members have no effect until `CommitStaged`.
     StageMembers {
         /// The staged change that gets the members. Its first step begins it.
         step: StagedChangeStep,
@@ -122,8 +124,9 @@ pub enum Operation {
     /// Creates or changes a group together with its staged members: everything, or nothing if a
     /// part is rejected.
     CommitStaged(StagedChangeCommit),
-    /// Settles some members of a committed change. Abandons a change that is not committed, and
-    /// removes some of its members. Only servers propose this operation; clients cannot.
+    /// Cleans up a part of a staged change. If the change is committed, this *settles* some staged
+    /// members: they become ordinary stored memberships. Otherwise it abandons the change, and
+    /// discards some of them. Only servers propose this operation; clients cannot.
     FinishStaged {
         /// Id of the staged change. It is no error if the change has ended.
         change: StagedChangeId,
@@ -241,8 +244,8 @@ pub enum Operation {
         /// Id of the account.
         account: ObjectId,
     },
-    /// Stores how far the leader has searched for stale logins. Only servers propose this
-    /// operation.
+    /// Stores how far the leader has searched for accounts that need `EndStaleLogins`. Only servers
+    /// propose this operation; clients cannot.
     NoteSweep(SweepCursor),
     /// Consumes a client assertion whose signature a server has verified. Only servers propose this
     /// operation; clients cannot.
@@ -421,6 +424,7 @@ impl ObjectSelector {
         &self,
         view: &V,
     ) -> Result<Result<Tombstone, Rejection>, V::Error> {
+        // `find_in` looks for objects, so keep the tombstone of the last one that it was given.
         let mut found = None;
         let object = self.find_in(view, |id| {
             found = view.tombstone(id)?;
@@ -468,7 +472,10 @@ impl ObjectSelector {
             Self::Username(name) => holder(&UniqueValueKey::username(name))?,
             Self::GroupName(name) => holder(&UniqueValueKey::group_name(name))?,
         };
-        let found = id.as_ref().map_or(Ok(None), object)?;
+        let found = match id {
+            Some(id) => object(&id)?,
+            None => None,
+        };
         // The index of unique values also maps a reserved former username to its last owner, so
         // check that the object still has the name.
         let found = found.filter(|object| self.matches(object));

@@ -54,8 +54,8 @@ pub enum DueTask {
     /// Adds the deadlines of the accounts after this id, which were stored below the feature level
     /// of deadlines.
     ScheduleAccounts(ObjectId),
-    /// Removes the copies of the SCIM target that was added at this revision and has since been
-    /// removed.
+    /// Removes the copies (the stored knowledge of remote users, groups and memberships) of a SCIM
+    /// target that was removed. The target is identified by the revision that added it.
     ForgetCopies(Revision),
     /// Removes this session at the end of its lifetime, and notifies its apps.
     EndSession(TokenId),
@@ -64,9 +64,9 @@ pub enum DueTask {
     ScheduleSessions(TokenId),
     /// Removes this request for membership.
     ExpireRequest(RequestKey),
-    /// Reminds the owners of this group of its review.
+    /// Reminds the owners of this group to review its members.
     RemindOwners(ObjectId),
-    /// Compares the next users with the rule of a group.
+    /// Applies the membership rule of a group to the next batch of users.
     ApplyRule(RulePass),
 }
 
@@ -100,10 +100,12 @@ pub(crate) fn follow_validity(
     let changed = VALIDITY
         .iter()
         .filter_map(|attribute| record.attributes.get(attribute));
-    let before = changed
+    let old_deadlines = changed
         .clone()
         .flat_map(|change| deadlines(record.id, &change.before));
-    let mut events: Vec<_> = before.map(StateChangeEvent::DeadlineRemoved).collect();
+    let mut events: Vec<_> = old_deadlines
+        .map(StateChangeEvent::DeadlineRemoved)
+        .collect();
     // Reschedule both attributes, because they may have shared a removed deadline. Skip deletions
     // (`origin` is set), where `account` still has its last values.
     if changed.count() > 0 && record.origin.is_none() {
@@ -112,11 +114,14 @@ pub(crate) fn follow_validity(
     events
 }
 
+/// The deadlines for the times in `values`, which are those of `valid_from` or `expires`.
 fn deadlines(account: ObjectId, values: &[AttributeValue]) -> impl Iterator<Item = Deadline> {
     let times = values.iter().filter_map(|value| unix_ms(value.as_text()?));
     times.map(move |ms| DueTask::PassValidity(account).at(Time(ms)))
 }
 
+/// The events that store an account's deadlines for `valid_from` and `expires`, unless they have
+/// passed.
 fn schedule(account: &DirectoryObject, now: Time) -> impl Iterator<Item = StateChangeEvent> {
     let all = VALIDITY
         .into_iter()
@@ -141,10 +146,12 @@ pub(crate) fn upgrade_tokens<V: StateView>(
     level: FeatureLevel,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let tokens = view.tokens_after(after, STEP_ROWS)?;
+    // If the batch is full, more tokens may follow.
     let next_step = tokens
         .get(STEP_ROWS - 1)
         .map(|last| DueTask::ScheduleSessions(last.id).at(now));
-    // Schedule expired sessions for now, so that they do not delay memberships that are due.
+    // Schedule sessions that have already expired for `now`. With their past times they would sort
+    // first, and delay the expiry of memberships that are due.
     let expiries = tokens
         .iter()
         .filter_map(session_deadline)

@@ -76,6 +76,7 @@ pub fn decide<V: StateView>(
 ) -> Result<Decision, V::Error> {
     let mut retention = Retention::STANDARD;
     if has_small_steps() {
+        // The simulation lowers these limits, so that small groups run the code for large ones.
         retention.ended_memberships_max = 0;
         retention.redacted_bytes_max = 0;
         retention.settled_members_max = 1;
@@ -105,6 +106,7 @@ pub fn decide_with<V: StateView>(
         result,
     };
 
+    // A retry gets the stored outcome, and is not executed again.
     if let Some(stored) = view.outcome(&command.request)?
         && !is_planted(PlantedBug::RequestActsAgain)
     {
@@ -115,6 +117,9 @@ pub fn decide_with<V: StateView>(
         };
         return Ok(Decision::without_execution(outcome, events));
     }
+
+    // The request has no stored outcome. If its id is so old that the outcome may have been
+    // removed, it must be rejected, because it might otherwise be executed twice.
     let made_at = command.request.made_at();
     let age_check = match made_at {
         RequestEpoch::Revision(seen) => retention.check_revision(seen, revision),
@@ -130,6 +135,9 @@ pub fn decide_with<V: StateView>(
         return Ok(Decision::without_execution(outcome, events));
     }
 
+    // Execute the operation. The `follow_*` functions then add the events that keep dependent state
+    // consistent with it: rule-based groups, invitations, deadlines, membership requests and
+    // provisioning.
     let stamp = ChangeMetadata {
         time: now,
         actor: command.principal.actor(),
@@ -182,6 +190,9 @@ pub fn decide_with<V: StateView>(
         }
         Err(ExecutionError::Rejected(rejection)) => Err(rejection),
     };
+
+    // Store the outcome and the history record. Each command that gets here also does a bounded
+    // amount of cleanup, so that no single command has to do all of it.
     let outcome = to_outcome(result);
     remove_expired(view, now, &mut events)?;
     remove_unrestorable(view, &mut events)?;
@@ -195,9 +206,9 @@ pub fn decide_with<V: StateView>(
     if matches!(made_at, RequestEpoch::Time(_)) {
         forget_timed_outcomes(retention, view, &mut events)?;
     }
-    let bytes = recorded.as_ref().map_or(0, |record| record.bytes());
+    let record_bytes = recorded.as_ref().map_or(0, |record| record.bytes());
     events.extend(recorded.map(|record| StateChangeEvent::ChangeRecorded { revision, record }));
-    forget_changes(retention, view, now, bytes, &mut events)?;
+    forget_changes(retention, view, now, record_bytes, &mut events)?;
     Ok(Decision {
         outcome,
         object,
@@ -270,7 +281,7 @@ fn request_reused(command: &Command) -> Rejection {
 /// happen. If it does, the command changes nothing and stores no outcome, and a new request gets
 /// another id.
 fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
-    let client = command.principal.account();
+    let caller_account = command.principal.account();
     let is_token_id_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
         Ok(match view.token(&new.id)? {
             Some(stored) => !continues_session(view, owner, &stored, new)?,
@@ -287,11 +298,14 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         Operation::CommitStaged(commit) => {
             Ok(commit.creates_group && is_object_id_taken(&commit.step.group)?)
         }
-        Operation::CreateToken { token, .. } => is_token_id_taken(token, client),
+        Operation::CreateToken { token, .. } => is_token_id_taken(token, caller_account),
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);
             // After a login via a provider, the principal is the provider and not the user.
-            let owner = login.link.as_ref().map_or(client, |_| Some(login.account));
+            let owner = login
+                .link
+                .as_ref()
+                .map_or(caller_account, |_| Some(login.account));
             Ok(is_token_id_taken(&login.session, owner)? || has_any_token(view, device)?)
         }
         Operation::Import(import) => {

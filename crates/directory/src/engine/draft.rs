@@ -23,20 +23,26 @@ const MAX_ID: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
 /// restores or settings.
 pub struct Draft<'a, V> {
     base: &'a V,
+    /// The changed objects; `None` for a deleted one.
     objects: BTreeMap<ObjectId, Option<DirectoryObject>>,
-    /// The indexed values of `objects`, and their earlier ones.
+    /// The ids in `objects`, by indexed value. Entries for earlier values are never removed, so
+    /// `indexed` checks each object again.
     index: BTreeMap<SearchKey, BTreeSet<ObjectId>>,
+    /// The changed owners of unique values; `None` for a value that was freed.
     owners: BTreeMap<UniqueValueKey, Option<ObjectId>>,
-    /// Whether a membership exists.
+    /// The changed memberships: `true` if one was added, `false` if it was removed.
     memberships: BTreeMap<GroupMembership, bool>,
     /// `memberships`, keyed by member and group.
     groups: BTreeMap<(ObjectId, ObjectId), bool>,
+    /// The changed expiry times of memberships, by member and group; `None` for a permanent one.
     ends: BTreeMap<(ObjectId, ObjectId), Option<Time>>,
     /// The memberships in `ends`.
     timed: BTreeSet<GroupMembership>,
+    /// The changed origins of memberships (the reasons why they exist), by member and group.
     origins: BTreeMap<(ObjectId, ObjectId), Vec<crate::Origin>>,
     /// Pending steps of applying new group rules.
     rule_passes: BTreeSet<Deadline>,
+    /// Cache of the membership rules of all groups.
     rules: LazyRules,
 }
 
@@ -154,7 +160,8 @@ impl<'a, V: StateView> Draft<'a, V> {
     }
 }
 
-/// Adds ids to a list, and removes others. The result is in ascending order.
+/// Applies `changes` to the `stored` ids: `true` adds an id, and `false` removes it. The result is
+/// in ascending order.
 fn patched(
     stored: Vec<ObjectId>,
     changes: impl Iterator<Item = (ObjectId, bool)>,
@@ -194,7 +201,8 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
             self.base.groups_of(member)?,
             changes.map(|((_, group), exists)| (*group, *exists)),
         );
-        // The deletion of a large group leaves its memberships stored.
+        // The deletion of a large group leaves its memberships stored, so filter out the groups
+        // that this draft has deleted.
         let is_deleted = |group: &ObjectId| self.objects.get(group).is_some_and(Option::is_none);
         Ok(groups.filter(|group| !is_deleted(group)).collect())
     }
@@ -259,6 +267,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
             member,
         };
         let changes = self.memberships.range(bound(ObjectId::MIN)..=bound(MAX_ID));
+        // Each change may remove a stored member, so read that many more to still reach `limit`.
         let stored =
             self.base
                 .members(group, kind, limit.saturating_add(changes.clone().count()))?;
@@ -286,6 +295,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
         changed.map_or_else(|| self.base.stored_origins(group, member), Ok)
     }
 
+    /// Hides the deadlines of the base, so that `PassDeadline` only applies the draft's own rules.
     fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, V::Error> {
         Ok(self.rule_passes.iter().take(limit).copied().collect())
     }

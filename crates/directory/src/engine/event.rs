@@ -43,7 +43,8 @@ use crate::{
 pub enum Effect {
     /// The command created, changed or deleted an object.
     Object(ObjectChangeSummary),
-    /// The command changed the directory as a whole, such as its schema or settings.
+    /// The command changed no single object: it concerned the directory as a whole, such as its
+    /// schema or settings, or data without a history, such as sessions.
     Directory,
 }
 
@@ -157,7 +158,8 @@ pub enum StateChangeEvent {
         /// Id of the group whose memberships were suspended.
         group: ObjectId,
     },
-    /// Stores a new staged change, or one with more steps or in another phase.
+    /// Stores a new or updated staged change: a membership change that is too large for one
+    /// command, and has no effect until it is committed.
     StagedChangeStored(StagedChange),
     /// Removes a staged change that has no members left.
     StagedChangeRemoved {
@@ -178,7 +180,8 @@ pub enum StateChangeEvent {
         /// The account as it was staged.
         member: GroupMemberChange,
     },
-    /// Marks a purged object whose history is not redacted completely, or updates its progress.
+    /// Marks a purged object whose names and values are not yet erased (redacted) from all history
+    /// records, or updates the progress. Later commands continue the work.
     RedactionDeferred {
         /// Id of the purged object.
         object: ObjectId,
@@ -264,7 +267,7 @@ pub enum StateChangeEvent {
         /// The new expiry. `None` removes the stored one, if there is one.
         end: Option<Time>,
     },
-    /// Replaces the stored origins of a membership.
+    /// Replaces the stored origins of a membership: the reasons why the member is in the group.
     OriginsSet {
         /// The membership. It may have ended.
         membership: GroupMembership,
@@ -281,13 +284,13 @@ pub enum StateChangeEvent {
     MembershipRequestRemoved(RequestKey),
     /// Queues an email about a delegated group, unless it is already queued.
     GroupNoticeStored(Notice),
-    /// Removes such an email, if it is queued.
+    /// Removes an email about a delegated group from the queue, if it is there.
     GroupNoticeRemoved(Notice),
     /// Stores a new or changed provisioning target.
     TargetStored(Box<ProvisioningTarget>),
     /// Removes a target, if it is stored.
     TargetRemoved(TargetId),
-    /// Stores or removes what is known of an item at a SCIM target.
+    /// Stores or removes a copy: the known state of a user, group or membership at a SCIM target.
     CopySet {
         /// Revision that added the target.
         target_revision: Revision,
@@ -296,7 +299,8 @@ pub enum StateChangeEvent {
         /// `None` removes the stored copy, if there is one.
         copy: Option<RemoteCopy>,
     },
-    /// Stores or removes the checklist of a user.
+    /// Stores or removes a user's offboarding checklist: the apps in which they may have an
+    /// account.
     ChecklistSet {
         /// Id of the user, who may be deleted.
         account: ObjectId,
@@ -314,7 +318,7 @@ pub enum StateChangeEvent {
     },
     /// Removes names and values from a history record because the object in it was erased.
     ChangeRedacted {
-        /// The argument of `ChangeRecord::redacted`.
+        /// Whether the record of a group keeps the attributes that gave its members permissions.
         keeps_permissions: bool,
         /// Revision of the history record.
         revision: Revision,
@@ -335,7 +339,7 @@ pub enum StateChangeEvent {
     Revoked(HolderRevocation),
     /// Stores the configuration of single sign-on.
     SsoConfigured(Box<SsoConfiguration>),
-    /// The cluster's certificates were replaced.
+    /// Replaces the cluster's certificates.
     CertificatesStored(Box<crate::Certificates>),
     /// Stores or removes a source of users.
     SourceSet {

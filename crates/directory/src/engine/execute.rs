@@ -205,6 +205,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 members,
             } => {
                 let before = find(view, target)?;
+                // A group's owner may change its members without a role, under the rules for
+                // owners.
                 if let Some(change) = operation.as_members_only()
                     && self.acts_as_owner(&before)?
                 {
@@ -222,6 +224,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                     check_local_password(view, &before)?;
                 }
                 check_last_admin(view, self.stamp.time, self.principal, &before, edits)?;
+                // These two may add edits that the client could not make itself, so they must
+                // follow the checks of permissions.
                 let edits = confirm_rename(view, self.principal, &before, edits)?;
                 let edits = migrate_hold(view, &before, &edits)?;
                 let changes = ObjectEdits {
@@ -241,8 +245,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::PassDeadline => self.pass_deadline(),
             Operation::ControlTarget(request) => self.control_target(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
-            Operation::AskTargets(question) => self.ask_targets(question),
-            Operation::MarkDone(tick) => self.mark_done(tick),
+            Operation::AskTargets(recheck) => self.ask_targets(recheck),
+            Operation::MarkDone(mark) => self.mark_done(mark),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),
             // Finishing a staged change needs no permissions: they were checked when it was
@@ -319,7 +323,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::NoteTokenUse { token } => self.store_token_use(token),
             // Storing a login needs no permissions: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
-            // Listing an address needs no permissions: it grants no access.
+            // Recording a rejected URL needs no permissions: it grants no access.
             Operation::ListAddress(tried) => self.list_address(tried),
             Operation::FollowInactivity { account } => self.follow_inactivity(*account),
             Operation::DeleteUnusedInvitation { account } => {
@@ -332,7 +336,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 presented,
                 next,
             } => self.replace_refresh_token(grant, presented, next),
-            // The server has verified the device code, or the token that the app gives up.
+            // These two need no permissions: the server has verified the device code, or the token
+            // that the app gives up.
             Operation::RedeemGrant { grant } => self.redeem_grant(grant),
             Operation::ReleaseGrant { grant } => self.release_grant(grant),
             Operation::EndStaleLogins { account } => self.end_stale_logins(account),
@@ -367,6 +372,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         DirectoryObject::empty(id, kind, self.revision, self.stamp.clone())
     }
 
+    /// Deletes an object with its memberships, password and tokens. Unless the directory keeps no
+    /// deleted objects, a tombstone allows a restore and keeps the object's unique values taken.
     pub(crate) fn delete(self, object: DirectoryObject) -> RuleResult<V> {
         let view = self.view;
         let stamp = &self.stamp;
@@ -374,15 +381,18 @@ impl<V: StateView> OperationExecution<'_, V> {
         check_nested_groups(view, &object, self.retention.deleted_subgroups_max)?;
         let id = object.id;
         let mut events = Vec::new();
-        let unrecorded = prepare_deletion(view, &object, &mut events)?;
+        let unrecorded_groups = prepare_deletion(view, &object, &mut events)?;
         events.push(StateChangeEvent::ObjectRemoved { id });
         let tombstone = self.tombstone(&object)?;
+
+        // A large group has too many memberships to end in one command. Those of its accounts are
+        // suspended instead: they stay stored, but have no effect.
         let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
         let suspends_memberships = is_large && !is_planted(PlantedBug::SuspensionForgotten);
         if suspends_memberships {
             events.push(StateChangeEvent::MembershipsSuspended { group: id });
         }
-        let ended = self.memberships_of_deleted(&object, is_large, unrecorded)?;
+        let ended = self.memberships_of_deleted(&object, is_large, unrecorded_groups)?;
         let mut memberships = ended.memberships;
         if tombstone.is_some() {
             for &membership in &memberships {
@@ -410,6 +420,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(backchannel_logouts(view, stamp.time, &id, &tokens)?);
         events.extend(tokens.iter().map(AccountToken::removal));
         let mut record = ChangeRecord::for_deletion(self.stamp, &object, ended.groups);
+        // Keep the group's last members in the record, for reports on past access.
         if object.kind == ObjectKind::Group
             && !is_large
             && view.level()? >= FeatureLevel::LASTING_REPORTS
@@ -426,7 +437,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         for change in changes {
             let setting = change.setting();
             let mut default = setting.default_at(self.view.level()?);
-            // Reports on the past read these records, so they have the value that was in effect.
+            // Without single sign-on, this setting's default has no effect. Reports on past access
+            // read these records, so they must have the value that was in effect.
             if setting == DirectorySetting::RolesNeedSecondFactor && !self.view.has_sso()? {
                 default = 0;
             }
@@ -451,7 +463,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Adds a custom attribute to the schema. No object has a value for it yet.
     fn define(self, definition: &Definition) -> RuleResult<V> {
         let schema = self.view.schema();
-        // Servers of older versions reject the names of the built-in attributes that they know.
+        // Below `YIELDED_NAMES`, the names of built-in attributes are reserved, because servers of
+        // older versions reject those that they know.
         let level = self.view.level()?;
         let builtin = schema.by_builtin_name(definition.name());
         let reserved_builtin =
@@ -503,11 +516,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let settings = SettingChange::for_existing_directory(before, to);
         events.extend(settings.map(StateChangeEvent::SettingChanged));
+        // Where a default changes, store the former one, so that the directory behaves as before.
         for former in SettingChange::former_defaults(before, to) {
             if self.view.stored_setting(former.setting())?.is_none() {
                 events.push(StateChangeEvent::SettingChanged(former));
             }
         }
+        // Begin the migrations of existing data that the new levels need.
         let crosses = |level| before < level && level <= to;
         if crosses(FeatureLevel::DEADLINES) {
             let first = DueTask::ScheduleAccounts(ObjectId::MIN);
@@ -563,6 +578,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
+/// Creates an account or a group from the new `object` and its attribute edits, password hash and
+/// members. The caller must have checked the permissions.
 pub(crate) fn create<V: StateView>(
     view: &V,
     mut object: DirectoryObject,
@@ -574,6 +591,7 @@ pub(crate) fn create<V: StateView>(
     edit(view, &mut object, edits, next_posix_number.as_ref())?;
     check_ssh_keys(view, &object.created.actor, None, &object)?;
     check_username(view, &object.created.actor, None, &object)?;
+    // If an LDAP source checks the user's password, store a hash that no password matches.
     let source_hash = hash_for_link(None, &object, object.version);
     if source_hash.is_some() {
         object.password_version = Some(object.version);
@@ -593,6 +611,7 @@ pub(crate) fn create<V: StateView>(
     Ok(Execution::object(object, record, events))
 }
 
+/// The value of [`ObjectEdits::ends`] that sets no expiry time.
 static NO_ENDS: BTreeMap<ObjectId, Option<Time>> = BTreeMap::new();
 
 /// Requested changes of one object.
@@ -604,7 +623,7 @@ pub(crate) struct ObjectEdits<'a> {
     /// Expiry times of added members, or `None` for a permanent membership. Other members keep
     /// their expiry.
     pub(crate) ends: &'a BTreeMap<ObjectId, Option<Time>>,
-    /// The writer that adds and removes the members.
+    /// On whose behalf the members are added and removed, such as a source or a manual change.
     pub(crate) origin: &'a Origin,
     /// The client that sets a new password, or a first passkey in its place.
     pub(crate) password_by: Option<&'a Principal>,
@@ -638,6 +657,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let edits = changes.edits;
         let hash_change = changes.verifier;
         let id = before.id;
+
+        // Compute the object, its password hash and its members after the change.
         let old_verifier = stored_hash(view, &before)?;
         let verifier = match hash_change {
             HashChange::Keep => old_verifier.clone(),
@@ -674,10 +695,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let verifier_changed = verifier != old_verifier;
         let keeps_members = members.changes.is_empty() && members.ends.is_empty();
         if after == before && keeps_members && (keeps_password || !verifier_changed) {
+            // The object keeps its version. At most a new hash of the same password is stored.
             let stored = if verifier_changed { verifier } else { None };
             let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
             return Ok(Execution {
-                // Origins can change without a new version of the group.
+                // The origins of memberships can change without a new version of the group.
                 events: stored.into_iter().chain(members.events).collect(),
                 ..Execution::unchanged(before)
             });
@@ -690,6 +712,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_new_password = verifier_changed && !matches!(hash_change, HashChange::Rehash(_));
         let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
         let credential_changed = is_new_password || is_first_factor;
+        // Record whether an unauthenticated client or someone trusted has set the credential.
         if credential_changed && let Some(principal) = changes.password_by {
             after.is_vouched = vouched_after(view, principal, &before)?;
         }
@@ -709,6 +732,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 None => StateChangeEvent::VerifierRemoved { id },
             });
         }
+
+        // Revoke the sessions and tokens that the change invalidates.
         let now = after.changed.time;
         let keeps_sessions = credential_changed && is_own_session(view, changes.password_by, &id)?;
         let loses_email = before
@@ -727,7 +752,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
             events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
         }
-        // Below level 16, a new password revokes only the API tokens of a stranger.
+        // Below level 16, `Remedy::PasswordChanged` keeps API tokens. They are revoked only here,
+        // when a trusted password replaces one that an unauthenticated client has set.
         if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
             && view.level()? < FeatureLevel::SAFE_DEFAULTS
         {
@@ -759,6 +785,8 @@ fn is_own_session<V: StateView>(
         .is_some_and(|token| token.purpose == TokenPurpose::Session && token.account == *account))
 }
 
+/// Applies attribute edits to `object`, and checks the result against the schema and the rules for
+/// providers, group owners and apps.
 fn edit<V: StateView>(
     view: &V,
     object: &mut DirectoryObject,
@@ -796,6 +824,7 @@ pub(crate) fn unique_value_events<V: StateView>(
 ) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
     let schema = view.schema();
     let now = after.changed.time;
+    // Begin with all earlier unique values. The loop removes those that the object keeps.
     let mut released: BTreeSet<_> = before
         .into_iter()
         .flat_map(|object| object.unique_keys(schema))
@@ -815,14 +844,18 @@ pub(crate) fn unique_value_events<V: StateView>(
             find_owner(view, now, after, &key)?
         };
         if matches!(ownership, Ownership::Same) {
+            // The value is still assigned to this object, for example as its reserved former
+            // username, so it takes the value back.
             let reservation_end = end_own_reservation(view, after, &key)?;
             reclaimed += reservation_end.iter().count();
             assignments.extend(reservation_end);
             continue;
         }
+        // No other object may own the value, in this or any equivalent spelling.
         let spellings = stored_spellings(view, &key)?.into_iter();
-        let others = spellings.map(|(text, _)| find_owner(view, now, after, &key.with(&text)));
-        for ownership in [Ok(ownership)].into_iter().chain(others) {
+        let spelling_owners =
+            spellings.map(|(text, _)| find_owner(view, now, after, &key.with(&text)));
+        for ownership in [Ok(ownership)].into_iter().chain(spelling_owners) {
             match ownership? {
                 Ownership::Nobody | Ownership::Same => {}
                 Ownership::Ended(events) => assignments.extend(events),

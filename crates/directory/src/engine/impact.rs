@@ -4,6 +4,9 @@
 //! **Invariant:** a server that has not applied an [`Impact::Login`] accepts nothing that it would
 //! deny after applying it. Each operation and event that is not listed here is an
 //! [`Impact::Change`].
+//!
+//! A server with a read lease answers reads without asking the leader, so a change is acknowledged
+//! only once the lease holders know of it. A login can skip that wait, because it revokes nothing.
 
 use crate::{
     AccountToken, Command, Decision, Operation, StateChangeEvent, StateView, Time, TokenPurpose,
@@ -65,6 +68,8 @@ fn may_be_login(operation: &Operation) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "waiting for the holders is always safe"
 )]
+/// Whether an event takes no access away, so that a server which has not applied it accepts nothing
+/// that it should deny.
 fn revokes_nothing<V: StateView>(
     view: &V,
     now: Time,
@@ -126,6 +131,6 @@ fn differs_only_in_usage(mut before: AccountToken, after: &AccountToken) -> bool
         before.next_step = after.next_step;
         before.sign_count = after.sign_count;
     }
-    // For a pending device login, setting `used_at` means that it was denied.
+    // Setting `used_at` of a pending device login denies that login, so it is more than a use.
     before == *after && after.purpose != TokenPurpose::DeviceLogin
 }

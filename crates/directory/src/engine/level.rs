@@ -68,7 +68,7 @@ impl FeatureLevel {
     pub(crate) const SPELLINGS: Self = Self(13);
     /// Objects with a POSIX number can have `.` in their names.
     pub(crate) const POSIX_DOTS: Self = Self(13);
-    /// Accounts that a stranger has created or claimed are marked.
+    /// Accounts are marked if an unauthenticated client has created them or set their password.
     pub(crate) const VOUCHING: Self = Self(13);
     /// Password reset links are revoked when their account loses an email address.
     pub(crate) const LINKS_END_WITH_ADDRESS: Self = Self(13);
@@ -92,18 +92,18 @@ impl FeatureLevel {
     /// Accounts are bound to the provider that created them, and a user's logins are revoked when
     /// it denies them.
     pub(crate) const BOUND_ACCOUNTS: Self = Self(14);
-    /// A username that a stranger chose needs a confirmation before it gets SSH keys.
+    /// A username that an untrusted party chose must be confirmed before its account gets SSH keys.
     pub(crate) const CONFIRMED_NAMES: Self = Self(14);
     /// Admins import second factors, links and client secrets.
     pub(crate) const IMPORTS: Self = Self(13);
-    /// A server's state may have new rows of indexes in a journal. Earlier versions would miss
+    /// A server's state may keep new index rows in a journal, where earlier versions would miss
     /// them.
     pub const DEFERRED_ROWS: Self = Self(13);
-    /// Apps stay closed without groups, clients have flows and unique ids, and every loss of access
-    /// ends a grant.
+    /// An app that loses its last group does not become open to all users, clients have flows and
+    /// unique ids, and every loss of access ends a grant.
     pub(crate) const STATED_ACCESS: Self = Self(14);
-    /// The state counts its groups and has tokens by app, sessions end by deadlines, and the groups
-    /// that new members already have do not limit their number.
+    /// The state counts its groups and indexes tokens by app, and sessions end by deadlines. The
+    /// number of members that a command adds is not limited by the groups that they already have.
     pub const BOUNDED_WORK: Self = Self(14);
     /// An invitation fails after several emails with an unknown outcome.
     pub(crate) const LIMITED_UNKNOWN_EMAILS: Self = Self(14);
@@ -135,7 +135,8 @@ impl FeatureLevel {
     /// The level of the previous release. A directory below it is raised before any client is
     /// served.
     pub const OLDEST_SERVED: Self = Self(15);
-    /// Rules that are safe without an option, such as the table of remedies and MFA for roles.
+    /// Protections that apply by default, such as MFA for users with a role, and the revocation of
+    /// credentials according to the table in `remedies.rs`.
     pub const SAFE_DEFAULTS: Self = Self(16);
     /// The highest feature level that this program version supports.
     pub const SUPPORTED: Self = Self(16);

@@ -62,12 +62,18 @@ pub struct MemoryState {
     membership_requests: BTreeMap<RequestKey, Request>,
     group_notices: BTreeSet<Notice>,
     memberships: BTreeSet<GroupMembership>,
+    /// Deleted large groups whose memberships are still stored, but have no effect.
     suspended: BTreeSet<ObjectId>,
+    /// Expiry times of memberships, by group and member.
     ends: BTreeMap<(ObjectId, ObjectId), Time>,
+    /// The reasons why memberships exist, by group and member.
     origins: BTreeMap<(ObjectId, ObjectId), Vec<crate::Origin>>,
     deadlines: BTreeSet<Deadline>,
     targets: BTreeMap<TargetId, ProvisioningTarget>,
+    /// The known state of items at SCIM targets. A target is identified by the revision that added
+    /// it.
     copies: BTreeMap<(Revision, Item), RemoteCopy>,
+    /// Membership changes that are too large for one command.
     staged_changes: BTreeMap<StagedChangeId, StagedChange>,
     staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
     deferred_redactions: BTreeMap<ObjectId, Revision>,
@@ -412,8 +418,8 @@ impl MemoryState {
         &self.tokens
     }
 
-    /// The group memberships as readers see them: without suspended ones, and with the effect of
-    /// committed changes.
+    /// The group memberships as readers see them: without suspended ones, and with the additions
+    /// and removals of committed staged changes.
     pub fn current_memberships(&self) -> BTreeSet<GroupMembership> {
         self.current_memberships_where(|_| true)
     }
@@ -701,8 +707,11 @@ impl StateView for MemoryState {
         id: &ObjectId,
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, Infallible> {
-        let later = self.objects.values().filter(|object| object.id > *id);
-        Ok(later.take(limit).cloned().collect())
+        let later = self.objects.range(id..).filter(|(other, _)| *other != id);
+        Ok(later
+            .map(|(_, object)| object.clone())
+            .take(limit)
+            .collect())
     }
 
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
@@ -723,16 +732,24 @@ impl StateView for MemoryState {
 
     fn copies_of(
         &self,
-        since: Revision,
+        target_revision: Revision,
         object: &ObjectId,
     ) -> Result<BTreeMap<Item, RemoteCopy>, Infallible> {
-        let later = self.copies.range((since, Item::from(*object))..);
-        let own = later.take_while(|((added, item), _)| *added == since && item.object == *object);
+        let later = self.copies.range((target_revision, Item::from(*object))..);
+        let own = later
+            .take_while(|((added, item), _)| *added == target_revision && item.object == *object);
         Ok(own.map(|((_, item), copy)| (*item, copy.clone())).collect())
     }
 
-    fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Infallible> {
-        let matching = self.copies.keys().filter(|(added, _)| *added == since);
+    fn first_copies(
+        &self,
+        target_revision: Revision,
+        limit: usize,
+    ) -> Result<Vec<Item>, Infallible> {
+        let matching = self
+            .copies
+            .keys()
+            .filter(|(added, _)| *added == target_revision);
         Ok(matching.map(|(_, item)| *item).take(limit).collect())
     }
 
@@ -822,8 +839,11 @@ impl StateView for MemoryState {
     }
 
     fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Infallible> {
-        let later = self.assertions().filter(|assertion| assertion.id > *id);
-        Ok(later.take(limit).copied().collect())
+        let later = self
+            .assertions
+            .range(id..)
+            .filter(|(other, _)| *other != id);
+        Ok(later.map(|(_, assertion)| *assertion).take(limit).collect())
     }
 
     fn invitation(&self, account: &ObjectId) -> Result<Option<AccountInvitation>, Infallible> {

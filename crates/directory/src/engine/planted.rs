@@ -81,7 +81,8 @@ pub enum PlantedBug {
     /// Deliberate bug: a SCIM object is not sent again after a request of an earlier leader may
     /// have arrived.
     LateRequestStays,
-    /// Deliberate bug: a SCIM request is sent before its copy is stored as unknown.
+    /// Deliberate bug: a SCIM request is sent before the state records that the object's condition
+    /// at the target is unknown.
     RequestUnannounced,
     /// Deliberate bug: a webhook that has failed counts as delivered.
     WebhookLost,

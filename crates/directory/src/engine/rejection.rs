@@ -178,7 +178,8 @@ pub enum Rejection {
         /// The limit of the directory that the command would exceed.
         limit: DirectoryLimit,
     },
-    /// The group has a committed change with staged members, which must be settled first.
+    /// An earlier change of the group's members was too large for one command. It is committed, but
+    /// later commands are still storing (settling) its memberships.
     #[error(
         "a large membership change in group {group} is still in progress; try again in a few seconds"
     )]
@@ -188,7 +189,8 @@ pub enum Rejection {
         /// Id of the committed change.
         change: StagedChangeId,
     },
-    /// Too many changes are staged, or this one was abandoned.
+    /// A membership change that is too large for one command cannot continue: too many such changes
+    /// are running, or this one was abandoned.
     #[error(
         "the members of group {group} were not changed: too many large changes are running, or this one was \
          interrupted; try again in a minute"
@@ -211,7 +213,8 @@ pub enum Rejection {
         /// The current version of the object.
         actual: Revision,
     },
-    /// The account has a password, and the client did not log in with it.
+    /// The account has a password, and the client did not log in with it. Also returned to users
+    /// who would be locked out by removing their last passkey.
     #[error("account {account} is protected by a password; provide its password")]
     PasswordNeeded {
         /// Id of the account that the password protects.

@@ -1,4 +1,9 @@
 //! Traits for read access to the directory's state, which the rules need.
+//!
+//! Three terms recur. The memberships of a deleted large group are *suspended*: stored, but without
+//! effect. A *staged* change collects more members than one command can carry, and takes effect
+//! when it is committed. A *copy* is the known state of a user, group or membership at a SCIM
+//! target.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +88,7 @@ pub trait ObjectView {
     /// Whether single sign-on is set up.
     fn has_sso(&self) -> Result<bool, Self::Error>;
 
-    /// The record of a user's use of an app.
+    /// The entry for an app in a user's offboarding checklist, which records their use of the app.
     fn checklist_line(
         &self,
         account: &ObjectId,
@@ -159,15 +164,15 @@ pub trait StateView: DirectoryHistoryReader {
         member: &ObjectId,
     ) -> Result<Option<Time>, Self::Error>;
 
-    /// The origins that are stored for a direct membership; empty if it is only manual.
+    /// The stored reasons why a direct membership exists; empty if it was only added manually.
     fn stored_origins(
         &self,
         group: &ObjectId,
         member: &ObjectId,
     ) -> Result<Vec<crate::Origin>, Self::Error>;
 
-    /// Whether any membership has an expiry. If not, callers can skip the lookup for each
-    /// membership.
+    /// Whether any membership may have an expiry. If not, callers can skip the lookup for each
+    /// membership. `true` is always a safe answer.
     fn has_membership_ends(&self) -> Result<bool, Self::Error> {
         Ok(true)
     }
@@ -208,7 +213,8 @@ pub trait StateView: DirectoryHistoryReader {
         object: &ObjectId,
     ) -> Result<BTreeMap<Item, RemoteCopy>, Self::Error>;
 
-    /// The first items that have a copy at that target, in ascending order, at most `limit`.
+    /// The first items that have a copy at the SCIM target that was added at `target_revision`, in
+    /// ascending order, at most `limit`.
     fn first_copies(
         &self,
         target_revision: Revision,

@@ -1,4 +1,7 @@
 //! Rules for the steps that an app takes with a grant.
+//!
+//! A grant is the stored token for one login of a user to an app. Its secret is the app's refresh
+//! token.
 
 use super::{
     GrantState, Logins, OauthAppGrant,
@@ -24,7 +27,8 @@ use crate::{
 };
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Records that a device has fetched its tokens. Its code is then used up.
+    /// Records that a device has fetched the tokens of an approved grant, which uses up its device
+    /// code. A retry shortly afterwards succeeds without a change.
     pub(crate) fn redeem_grant(self, id: &TokenId) -> RuleResult<V> {
         let now = self.stamp.time;
         let (token, mut grant) = self.valid_grant(id)?;
@@ -52,8 +56,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         if grant.state == GrantState::Approved {
             return reject(Rejection::TokenEnded { token: *id });
         }
+        // The app is retrying if the grant already has the result of this very rotation.
         let is_repeated = grant.previous_digest == Some(*presented) && token.digest == *next;
         let events = if token.digest == *presented {
+            // The app has presented its current token. The first refresh of a day counts as a login
+            // to the app.
             let mut events = Vec::new();
             if token.last_use().day() != now.day()
                 && self.view.level()? >= FeatureLevel::LIFECYCLE
@@ -74,6 +81,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         {
             Vec::new()
         } else if has_grant_states {
+            // A replaced token was used again, so revoke the grant and notify its app.
             let account = token.account;
             revocation_events(self.view, now, &account, &[token])?
         } else {
@@ -94,6 +102,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(events))
     }
 
+    /// Returns the stored token with this id and its grant, or rejects the operation if the grant
+    /// is missing or no longer valid.
     fn valid_grant(&self, id: &TokenId) -> RuleResult<V, (AccountToken, OauthAppGrant)> {
         if let Some(token) = self.view.token(id)?
             && let Some(grant) = token.grant.clone()

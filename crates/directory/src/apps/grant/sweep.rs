@@ -3,6 +3,9 @@
 //!
 //! **Invariant:** [`affected_accounts`] covers changes to everything that
 //! [`check_grant`](super::check_grant) reads.
+//!
+//! A login is a session or an app's grant. It is *stale* if it is still stored although it is no
+//! longer valid.
 
 use crate::{
     engine::{event::ObjectChangeKind, view::ObjectView},
@@ -27,7 +30,7 @@ pub struct SweepCursor {
     pub passes: u32,
     /// Account after which the running pass continues.
     pub account: ObjectId,
-    /// End of the last pass.
+    /// Time at which the last pass ended.
     pub last_pass_end: Time,
 }
 
@@ -43,7 +46,8 @@ pub enum AffectedAccounts {
 }
 
 impl AffectedAccounts {
-    /// The accounts for which a member of a group stands.
+    /// The accounts that a group member represents: the account itself, or all members of a nested
+    /// group.
     pub fn member(kind: ObjectKind, id: ObjectId) -> Self {
         if kind.is_account() {
             Self::Account(id)
@@ -61,15 +65,16 @@ pub fn affected_accounts<O: ObjectView>(
 ) -> Result<Vec<AffectedAccounts>, O::Error> {
     let affects_everybody = match record {
         HistoryRecord::Object(record) => match record.kind {
-            ObjectKind::Group => return concerned_by_group(view, record),
+            ObjectKind::Group => return affected_by_group(view, record),
             ObjectKind::User | ObjectKind::Service
                 if record.change_kind == ObjectChangeKind::Created =>
             {
                 false
             }
             ObjectKind::User => return Ok(vec![AffectedAccounts::Account(record.id)]),
-            // It may be an app, an API or a provider. A change of its secrets or its tried
-            // addresses ends no login.
+            // A service may be an app, an API or a provider, so its change may affect any user. Two
+            // changes end no login: one of its secrets, which are tokens, and one of its lists of
+            // rejected redirect URIs (`TRIED_*`).
             ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
             ObjectKind::Service => {
                 let tried = [TRIED_REDIRECT_URI, TRIED_LOGOUT_URI];
@@ -81,6 +86,7 @@ pub fn affected_accounts<O: ObjectView>(
         },
         HistoryRecord::Directory(record) => match record.change {
             DirectoryWideChange::Settings(_) | DirectoryWideChange::LevelRaised { .. } => true,
+            // Only a change that began a new login epoch (a replacement of the keys) ends logins.
             DirectoryWideChange::SsoConfigured { .. } => view.login_epoch()? == revision,
             DirectoryWideChange::AttributeDefined(_)
             | DirectoryWideChange::NameFreed { .. }
@@ -92,8 +98,9 @@ pub fn affected_accounts<O: ObjectView>(
     Ok(everybody.into_iter().collect())
 }
 
-/// Includes added members, who lose their logins if the group requires MFA.
-fn concerned_by_group<O: ObjectView>(
+/// Returns the accounts that the change of a group affects. That includes added members, who lose
+/// their logins if the group requires MFA.
+fn affected_by_group<O: ObjectView>(
     view: &O,
     record: &ChangeRecord,
 ) -> Result<Vec<AffectedAccounts>, O::Error> {
@@ -101,28 +108,29 @@ fn concerned_by_group<O: ObjectView>(
         .members
         .iter()
         .map(|change| AffectedAccounts::member(change.kind, change.member));
-    let mut concerned: Vec<_> = members.collect();
+    let mut affected: Vec<_> = members.collect();
     if !record.attributes.is_empty() {
-        concerned.push(AffectedAccounts::Members(record.id));
+        affected.push(AffectedAccounts::Members(record.id));
     }
-    // The first group of an app closes it to all others.
+    // Assigning an app to its first group denies access to all users outside that group.
     let apps = record.attributes.get(&OPENS_APP);
     let lists_new_app =
         apps.is_some_and(|apps| apps.after.iter().any(|app| !apps.before.contains(app)));
     let is_deleted = record.change_kind == ObjectChangeKind::Deleted;
+    // After a purge, the record no longer tells what access the group gave, or to whom.
     let is_erased = record.is_redacted() || (is_deleted && view.tombstone(&record.id)?.is_none());
     // The timed memberships of a deleted group end without a record, so its list of members may be
     // incomplete by now.
     let gave_access =
         apps.is_some() || record.attributes.contains_key(&GRANTS) || !record.groups.is_empty();
     if lists_new_app || is_erased || (is_deleted && gave_access) {
-        concerned.push(AffectedAccounts::Everybody);
+        affected.push(AffectedAccounts::Everybody);
     }
     if is_deleted {
         let former = view.former_memberships(&record.id)?.into_iter();
-        concerned.extend(
+        affected.extend(
             former.map(|membership| AffectedAccounts::member(membership.kind, membership.member)),
         );
     }
-    Ok(concerned)
+    Ok(affected)
 }

@@ -29,7 +29,7 @@ pub struct ValidGrant {
     pub flow: Flow,
     /// The session of the login, unless it was removed.
     pub session: Option<AccountToken>,
-    /// Time before which a check has the same result, unless the state changes.
+    /// Time until which the grant is certain to stay valid, unless the state changes.
     pub certain_until: Time,
 }
 
@@ -42,7 +42,7 @@ pub enum InvalidGrant {
     /// The grant was not used in time, or its session has timed out.
     #[error("it or its session has timed out")]
     TimedOut,
-    /// The grant is of an earlier login epoch.
+    /// The keys of single sign-on were replaced after the login, which began a new login epoch.
     #[error("the keys have been replaced since the login")]
     Rekeyed,
     /// The identity provider of the login is disabled or deleted.
@@ -93,6 +93,7 @@ pub fn check_grant<O: ObjectView>(
     let Some(app) = view.object(&grant.app)? else {
         return Ok(Err(InvalidGrant::AppDeleted));
     };
+    // An ended grant is checked only for a loss of access to the app itself, not to its API.
     let api = if grant.state.is_final() {
         None
     } else {
@@ -100,21 +101,23 @@ pub fn check_grant<O: ObjectView>(
     };
     let login = Login::new(view, &app, grant, api, token.login)?;
     let flow = login.flow;
-    let is_unchecked = is_planted(PlantedBug::AppLoginUnchecked);
+    let is_bug_planted = is_planted(PlantedBug::AppLoginUnchecked);
     let (admission, admitted_until) = match login.decide(view, user, now)? {
         Ok(admitted) => admitted,
-        Err(_) if is_unchecked => (Admission::UNLIMITED, Time::NEVER),
+        Err(_) if is_bug_planted => (Admission::UNLIMITED, Time::NEVER),
         Err(refusal) => return Ok(Err(InvalidGrant::Refused(refusal))),
     };
     if grant.subject != changeable_subject(&app, &user.account) {
         return Ok(Err(InvalidGrant::OtherSubject));
     }
+    // The remaining reasons are not losses of access, so they are checked last.
     if grant.state.is_final() {
         return Ok(Err(InvalidGrant::Ended));
     }
     let session = view.token(&grant.session)?;
     let mut expiry = token.end();
-    if !grant.outlives_session() && !is_unchecked {
+    if !grant.outlives_session() && !is_bug_planted {
+        // The grant expires with its session, and has already expired if that was removed.
         expiry = expiry.min(session.as_ref().map_or(now, AccountToken::end));
     }
     if expiry <= now {
@@ -152,7 +155,9 @@ pub(super) struct Login<'a> {
 }
 
 impl<'a> Login<'a> {
-    /// Below feature level 14, a grant depends neither on its flow nor on its API.
+    /// Describes the access that `grant` needs. An optional API is left out, because the grant
+    /// stays valid without it. Below feature level 14, a grant depends neither on its flow nor on
+    /// its API.
     pub(super) fn new<O: ObjectView>(
         view: &O,
         app: &'a DirectoryObject,
@@ -193,10 +198,10 @@ impl<'a> Login<'a> {
             Err(refusal) => return Ok(Err(refusal)),
         };
         let until = admission.until;
-        let Some(allowed) = self.api else {
+        let Some(api_access) = self.api else {
             return Ok(Ok((admission, until)));
         };
-        let Some(api) = view.object(&allowed.api)? else {
+        let Some(api) = view.object(&api_access.api)? else {
             return Ok(Err(Refusal::NotCalled));
         };
         let target = Target::Api {
@@ -204,9 +209,9 @@ impl<'a> Login<'a> {
             client: self.app,
             flow: self.flow,
             login: Some(self.method),
-            scopes: &allowed.scopes,
+            scopes: &api_access.scopes,
         };
         Ok(access::decide(view, user, target, now)?
-            .map(|at_api| (admission, until.min(at_api.until))))
+            .map(|api_admission| (admission, until.min(api_admission.until))))
     }
 }

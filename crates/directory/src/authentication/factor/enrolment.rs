@@ -1,4 +1,7 @@
 //! Rules for adding and removing second factors.
+//!
+//! Passkeys and authenticator apps are *reusable* factors, unlike recovery codes. A [`Remedy`] is
+//! an event, such as a first factor, that revokes some of the user's sessions and tokens.
 
 use std::collections::BTreeSet;
 
@@ -86,16 +89,18 @@ impl<V: StateView> OperationExecution<'_, V> {
         {
             return Ok(Execution::unchanged(account));
         }
-        let is_replaced =
+        let is_replaced_kind =
             |kind| kind != SecondFactorKind::Passkey && factors.iter().any(|new| new.kind == kind);
-        let replaced = |token: &AccountToken| token.second_factor().is_some_and(is_replaced);
+        let is_replaced_token =
+            |token: &AccountToken| token.second_factor().is_some_and(is_replaced_kind);
         let is_first = !has_second_factor(&account);
-        let replaces_app = tokens
-            .iter()
-            .any(|token| replaced(token) && token.second_factor().is_some_and(is_reusable));
+        let replaces_totp = tokens.iter().any(|token| {
+            is_replaced_token(token) && token.second_factor().is_some_and(is_reusable)
+        });
+        // A first factor or a replaced authenticator app revokes the user's other logins.
         let mut events = if is_first {
             Remedy::MfaAdded.apply(view, self.stamp.time, &account.id, Some(session))?
-        } else if replaces_app {
+        } else if replaces_totp {
             Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, Some(session))?
         } else {
             Vec::new()
@@ -111,7 +116,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             };
             events.push(own_session.into_event());
         }
-        // Additional factors need a login with an earlier one, so they inherit its confirmation.
+        // Adding another factor needs a login with an existing one. So if the account has a
+        // confirmed factor, a stolen password cannot have added the new ones.
         let is_confirmed = has_confirmed_factor(&tokens);
         let added = factors.iter().map(|new| AccountToken {
             credential: Some(FactorCredential {
@@ -121,7 +127,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             ..factor_token(new, account.id, &self.stamp)
         });
         let added: Vec<_> = added.collect();
-        let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);
+        let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_replaced_token);
         check_passkey_limit(kept.iter().chain(&added))?;
         Ok(self.replace_factors(account, &kept, &removed, added, events))
     }
@@ -151,7 +157,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 None => Ok(Execution::unchanged(account)),
             };
         }
-        // Without a password and a provider, a passkey is the only sign-in method.
+        // Users must not lock themselves out: without a password and a usable identity provider,
+        // they cannot remove their last passkey.
         if self.principal.account() == Some(account.id)
             && account.password_version.is_none()
             && !reusable_kinds(&kept).contains(&SecondFactorKind::Passkey)
@@ -165,6 +172,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if reusable_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }
+        // Removing one factor keeps the caller's own session. A reset of all factors keeps none.
         let kept_session = match self.principal {
             Principal::Token { id, .. } => factor_id.and(Some(*id)),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
@@ -204,8 +212,8 @@ pub(super) fn factor_token(
     }
 }
 
-/// Checks that a user changes their own second factors or links in a browser, shortly after a
-/// login. Returns the session.
+/// Checks that a user changes their own second factors or provider links in a browser, shortly
+/// after a login. Returns the id of that session.
 pub(crate) fn check_own_change<V: StateView>(
     view: &V,
     now: Time,

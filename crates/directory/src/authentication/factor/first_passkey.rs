@@ -36,8 +36,10 @@ pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
         .any(|kind| kind == SecondFactorKind::Passkey.as_str())
 }
 
-/// Whether a user has no way to log in yet. The random password of an account for a new admin does
-/// not count.
+/// Whether a user has no way to log in yet: no password, second factor or identity provider.
+///
+/// The account that is created for a new admin has placeholder names and a random password. That
+/// password does not count until the account has been renamed or has logged in.
 pub fn is_newcomer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -56,20 +58,26 @@ pub(crate) fn is_passwordless_session<O: ObjectView>(
     session: &AccountToken,
     now: Time,
 ) -> Result<bool, O::Error> {
+    let began_without_password =
+        session.login == LoginMethod::Passkey || session.login.is_by_provider();
+    if !began_without_password || objects.level()? < FeatureLevel::PASSKEY_ACCOUNTS {
+        return Ok(false);
+    }
+    let Some(account) = objects.object(&session.account)? else {
+        return Ok(false);
+    };
+    if account.password_version.is_some() {
+        return Ok(false);
+    }
+    // The login must be as recent and as strong as for a change of the user's second factors.
     let login = (session.created.time, session.login);
-    Ok(
-        (session.login == LoginMethod::Passkey || session.login.is_by_provider())
-            && objects.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
-            && objects.object(&session.account)?.is_some_and(|account| {
-                account.password_version.is_none()
-                    && check_factor_change(&account, login, now).is_ok()
-            }),
-    )
+    Ok(check_factor_change(&account, login, now).is_ok())
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Gives a newcomer a passkey and a session, and uses up the password link that is the client's
-    /// principal.
+    /// Gives a [newcomer](is_newcomer) a passkey and a session, and removes the password if there
+    /// is one. The client must have authenticated with a password reset link or an invitation,
+    /// which this uses up.
     pub(crate) fn add_first_passkey(self, first: &FirstPasskey) -> RuleResult<V> {
         let view = self.view;
         let Principal::Token { id, account } = self.principal else {
@@ -77,10 +85,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let account = find_account(view, *account)?;
         self.check_permissions(Action::Change(&account, &first.edits, PasswordAction::Set))?;
-        let is_link = view
+        let is_password_link = view
             .token(id)?
             .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
-        if !is_link
+        if !is_password_link
             || first.passkey.kind != SecondFactorKind::Passkey
             || first.session.purpose != TokenPurpose::Session
         {
@@ -91,12 +99,13 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account: account.id,
             });
         }
+        // A passkey must not bypass an identity provider through which the user has to log in.
         check_binding(view, &account, None)?;
         let method = LoginMethod::Passkey;
-        let mut added = self.new_token_events(&account, &first.session, method)?;
+        let mut token_events = self.new_token_events(&account, &first.session, method)?;
         let passkey = factor_token(&first.passkey, account.id, &self.stamp);
         let effect = TokenEffect::creation(&passkey);
-        added.push(passkey.into_event());
+        token_events.push(passkey.into_event());
 
         let kind = AttributeValue::Text(SecondFactorKind::Passkey.as_str().to_owned());
         let mut edits = first.edits.clone();
@@ -110,9 +119,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         if let Some(record) = executed.record_mut() {
             record.tokens.push(effect);
         }
-        // The change and the new session both remove expired links.
-        added.retain(|event| !executed.events.contains(event));
-        executed.events.extend(added);
+        // `change` and `new_token_events` both remove expired password links, so drop the duplicate
+        // events: a token can be removed only once.
+        token_events.retain(|event| !executed.events.contains(event));
+        executed.events.extend(token_events);
         Ok(executed)
     }
 }

@@ -1,4 +1,5 @@
-//! Second factors and links that a user had at another identity server. Only admins import them.
+//! Second factors and links to identity providers that a user had at another identity server.
+//! Only admins import them.
 //!
 //! A new user gets them in the command that creates the account, so the password never works
 //! without them.
@@ -100,6 +101,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
     }
 
+    /// Replaces the factors and provider links that an existing user got from earlier imports.
     fn replace_imported(
         self,
         before: DirectoryObject,
@@ -112,7 +114,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let mut tokens = view.tokens_of(&id)?;
         tokens.retain(|token| token.second_factor().is_some());
-        // Keep the stored token of an unchanged factor, so that used codes cannot be replayed.
+        // Keep the factors that the user has added here. Also keep the stored token of an unchanged
+        // imported factor, so that used codes cannot be replayed.
         let is_kept = |token: &AccountToken| {
             token.created.actor == ChangeAuthor::Account(id)
                 || credentials
@@ -121,6 +124,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .any(|factor| factor.digest == token.digest)
         };
         let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_kept);
+        // A user has at most one authenticator app, so one that is kept wins over an imported one.
         let has_totp = reusable_kinds(&kept).contains(&SecondFactorKind::Totp);
         let is_new = |new: &&NewSecondFactor| {
             kept.iter().all(|factor| factor.digest != new.digest)
@@ -144,6 +148,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         check_limits(&after, &kept)?;
         let loses_link = links(&before).any(|old| links(&after).all(|new| new.key() != old.key()));
+        // Every change revokes logins. The remedy determines which credentials are revoked.
         let remedy = if !removed.is_empty() {
             Remedy::MfaRemoved
         } else if loses_link {

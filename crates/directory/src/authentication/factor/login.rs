@@ -23,8 +23,10 @@ use crate::{
 const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Begins a session, unless the login's code or signature was used before. `principal` is the
-    /// verified password, the provider of the link, or the passkey if the user used nothing else.
+    /// Begins a session, unless the login's code or signature was used before.
+    ///
+    /// The command's principal is what the user proved first: the password, the identity provider
+    /// of `login.link`, or the passkey itself if the user used nothing else.
     pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
@@ -34,15 +36,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         let factor =
             factor.filter(|factor| factor.account == account.id && !factor.is_expired(now));
         let mut factor = factor.ok_or_else(|| factor_rejection(id))?;
-        let by_passkey = Principal::Token {
+        let passkey_principal = Principal::Token {
             id,
             account: account.id,
         };
-        let is_passwordless = *self.principal == by_passkey;
+        let is_passwordless = *self.principal == passkey_principal;
         let method = match (factor.purpose, is_passwordless) {
             (TokenPurpose::SecondFactor(SecondFactorKind::Passkey), true)
                 if account.may_log_in(now) =>
             {
+                // A passkey must not bypass a provider through which the user has to log in.
                 check_binding(view, &account, None)?;
                 LoginMethod::Passkey
             }
@@ -56,6 +59,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
             _ => return Err(factor_rejection(id)),
         };
+
+        // Check the first step of the login: the identity provider or the password.
         if let Some(link) = &login.link {
             let (_, linked) = check_linked(view, now, self.principal, link)?;
             if linked.id != account.id {
@@ -66,6 +71,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             self.check_permissions(action)?;
         }
         let mut events = Vec::new();
+        // The user has also used a password reset link, so all their factors are confirmed.
         if login.confirms && method.used_factor() {
             confirm(&mut factor);
             for mut other in view.tokens_at(&account.id, None)? {
@@ -75,7 +81,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         events.push(use_factor(self.revision, now, factor, &login.proof)?);
-        // A login with a remembered device cannot extend how long the device is remembered.
+        // A login with a remembered device cannot extend how long the device is remembered. The
+        // device's token is not a session, so it stores the default `LoginMethod::Password`.
         let device = match &login.device {
             Some(device) if method.used_factor() => Some((device, LoginMethod::Password)),
             _ => None,
@@ -124,7 +131,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Confirms a factor. Returns whether that has changed the token.
+/// Clears a factor's mark that it was added with only the password. Returns whether it was set.
 fn confirm(token: &mut AccountToken) -> bool {
     token
         .credential
@@ -167,7 +174,8 @@ fn use_factor<E>(
             if has_stalled && !credential.is_synced {
                 return Err(factor_rejection(factor.id));
             }
-            // Every challenge that was issued before this login has a lower revision.
+            // A passkey's `step` is the revision at which its challenge was issued, so this
+            // invalidates every challenge from before this login.
             credential.next_step = revision.0;
             credential.sign_count = proof.sign_count;
         }

@@ -16,7 +16,8 @@ use crate::{
 pub enum LoginRequirement {
     /// A password alone is not enough for a login.
     SecondFactor,
-    /// An app opens only shortly after a login, and remembered devices do not count for that login.
+    /// Re-authentication: access to an app needs a recent login, for which remembered devices do
+    /// not count.
     FreshLogin,
 }
 

@@ -56,15 +56,17 @@ impl AccountToken {
                 .is_some_and(|user| has_left(&user, now)))
     }
 
-    /// Returns a token from below feature level 16 as that level would have stored it, or `None`
-    /// if it needs no change. The limit on refreshing counts from `now`.
+    /// Converts a token from below feature level 16 to the form that this level stores, or returns
+    /// `None` if it needs no change. A grant without an expiry gets the refresh token limit,
+    /// counted from `now`.
     pub fn upgraded<V: StateView>(&self, view: &V, now: Time) -> Result<Option<Self>, V::Error> {
         let Some(user) = view.object(&self.account)? else {
             return Ok(None);
         };
         let mut token = self.clone();
         if is_api_token(self.purpose, &user) && self.is_trusted.is_none() {
-            // Once a user has an MFA method, a password alone cannot create a token.
+            // The token is trusted if someone else created it, or if the user already had an MFA
+            // method: from then on, a password alone could not create a token.
             let is_older_mfa_method = |other: &Self| {
                 other.second_factor().is_some() && other.created.time <= self.created.time
             };
@@ -77,6 +79,8 @@ impl AccountToken {
             );
         }
         if self.login.is_by_provider() && self.provider.is_none() {
+            // A session names its provider as its author. A grant takes the provider of its
+            // session, or else that of the user's first provider link.
             token.provider = match &self.grant {
                 None => author(self),
                 Some(grant) => view
@@ -107,8 +111,9 @@ pub(super) fn record_origin<V: StateView>(
     let session_provider = session.as_ref().and_then(|session| session.provider);
     if is_api_token(token.purpose, account) {
         token.provider = session_provider;
-        // Only admins create tokens for other users. Servers accept the password of a user who has
-        // or needs MFA only within an MFA login.
+        // The token is trusted unless only a password created it. If `is_own` is false, an admin
+        // created it: nobody else can. If the user has or needs MFA, the login used it, because
+        // servers accept such a user's password only within an MFA login.
         token.is_trusted = Some(
             !is_own
                 || session.is_some_and(|session| session.login.is_multi_factor())

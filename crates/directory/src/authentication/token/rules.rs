@@ -54,15 +54,16 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         if new.purpose == TokenPurpose::PasswordLink {
-            // If a source checks the password, the link only confirms MFA methods. One that the
-            // user creates would confirm nothing.
+            // If an LDAP source checks the password, a reset link cannot set it, and only serves to
+            // confirm the user's MFA methods. A link that users create for themselves proves
+            // nothing, so it is rejected then.
             if self.stamp.actor == ChangeAuthor::Account(account.id)
                 || self.view.level()? < FeatureLevel::SAFE_DEFAULTS
             {
                 crate::sources::check_local_password(self.view, &account)?;
             }
-            let bar = account.login_block(self.stamp.time);
-            if matches!(bar, Some(LoginBlock::Disabled | LoginBlock::Expired))
+            let block = account.login_block(self.stamp.time);
+            if matches!(block, Some(LoginBlock::Disabled | LoginBlock::Expired))
                 && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
             {
                 return reject_violation(
@@ -72,6 +73,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 );
             }
         }
+        // A grant inherits the login method of its session.
         let session = match &new.grant {
             Some(grant) => self.view.token(&grant.session)?,
             None => None,
@@ -139,7 +141,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(events))
     }
 
-    /// The result of a change of tokens. The history records those in `tokens`.
+    /// The result of a change of tokens. `tokens` lists the creations and revocations that the
+    /// history records. If it is empty, the account gets no new version either.
     pub(crate) fn token_result(
         self,
         mut account: DirectoryObject,
@@ -215,6 +218,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         if view.level()? >= FeatureLevel::SAFE_DEFAULTS {
             record_origin(view, self.principal, account, &mut token)?;
         }
+
+        // Remove the tokens that have expired or are replaced. With grant states, `Logins` does
+        // that for sessions and grants, and reads the grants itself: `tokens_at(.., None)` omits
+        // them.
         let has_grant_states = view.level()? >= FeatureLevel::GRANT_STATES;
         let tokens = if has_grant_states {
             view.tokens_at(&account.id, None)?
@@ -233,6 +240,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         } else {
             events.push(token.into_event());
         }
+        // A grant for a device uses up the device's pending login.
         let device_login = new.grant.as_ref().and_then(|grant| grant.device);
         events.extend(device_login.map(removed));
         if new.purpose == TokenPurpose::Session {
@@ -256,12 +264,14 @@ fn replaced_tokens<E>(
     let now = stamp.time;
     let (expired, mut others): (Vec<_>, Vec<_>) =
         tokens.into_iter().partition(|token| token.is_expired(now));
+    // Orphans are grants whose session has ended.
     let orphans = others.iter().filter(|token| !has_session(token, &others));
     let mut ended: Vec<_> = expired
         .iter()
         .chain(orphans)
         .map(|token| token.id)
         .collect();
+    // The limits below apply to each purpose separately.
     others.retain(|token| token.purpose == new.purpose && token.id != new.id);
     match new.purpose {
         TokenPurpose::Program
@@ -292,11 +302,10 @@ fn replaced_tokens<E>(
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
         | TokenPurpose::RememberedDevice => {
-            let oldest = others
-                .iter()
-                .min_by_key(|token| (token.created.time, token.id));
             if others.len() >= DirectoryLimit::Tokens.max()
-                && let Some(oldest) = oldest
+                && let Some(oldest) = others
+                    .iter()
+                    .min_by_key(|token| (token.created.time, token.id))
                 && !ended.contains(&oldest.id)
             {
                 ended.push(oldest.id);

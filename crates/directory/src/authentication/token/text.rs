@@ -71,13 +71,14 @@ impl PresentedToken {
         secret.len() >= Self::CHOSEN_CHARS_MIN && Self::can_be_imported(secret)
     }
 
-    /// Whether a client secret can be stored, if an admin accepts that it is short.
+    /// Whether this text can be stored as a client secret at all: 1 to 512 visible ASCII
+    /// characters. Unlike [`can_be_chosen`](Self::can_be_chosen), this accepts short secrets.
     pub fn can_be_imported(secret: &str) -> bool {
         (1..=512).contains(&secret.len()) && secret.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
-    /// The token that stores a client secret which an admin has chosen for an app. `None` if the
-    /// text cannot be one.
+    /// Derives the token id and the digest for a client secret that an admin has chosen for an app,
+    /// because such a secret contains no id. `None` if the text is not a valid client secret.
     pub fn from_chosen_secret(app: &ObjectId, secret: &str) -> Option<Self> {
         let derive = |purpose: &str| {
             Sha256::new_with_prefix(purpose)

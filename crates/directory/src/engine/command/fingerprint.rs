@@ -46,12 +46,14 @@ impl Command {
     /// address, and the password hash with its random salt.
     pub fn fingerprint(&self) -> RequestFingerprint {
         let mut hash = RequestFieldHasher::new();
+        // A change of members alone was once an operation of its own, and keeps its tag.
         if let Some(change) = self.operation.as_members_only() {
             hash.tag(4).selector(change.group);
             hash.version(change.expected_version)
                 .members(change.members);
             return hash.finish();
         }
+        // The first tag identifies the operation. A new operation takes an unused number.
         match &self.operation {
             Operation::Create {
                 id: _,
@@ -170,8 +172,10 @@ impl Command {
                     hash.bytes(app.as_bytes()).length(icon.len()).bytes(icon)
                 })
             }
-            // Clients give this command no request id.
-            Operation::ConfigureCertificates(all) => hash.tag(55).number(all.version.0),
+            // The version is enough, because clients give this command no request id to retry with.
+            Operation::ConfigureCertificates(certificates) => {
+                hash.tag(55).number(certificates.version.0)
+            }
             Operation::ForgetBackchannelLogouts(notices) => {
                 hash.tag(20).each(notices, |hash, (session, app)| {
                     hash.bytes(session.as_bytes()).bytes(app.as_bytes())
@@ -212,7 +216,8 @@ impl Command {
                     .selectors(&request.members.remove)
                     .text(&request.source)
             }
-            // The server chooses the request ids of these commands, so none is ever reused.
+            // The name is enough: a server chooses the request ids of these commands, and never
+            // reuses one.
             Operation::Source(step) => hash.tag(57).text(step.name()),
             Operation::Join(join) => {
                 hash.tag(42).bytes(join.group.as_bytes());
@@ -236,18 +241,18 @@ impl Command {
                     Control::Compare => hash.tag(3),
                     Control::Approve(count) => hash.tag(4).number(count),
                     Control::Rewind(to) => hash.tag(5).number(to.0),
-                    // A server encrypts the secret anew for a retry.
+                    // The secret is left out, because a server encrypts it anew for each retry.
                     Control::SetSecret(_) => hash.tag(6),
                     Control::SetHeader(_) => hash.tag(7),
                 }
             }
             Operation::ReportDeliveries(report) => hash.tag(45).number(report.base_revision.0),
-            Operation::AskTargets(question) => hash.tag(50).bytes(question.account.as_bytes()),
-            Operation::MarkDone(tick) => hash
+            Operation::AskTargets(recheck) => hash.tag(50).bytes(recheck.account.as_bytes()),
+            Operation::MarkDone(mark) => hash
                 .tag(51)
-                .bytes(tick.account.as_bytes())
-                .bytes(tick.app.as_bytes())
-                .flag(tick.is_done),
+                .bytes(mark.account.as_bytes())
+                .bytes(mark.app.as_bytes())
+                .flag(mark.is_done),
             Operation::Import(import) => {
                 match &import.account {
                     ImportedAccount::New {
@@ -382,7 +387,8 @@ impl RequestFieldHasher {
             if let Some(device) = grant.device {
                 hash.bytes(device.as_bytes());
             }
-            // Older fingerprints must stay as they are.
+            // These fields were added later. They are hashed only if they are set, so that stored
+            // fingerprints stay valid.
             if !grant.acr.is_empty() || grant.is_transient {
                 hash.text(&grant.acr).flag(grant.is_transient);
             }
@@ -391,8 +397,8 @@ impl RequestFieldHasher {
             }
             hash.text(&grant.scopes).number(grant.logged_in.0)
         });
-        let further = grant.iter().flat_map(|grant| &grant.additional_apis);
-        self.each(api.iter().chain(further), |hash, api| {
+        let additional_apis = grant.iter().flat_map(|grant| &grant.additional_apis);
+        self.each(api.iter().chain(additional_apis), |hash, api| {
             hash.bytes(api.api.as_bytes()).flag(api.is_optional);
             hash.list(&api.scopes, |hash, scope| hash.text(scope))
         })
@@ -426,7 +432,7 @@ impl RequestFieldHasher {
                 .selector(group)
                 .selector(account)
                 .flag(*approves),
-            // Servers never repeat a request id.
+            // The tag is enough: only servers propose this step, and they never reuse a request id.
             delegation::Step::Emailed(_) => self.tag(4),
         }
     }

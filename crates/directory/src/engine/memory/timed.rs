@@ -11,6 +11,7 @@ use crate::{
 };
 
 impl MemoryState {
+    /// Sets or removes the expiry time of a membership, together with its deadline.
     pub(super) fn set_end(&mut self, membership: GroupMembership, end: Option<Time>) {
         let key = (membership.group, membership.member);
         let task = DueTask::EndMembership(membership);
@@ -41,12 +42,13 @@ impl MemoryState {
         &self.group_notices
     }
 
-    /// The checklists of all users.
+    /// The offboarding checklists of all users.
     pub fn checklists(&self) -> &BTreeMap<ObjectId, Checklist> {
         &self.checklists
     }
 
-    /// All copies at SCIM targets.
+    /// The known state of all items at SCIM targets, by the revision that added the target and by
+    /// item.
     pub fn copies(&self) -> &BTreeMap<(Revision, Item), RemoteCopy> {
         &self.copies
     }

@@ -26,6 +26,8 @@ impl MemoryState {
     /// # Panics
     /// If an invariant is violated.
     pub fn assert_invariants(&self) {
+        // Rebuild the index of unique values from objects, tombstones and reserved names, to
+        // compare it with the stored one below.
         let mut unique = BTreeMap::new();
         for (id, object) in &self.objects {
             assert_eq!(*id, object.id);
@@ -67,6 +69,7 @@ impl MemoryState {
         });
         let expiries: BTreeSet<_> = tombstone_expiries.chain(name_expiries).collect();
         assert_eq!(expiries, self.expiries);
+        // A value that is never reused stays in the index after its owner has given it up.
         let is_permanent = |key: &UniqueValueKey| key.is_never_reused(&self.schema);
         for (key, id) in self.unique.iter().filter(|(key, _)| is_permanent(key)) {
             unique.entry(key.clone()).or_insert(*id);
@@ -99,8 +102,11 @@ impl MemoryState {
                 assert_eq!(kind_of(group), Some(ObjectKind::Group))
             }
             assert_eq!(kind_of(member), Some(*kind));
-            let Ok(outer) = all_groups_of(group, |id| self.groups_of(id));
-            assert!(!outer.contains(group), "{group} is a member of itself");
+            let Ok(parent_groups) = all_groups_of(group, |id| self.groups_of(id));
+            assert!(
+                !parent_groups.contains(group),
+                "{group} is a member of itself"
+            );
         }
         for group in &self.suspended {
             assert!(!self.objects.contains_key(group), "{group} is not deleted");
