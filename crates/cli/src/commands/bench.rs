@@ -138,6 +138,7 @@ pub(crate) async fn run(args: BenchArgs, context: &Context) -> CommandResult {
     }
 }
 
+/// Sends the requests of one workload, and reports their throughput and latencies.
 async fn load(
     args: &BenchArgs,
     kind: LoadTestRequestKind,
@@ -166,8 +167,8 @@ async fn load(
     let load = PreparedLoadTest::prepare(options, lookups, &context.client, connections).await?;
     let progress = report::progress(context.out);
     let measured = load
-        .run(|done| {
-            progress.set_message(done);
+        .run(|message| {
+            progress.set_message(message);
             progress.tick();
         })
         .await?;
@@ -184,6 +185,7 @@ async fn load(
         .map_err(|error| CommandFailure::from(error).after("not a single request succeeded"))
 }
 
+/// Measures the two kinds of requests of `pair` in alternating rounds, and reports their ratio.
 async fn compare(
     args: &BenchArgs,
     pair: ComparisonKind,

@@ -117,22 +117,22 @@ pub(crate) struct ShowCertificateArgs {
 }
 
 impl CertCliCommand {
-    pub(crate) fn run(self, outer: &ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, connection: &ConnectionOptions) -> ExitCode {
         match self {
-            Self::Ca(c) => offline(outer, c, |args, out| {
+            Self::Ca(command) => offline(connection, command, |args, out| {
                 print_paths(&certs::make_ca(&args.out, args.days)?, out)
             }),
-            Self::Server(c) => offline(outer, c, |args, out| {
+            Self::Server(command) => offline(connection, command, |args, out| {
                 args.leaf.create(out, |options| {
                     certs::make_server(&args.name, &args.hosts, options)
                 })
             }),
-            Self::Admin(c) => offline(outer, c, |args, out| {
+            Self::Admin(command) => offline(connection, command, |args, out| {
                 args.leaf
                     .create(out, |options| certs::make_admin(&args.name, options))
             }),
-            Self::Manage(c) => client(outer.clone(), *c, manage::run),
-            Self::Show(c) => offline(outer, c, |args, out| {
+            Self::Manage(command) => client(connection.clone(), *command, manage::run),
+            Self::Show(command) => offline(connection, command, |args, out| {
                 show(&certs::inspect(&args.file)?, out)
             }),
         }
@@ -173,8 +173,8 @@ impl LeafCertificateArgs {
 /// Returns the first default directory that contains a CA certificate.
 fn default_ca_dir() -> Option<PathBuf> {
     let client_ca_dir = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
-    let usual = settings::default_config_dir(&|name| env::var_os(name));
-    let mut dirs = [Some(".".into()), client_ca_dir, usual]
+    let config_dir = settings::default_config_dir(&|name| env::var_os(name));
+    let mut dirs = [Some(".".into()), client_ca_dir, config_dir]
         .into_iter()
         .flatten();
     dirs.find(|dir| has_ca(dir))
@@ -209,14 +209,16 @@ fn print_paths(files: &CertPaths, out: CliOutputWriter) -> CommandResult {
 }
 
 fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandResult {
-    let now = (now_ms() / 1_000).cast_signed();
+    let now_seconds = (now_ms() / 1_000).cast_signed();
     for (index, details) in certificates.iter().enumerate() {
-        out.record(index == 0, &to_json(details, now), || to_text(details, now))?;
+        out.record(index == 0, &to_json(details, now_seconds), || {
+            to_text(details, now_seconds)
+        })?;
     }
     Ok(())
 }
 
-fn to_json(details: &CertificateDetails, now: i64) -> Value {
+fn to_json(details: &CertificateDetails, now_seconds: i64) -> Value {
     json!({
         "name": details.name,
         "role": details.purpose.as_str(),
@@ -224,13 +226,13 @@ fn to_json(details: &CertificateDetails, now: i64) -> Value {
         "issuer": details.issuer,
         "not_before": time_of_seconds(details.not_before),
         "not_after": time_of_seconds(details.not_after),
-        "expired": details.not_after < now,
+        "expired": details.not_after < now_seconds,
         "fingerprint_sha256": details.fingerprint,
     })
 }
 
-fn to_text(details: &CertificateDetails, now: i64) -> String {
-    let seconds_left = details.not_after - now;
+fn to_text(details: &CertificateDetails, now_seconds: i64) -> String {
+    let seconds_left = details.not_after - now_seconds;
     let validity = if seconds_left < 0 {
         "EXPIRED".to_owned()
     } else {

@@ -132,14 +132,14 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
         HistoryOf::Account(_) => HistoryOf::Account(context.user_at(&args.of, read).await?),
         group @ HistoryOf::Group(_) => group,
     };
-    let mut token = String::new();
+    let mut page_token = String::new();
     let mut is_first = true;
     let mut account_rejection = None;
     while remaining > 0 {
-        let size = u32::try_from(remaining.min(1000)).unwrap_or(1000);
+        let page_size = u32::try_from(remaining.min(1000)).unwrap_or(1000);
         let page = match context
             .client
-            .list_history(&object, size, &token, read)
+            .list_history(&object, page_size, &page_token, read)
             .await
         {
             // No account has this UUID. It may be that of a group, so the request is repeated for
@@ -169,8 +169,8 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
             is_first = false;
         }
         remaining -= page.changes.len().min(remaining);
-        token = page.next_page_token;
-        if token.is_empty() {
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
             if page.older_are_gone {
                 context.out.note("older changes are no longer retained");
             }
@@ -328,6 +328,7 @@ pub(crate) fn describe_author(change: &Change) -> String {
     author(&change.actor, &change.actor_login_name) + &prefixed(" from ", &change.address)
 }
 
+/// Says what happened to which object, as in `account ana created`.
 pub(crate) fn summary(change: &Change) -> String {
     let name = if_empty(&change.display_name, &change.id);
     let done = action(change);
@@ -346,9 +347,9 @@ fn details(change: &Change) -> Vec<String> {
     let is_settings_change = kind(&change.name) == "settings";
     let attributes = change.attributes.iter().map(|attribute| {
         if is_settings_change {
-            values(&with_units(attribute))
+            describe_values(&with_units(attribute))
         } else {
-            values(attribute)
+            describe_values(attribute)
         }
     });
     let mut details: Vec<String> = attributes.collect();
@@ -362,6 +363,8 @@ fn details(change: &Change) -> Vec<String> {
         let name = escape(if_empty(&member.display_name, &member.id));
         details.push(format!("member {sign} {} {name}", kind(&member.name)));
     }
+    // `ends` lists the memberships whose expiry changed. A missing expiry means "permanently" only
+    // if the same change did not add or remove that member.
     for end in &change.ends {
         let name = escape(if_empty(&end.display_name, &end.id));
         if end.after.is_some() {
@@ -390,19 +393,19 @@ fn details(change: &Change) -> Vec<String> {
 
 /// Describes a token or an MFA method that a change created or revoked.
 pub(crate) fn token_detail(token: &TokenChange) -> String {
-    let (done, factor_done) = if token.created {
+    let (token_verb, mfa_verb) = if token.created {
         ("created", "added")
     } else {
         ("revoked", "removed")
     };
     let name = with_remark(&token.id, &token.label);
     match token.purpose.as_str() {
-        "passkey" => format!("passkey {name} {factor_done}"),
-        "totp" => format!("authenticator app {factor_done}"),
-        "recovery_code" => format!("recovery codes {done}"),
-        "remembered_device" => format!("remembered device {name} {factor_done}"),
-        "password_link" => format!("password reset link {name} {done}"),
-        _ => format!("token {name} {done}"),
+        "passkey" => format!("passkey {name} {mfa_verb}"),
+        "totp" => format!("authenticator app {mfa_verb}"),
+        "recovery_code" => format!("recovery codes {token_verb}"),
+        "remembered_device" => format!("remembered device {name} {mfa_verb}"),
+        "password_link" => format!("password reset link {name} {token_verb}"),
+        _ => format!("token {name} {token_verb}"),
     }
 }
 
@@ -425,7 +428,7 @@ fn with_units(change: &AttributeChange) -> AttributeChange {
 
 /// Describes the old and new values of a changed attribute, as in `phone: +351 21 -> +351 22`. If
 /// the old values are unknown, only the new ones are shown.
-fn values(change: &AttributeChange) -> String {
+fn describe_values(change: &AttributeChange) -> String {
     let name = change.attribute.replace('_', " ");
     let name = escape(&name);
     let display = |values: &[String]| {

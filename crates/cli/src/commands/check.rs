@@ -53,6 +53,7 @@ fn to_text(report: &DataDirectoryCheckReport) -> String {
     }];
     if let Some(log) = &report.log {
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
+        // `torn` is the length in bytes of an incomplete record at the end of the log.
         let torn = match log.torn {
             0 => String::new(),
             bytes => format!(

@@ -62,20 +62,22 @@ pub(crate) enum ClusterCliCommand {
 }
 
 impl ClusterCliCommand {
-    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Status(c) => client(outer, c, status::run),
-            Self::Leader(c) => client(outer, c, leader::run),
-            Self::Add(c) => client(outer, c, members::add),
-            Self::Invite(c) => client(outer, c, invite::server),
-            Self::Remove(c) => client(outer, c, members::remove),
-            Self::Replace(c) => client(outer, c, members::replace),
-            Self::Move(c) => client(outer, c, members::move_server),
-            Self::Transfer(c) => client(outer, c, members::transfer),
-            Self::Verify(c) => client(outer, c, async |_, context| verify::run(context).await),
-            Self::Settings(c) => client(outer, c, settings::run),
-            Self::Revoke(c) => client(outer, c, revoke::run),
-            Self::RaiseLevel(c) => client(outer, c, level::run),
+            Self::Status(command) => client(connection, command, status::run),
+            Self::Leader(command) => client(connection, command, leader::run),
+            Self::Add(command) => client(connection, command, members::add),
+            Self::Invite(command) => client(connection, command, invite::server),
+            Self::Remove(command) => client(connection, command, members::remove),
+            Self::Replace(command) => client(connection, command, members::replace),
+            Self::Move(command) => client(connection, command, members::move_server),
+            Self::Transfer(command) => client(connection, command, members::transfer),
+            Self::Verify(command) => client(connection, command, async |_, context| {
+                verify::run(context).await
+            }),
+            Self::Settings(command) => client(connection, command, settings::run),
+            Self::Revoke(command) => client(connection, command, revoke::run),
+            Self::RaiseLevel(command) => client(connection, command, level::run),
         }
     }
 }

@@ -51,6 +51,8 @@ fn add_file_completion(script: &str, cli: &Command) -> String {
         .iter()
         .map(|command| format!("*\"{command} \"*"))
         .collect();
+    // The wrapper calls the generated function. If the current word (`$2`) is empty and only
+    // options were found, it clears the result, so that bash falls back to file names.
     let function = format!(
         r#"
 _quorid_or_files() {{

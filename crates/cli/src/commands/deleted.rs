@@ -87,8 +87,8 @@ pub(crate) struct ReleaseArgs {
 }
 
 pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResult {
-    let restored = with_account_or_group(&args.of, &context.client, async |client, of| {
-        client.restore(of, None).await
+    let restored = with_account_or_group(&args.of, &context.client, async |client, object| {
+        client.restore(object, None).await
     })
     .await
     .map_err(|error| {
@@ -119,8 +119,8 @@ pub(crate) async fn purge(args: PurgeObjectArgs, context: &Context) -> CommandRe
             refusal,
         )?;
     }
-    with_account_or_group(&args.of, &context.client, async |client, of| {
-        client.purge(of, None).await
+    with_account_or_group(&args.of, &context.client, async |client, object| {
+        client.purge(object, None).await
     })
     .await?;
     context.report("purged", &args.of, format!("purged {}", args.of))
@@ -139,11 +139,11 @@ async fn with_account_or_group<T>(
     client: &Client,
     request: impl AsyncFn(&Client, &HistoryOf) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let of = parse_object_name(name);
-    match request(client, &of).await {
+    let object = parse_object_name(name);
+    match request(client, &object).await {
         Err(Error::Rejected(rejection))
             if rejection.reason == Reason::WrongKind
-                && let HistoryOf::Account(AccountName::Id(id)) = of =>
+                && let HistoryOf::Account(AccountName::Id(id)) = object =>
         {
             request(client, &HistoryOf::Group(GroupName::Id(id))).await
         }

@@ -105,20 +105,21 @@ pub(crate) struct SetArgs {
 }
 
 impl EmailCliCommand {
-    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Show(c) => client(outer, c, async |_, context| {
+            Self::Show(command) => client(connection, command, async |_, context| {
                 show(context.client.site().await?, context)
             }),
-            Self::Set(c) => client(outer, c, set),
-            Self::Remove(c) => client(outer, c, async |_, context| {
+            Self::Set(command) => client(connection, command, set),
+            Self::Remove(command) => client(connection, command, async |_, context| {
                 let change = ChangeSiteRequest {
+                    // Empty settings remove the mail server.
                     mail: Some(MailSettings::default()),
                     ..ChangeSiteRequest::default()
                 };
                 show(context.client.change_site(change).await?, context)
             }),
-            Self::Test(c) => client(outer, c, test),
+            Self::Test(command) => client(connection, command, test),
         }
     }
 }
@@ -201,7 +202,7 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
     let sending = servers
         .iter()
         .map(|server| client.send_test_mail(&server.client_address, &args.address));
-    let mut failed = Vec::new();
+    let mut failed_servers = Vec::new();
     let mut hints = BTreeSet::new();
     for (server, answer) in servers.iter().zip(join_all(sending).await) {
         let (smtp_server, error) = match answer {
@@ -226,13 +227,16 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
         };
         context.out.result(&outcome, escape(&outcome.to_text()))?;
         if !outcome.sent {
-            failed.push(outcome.server);
+            failed_servers.push(outcome.server);
         }
     }
-    if failed.is_empty() {
+    if failed_servers.is_empty() {
         return Ok(());
     }
-    let why = format!("the test email could not be sent by {}", failed.join(", "));
+    let why = format!(
+        "the test email could not be sent by {}",
+        failed_servers.join(", ")
+    );
     Err(CommandFailure::check_failed(Cause::CheckFailed, why).hints(hints))
 }
 

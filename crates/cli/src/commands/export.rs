@@ -12,7 +12,7 @@ use std::{
 };
 
 use clap::{Args, ValueEnum};
-use entries::LdifExporter;
+use entries::{ExportCounts, LdifExporter};
 use extras::{Cell, Extra, Extras};
 use futures_util::TryStreamExt as _;
 pub(crate) use groups::with_members;
@@ -123,6 +123,7 @@ impl ExportFileOptions {
             Some(ExportFormat::Csv) => AccountFileFormat::Csv,
             Some(ExportFormat::Jsonl) => AccountFileFormat::Jsonl,
             Some(ExportFormat::Ldif) => AccountFileFormat::Ldif,
+            // Only `quorid group export` gets here: `quorid export` checks `is_toml` first.
             Some(ExportFormat::Toml) => {
                 let why = "a TOML export contains the whole configuration, not only groups";
                 return Err(CommandFailure::usage(why).hint("quorid export --format toml"));
@@ -151,29 +152,31 @@ fn is_spreadsheet(file: &Path) -> bool {
 
 pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandResult {
     let ExportAccountsArgs {
-        file: args,
+        file,
         base,
         with,
         report,
     } = args;
+    // There are four kinds of export: the report, the configuration (TOML), LDIF, and the accounts
+    // as CSV or JSON Lines. Each of the first three returns early.
     if report {
-        if args.is_toml()
+        if file.is_toml()
             || context.out.is_json()
-            || args.format(AccountFileFormat::Csv)? != AccountFileFormat::Csv
+            || file.format(AccountFileFormat::Csv)? != AccountFileFormat::Csv
         {
             return Err(CommandFailure::usage("--report writes only CSV"));
         }
-        return report::write(args.out.as_deref(), args.read.read(context)?, context).await;
+        return report::write(file.out.as_deref(), file.read.read(context)?, context).await;
     }
     if !with.is_empty()
-        && (args.is_toml() || args.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
+        && (file.is_toml() || file.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
     {
         let why = "--with applies only to CSV and JSON exports";
         return Err(CommandFailure::usage(why));
     }
-    if args.is_toml() {
+    if file.is_toml() {
         let text = export::export(&context.client).await?;
-        let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
+        let mut destination = CliOutputDestination::overwrite(file.out.as_deref()).await?;
         destination.add(text.as_bytes())?;
         return destination.finish().map(drop);
     }
@@ -182,16 +185,16 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
     } else {
         AccountFileFormat::Csv
     };
-    let format = args.format(default_format)?;
-    let read = args.read.read(context)?;
+    let format = file.format(default_format)?;
+    let read = file.read.read(context)?;
     let schema = match format {
         AccountFileFormat::Csv | AccountFileFormat::Ldif => schema::load_schema(context).await?,
         AccountFileFormat::Jsonl => schema::read_schema(context, read).await?,
     };
     if format == AccountFileFormat::Ldif {
-        let entries = LdifExporter::new(context, read, schema, &base)?;
-        let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
-        let [accounts, groups] = entries.write(&mut destination).await?;
+        let exporter = LdifExporter::new(context, read, schema, &base)?;
+        let mut destination = CliOutputDestination::overwrite(file.out.as_deref()).await?;
+        let ExportCounts { accounts, groups } = exporter.write(&mut destination).await?;
         if let Some(path) = destination.finish()? {
             let path = path.display();
             let text = format!("exported {accounts} accounts and {groups} groups to {path}");
@@ -199,7 +202,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
         }
         return Ok(());
     }
-    let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
+    let mut destination = CliOutputDestination::overwrite(file.out.as_deref()).await?;
     let is_csv = format == AccountFileFormat::Csv;
     let extras = &Extras::read(with, is_csv, schema, read, context).await?;
     let accounts = context

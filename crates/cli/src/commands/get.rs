@@ -95,15 +95,15 @@ pub(crate) async fn usernames(
     fields(accounts, context, username, "login_name").await
 }
 
-/// Prints one field of each account, such as its username.
+/// Prints one field of each account, such as its username. `json_key` names it in JSON output.
 async fn fields(
     accounts: impl Stream<Item = Result<Account, Error>>,
     context: &Context,
     field: fn(Account) -> String,
-    name: &str,
+    json_key: &str,
 ) -> CommandResult {
-    let fields = accounts.map_ok(|account| BTreeMap::from([(name, field(account))]));
-    let text = |field: &BTreeMap<_, String>| escape(&field[name]).into_owned();
+    let fields = accounts.map_ok(|account| BTreeMap::from([(json_key, field(account))]));
+    let text = |field: &BTreeMap<_, String>| escape(&field[json_key]).into_owned();
     context.out.list(fields, text).await
 }
 

@@ -235,29 +235,29 @@ struct GroupChangeOptions {
 }
 
 impl GroupCliCommand {
-    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Create(c) => client(outer, c, create),
-            Self::List(c) => client(outer, c, async |read, context| {
+            Self::Create(command) => client(connection, command, create),
+            Self::List(command) => client(connection, command, async |read, context| {
                 list(read.read(context)?, context).await
             }),
-            Self::Rename(c) => client(outer, c, rename),
-            Self::Modify(c) => client(outer, c, modify),
-            Self::Delete(c) => client(outer, c, delete),
-            Self::Show(c) => client(outer, c, show),
-            Self::Add(c) => client(outer, c, add),
-            Self::Remove(c) => client(outer, c, async |args, context| {
+            Self::Rename(command) => client(connection, command, rename),
+            Self::Modify(command) => client(connection, command, modify),
+            Self::Delete(command) => client(connection, command, delete),
+            Self::Show(command) => client(connection, command, show),
+            Self::Add(command) => client(connection, command, add),
+            Self::Remove(command) => client(connection, command, async |args, context| {
                 let members = context.members(args.members()).await?;
-                change(args, Vec::new(), members, context).await
+                change_members(args, Vec::new(), members, context).await
             }),
-            Self::Request(c) => client(outer, c, requests::request),
-            Self::Withdraw(c) => client(outer, c, requests::withdraw),
-            Self::Requests(c) => client(outer, c, requests::list),
-            Self::Approve(c) => client(outer, c, requests::approve),
-            Self::Deny(c) => client(outer, c, requests::deny),
-            Self::Rule(c) => client(outer, c, rule::run),
-            Self::Export(c) => client(outer, c, files::export),
-            Self::Import(c) => client(outer, c, import_groups),
+            Self::Request(command) => client(connection, command, requests::request),
+            Self::Withdraw(command) => client(connection, command, requests::withdraw),
+            Self::Requests(command) => client(connection, command, requests::list),
+            Self::Approve(command) => client(connection, command, requests::approve),
+            Self::Deny(command) => client(connection, command, requests::deny),
+            Self::Rule(command) => client(connection, command, rule::run),
+            Self::Export(command) => client(connection, command, files::export),
+            Self::Import(command) => client(connection, command, import_groups),
         }
     }
 }
@@ -306,19 +306,22 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
         attributes: args.attributes.values(),
         request_id: None,
     };
+    // `edits` and `members` only describe the new group to `Warnings::for_edits`.
     let edits = new.attributes.iter();
     let edits =
         edits.map(|assignment| AttributeEdit::replace(&assignment.name, assignment.values.clone()));
-    let initial = context.members(args.members).await?;
+    let initial_members = context.members(args.members).await?;
     let members = MemberChanges {
-        add: initial.clone(),
+        add: initial_members.clone(),
         remove: Vec::new(),
     };
     let edits: Vec<_> = edits.collect();
     let scope = Scope::Group(None, members);
     let warnings = Warnings::for_edits(&context.client, &edits, scope).await;
     let client = context.client(args.dry_run);
-    let group = client.create_group_with_members(new, initial).await?;
+    let group = client
+        .create_group_with_members(new, initial_members)
+        .await?;
     context.out.warn_all(warnings.0);
     if context.out.is_json() || args.dry_run {
         return show_without_members(group, context);
@@ -349,8 +352,9 @@ async fn update(
 
 async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
     let add = context.members(args.members.members()).await?;
+    // Without `--for` or `--permanent`, existing memberships keep their expiry.
     if args.seconds.is_none() && !args.permanent {
-        return change(args.members, add, Vec::new(), context).await;
+        return change_members(args.members, add, Vec::new(), context).await;
     }
     let change = AddTimedMembers {
         group: GroupName::meant_by(&args.members.group_name),
@@ -364,7 +368,7 @@ async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
     show_without_members(client.add_timed_members(change).await?, context)
 }
 
-async fn change(
+async fn change_members(
     args: MembershipArgs,
     add: Vec<MemberName>,
     remove: Vec<MemberName>,
@@ -475,7 +479,8 @@ impl<'a> GroupMemberJson<'a> {
     }
 }
 
-/// The origins of a membership, unless it is only manual.
+/// Returns the origins of a membership, which say what added the member, such as a rule or a sync.
+/// Empty if the member was only added manually, which is not worth showing.
 fn automatic_origins(member: &Member) -> &[String] {
     if member.origins == ["manual"] {
         &[]

@@ -51,7 +51,7 @@ pub(crate) async fn wait_ready_for_browsers(
     let deadline = Instant::now() + BROWSER_READY_TIMEOUT;
     loop {
         let failure = match run_probe(config, Probe::Browsers(None)).await {
-            Ok(is_checked) if is_checked || !needs_keepalived => return Ok(()),
+            Ok(is_monitored) if is_monitored || !needs_keepalived => return Ok(()),
             Ok(_) => {
                 let why = "keepalived is not checking the server; keepalived runs a binary only if \
                     no user other than root can write to its path";
@@ -67,6 +67,7 @@ pub(crate) async fn wait_ready_for_browsers(
     }
 }
 
+/// Fails unless the server is ready. Returns whether keepalived monitors it.
 async fn run_probe(config: &Path, probe: Probe) -> CommandResult<bool> {
     let args = ServeArgs {
         config: Some(config.to_owned()),

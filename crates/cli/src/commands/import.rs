@@ -166,7 +166,7 @@ pub(crate) struct SourceInfo {
 
 impl AccountImportOptions {
     /// Returns the rules for reading the columns of the import file, from the options `--map` and
-    /// `--ignore`.
+    /// `--ignore`. `update` says whether the import also changes existing accounts.
     pub(crate) fn columns(
         &self,
         schema: &'static Schema,
@@ -258,7 +258,11 @@ pub(crate) async fn import_lines(
 ) -> CommandResult {
     let in_flight = usize::from(import_options.in_flight);
     let rejected = import_options.open_rejected().await?;
-    if let Some((line, text)) = lines.remainder.as_ref().and_then(|others| others.warning) {
+    if let Some((line, text)) = lines
+        .remainder
+        .as_ref()
+        .and_then(|remainder| remainder.warning)
+    {
         context.out.warn(&format!("line {line}: {text}"));
     }
     context.out.warn_all(columns.warnings());
@@ -272,31 +276,34 @@ pub(crate) async fn import_lines(
     };
     let report = ImportReporter::new(context.out, &origin, rejected, import_options.dry_run)?;
     let mut report = Recorder::new(report, &import);
+    // `Some` makes the report collect the accounts to invite.
     report.imported = invite.map(|_| Vec::new());
     let out = context.out;
-    let import = async {
+    let importing = async {
         if let Some(source) = sync.source() {
             return sync::run(source, &sync, lines, &import, &mut report, out).await;
         }
-        let others = lines.remainder.take();
+        // The remainder is what an LDIF source has besides accounts, mainly its groups.
+        let remainder = lines.remainder.take();
 
         // A thread reads the import file. If the import stops early, the thread ends when it sends
         // its next line, or when the process exits.
         let (sender, receiver) = mpsc::channel(in_flight);
         let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
-        // A panic of the reader must not look like the end of the file, or the import would delete
-        // the rest.
-        let end =
+        // After the last line, `reader_exit` joins the reader and yields no item. It passes on a
+        // panic of the reader, which would otherwise look like the end of a complete file.
+        let reader_exit =
             stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
-        let lines = ReceiverStream::new(receiver).chain(end.filter_map(|()| ready(None)));
-        import.run(lines, others, &mut report).await
+        let lines = ReceiverStream::new(receiver).chain(reader_exit.filter_map(|()| ready(None)));
+        import.run(lines, remainder, &mut report).await
     };
     let result = tokio::select! {
-        result = import => result,
+        result = importing => result,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
     let mut report = report.into_report();
     report.ignored = columns.ignored_others();
+    // Send invitations only if they were requested and the import ran to its end.
     let (Some(options), Some(accounts), Ok(())) = (invite, report.imported.take(), &result) else {
         return report.finish(&origin.name, result.err());
     };

@@ -28,7 +28,7 @@ use self::{
     ca::ClusterCa,
     https::HttpsOptions,
     proxy::ProxyLines,
-    recovery::{RecoveryOptions, Source},
+    recovery::{BackupSource, RecoveryOptions},
     report::Report,
     site::{DomainOptions, EmailOptions},
 };
@@ -117,6 +117,8 @@ impl InitClusterArgs {
         let mut install = self.install.clone();
         install.is_temporary = self.unattended;
         if !uses_acme && let Some(url) = url {
+            // Without a certificate of its own, the server is behind a reverse proxy. With one, it
+            // serves the URL's port itself.
             if install.files.public_cert.is_none() {
                 install.proxy_port.get_or_insert(PROXY_PORT);
             } else {
@@ -157,6 +159,7 @@ impl InitClusterArgs {
             http_proxies: vec!["127.0.0.1".to_owned()],
             url: url.map(ToString::to_string).unwrap_or_default(),
             language: self.language.clone().unwrap_or_default(),
+            // The `[fallback]` table has the choices of this command that other settings override.
             fallback: Some(SharedFallback {
                 has_url: url.is_some(),
                 without_defaults: backup_recipients.is_empty() || self.recovery.no_audit_log,
@@ -173,14 +176,16 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         out.note("the server is already installed");
         return Ok(());
     }
-    let source = args.recovery.source(&args.install, out)?;
+    // Validate the options and the backup first, so that a mistake leaves nothing installed.
+    let backup = args.recovery.open_backup(&args.install, out)?;
     let url = args.domain.url()?.cloned();
-    let url = url.or_else(|| source.as_ref().and_then(Source::url));
+    let url = url.or_else(|| backup.as_ref().and_then(BackupSource::url));
     let url = url.as_ref();
-    let restored_acme = source.as_ref().and_then(Source::acme);
+    // The backup's ACME settings stay in use unless the options choose another way to serve HTTPS.
+    let restored_acme = backup.as_ref().and_then(BackupSource::acme);
     let has_other_https = args.domain.behind_proxy || args.install.files.public_cert.is_some();
     let uses_acme = args.https.acme || (restored_acme.is_some() && !has_other_https);
-    let acme = ChangeCertificatesRequest {
+    let acme_request = ChangeCertificatesRequest {
         remove_acme: restored_acme.is_some() && !uses_acme,
         ..args.https.request(url, restored_acme)?
     };
@@ -201,15 +206,18 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         .check_certificate(url.map(OidcIssuerUrl::host))?;
     let email = args.email.settings(&install)?;
     let has_email = email.is_some();
-    let keys = args.recovery.backup_keys(source.as_ref())?;
+    let keys = args.recovery.backup_keys(backup.as_ref())?;
     let admin = args
         .admin
-        .begin_or_replace(source.is_some() && install.force);
+        .begin_or_replace(backup.is_some() && install.force);
     let hint = "--force, if that configuration belongs to the lost cluster";
-    let admin = admin.map_err(|failure| failure.hints(source.is_some().then_some(hint)))?;
+    let admin = admin.map_err(|failure| failure.hints(backup.is_some().then_some(hint)))?;
+    // The cluster can keep the CA key only if there is a backup key to encrypt (seal) it to, and a
+    // running server to send it to.
     let can_seal = !keys.recipients.is_empty() && !install.no_start;
-    let ca = ClusterCa::choose(&admin, source.as_ref(), can_seal, uses_acme, out)?;
-    // This marks the installation as incomplete until the end.
+    let ca = ClusterCa::choose(&admin, backup.as_ref(), can_seal, uses_acme, out)?;
+    // Write the installation: certificates, data directory and configuration. With `--unattended`,
+    // `run_id` marks it as incomplete until `installed.finish()`.
     let run_id = args.unattended.then(|| format!("init {}", now_ms()));
     let mut installed = LocalServerInstallation::begin(&install, &args.name, run_id.as_deref())?;
     let server = installed.server(&hosts[0]);
@@ -217,25 +225,28 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         .check()
         .or_failure(CommandFailure::usage, "cannot set up this server")?;
 
-    // Certificate issue times are whole seconds, so step back to just before the current second.
+    // A restore with the same CA revokes the old cluster's server certificates up to this time.
+    // Issue times are whole seconds, so it is just before the current second: the certificate
+    // issued next must stay valid.
     let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
-    let (certificate, authorities) = certify(&applicant, &ca, &installed, &admin)?;
+    let (certificate, authorities) = issue_certificates(&applicant, &ca, &installed, &admin)?;
     let mut shared = args.settings(&install, url, keys.recipients.clone());
     // Prefer storing email as a cluster setting, which backups include. That requires single
     // sign-on, which can only be set up on a running server.
-    let mut site = None;
+    let mut email_request = None;
     if args.domain.url()?.is_some() && !install.no_start {
-        site = email.map(|email| EmailOptions::request(email, installed.take_email_password()));
+        email_request =
+            email.map(|email| EmailOptions::request(email, installed.take_email_password()));
     } else {
         shared.mail = email;
     }
     let bootstrap_line = format!("initial_servers = [\"{server}\"]");
     let config = installed.configuration(&server, &bootstrap_line, &shared);
-    let cluster_id = match &source {
-        Some(source) => {
+    let cluster_id = match &backup {
+        Some(backup) => {
             let revoke_until = ca.is_reused.then_some(before_certificate);
             let restored =
-                source.restore(installed.data_dir(), server.clone(), revoke_until, &keys)?;
+                backup.restore(installed.data_dir(), server.clone(), revoke_until, &keys)?;
             restored.identity.cluster_id
         }
         None => begin_cluster(installed.data_dir(), &args.name)
@@ -255,7 +266,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
             _ => None,
         },
         floating_ip: floating_ip.as_ref().map(|floating| floating.address),
-        source: source.as_ref(),
+        backup: backup.as_ref(),
         keys,
         key_file: None,
         has_ca_file: !ca.is_only_in_cluster,
@@ -265,18 +276,19 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if args.unattended {
         report.write_key_file()?;
     }
+    // Start the server, and make the changes that need it to be running.
     let runtime = runtime()?;
     let setup = Setup {
         args,
         ca: &ca,
-        site,
-        acme,
+        email_request,
+        acme_request,
         floating_ip,
     };
     let client = runtime
         .block_on(setup.run(&admin, &mut report, out))
         .inspect_err(|_| {
-            report.save_key(out);
+            report.warn_with_new_key(out);
             // The cluster may not have stored the CA key yet, so write it to a file.
             if ca.is_only_in_cluster && ca.authority.save_key(&admin.dir).is_ok() {
                 out.warn(&format!(
@@ -288,8 +300,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if url.is_some() && args.access.anonymous_can_write() {
         out.warn(OPEN_ACCESS_WARNING);
     }
-    if let Some(source) = &source {
-        source.advise(has_email, ca.is_reused, out);
+    if let Some(backup) = &backup {
+        backup.advise(has_email, ca.is_reused, out);
     }
     // The backup key is shown before the wait, which the user may interrupt.
     report.print(out)?;
@@ -316,8 +328,9 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     installed.finish()
 }
 
-/// Writes the admin's files. Returns the server's certificate and the CA's.
-fn certify(
+/// Writes the CA's files and the admin's certificate. Returns the server's certificate and the
+/// CA's, both as PEM.
+fn issue_certificates(
     applicant: &certs::NewCertificateSubject<'_>,
     ca: &ClusterCa,
     installed: &LocalServerInstallation,
@@ -340,8 +353,9 @@ fn certify(
 struct Setup<'a> {
     args: &'a InitClusterArgs,
     ca: &'a ClusterCa,
-    site: Option<ChangeSiteRequest>,
-    acme: ChangeCertificatesRequest,
+    email_request: Option<ChangeSiteRequest>,
+    /// The change of the ACME settings. The default value means that there is none.
+    acme_request: ChangeCertificatesRequest,
     floating_ip: Option<FloatingIp>,
 }
 
@@ -378,12 +392,12 @@ impl Setup<'_> {
         client.settings().await?;
         self.ca.hand_over(client, &report.keys.recipients).await?;
         // A restored backup already contains single sign-on, email and the first admin.
-        if report.source.is_none() {
+        if report.backup.is_none() {
             if let Some(sso) = self.args.domain.sso()? {
                 client.change_sso(sso).await?;
             }
-            if let Some(site) = self.site {
-                let changed = client.change_site(site).await;
+            if let Some(request) = self.email_request {
+                let changed = client.change_site(request).await;
                 changed.map_err(|error| {
                     CommandFailure::from(error).hint("quorid email set, once the server is running")
                 })?;
@@ -393,8 +407,8 @@ impl Setup<'_> {
         if let Some(floating_ip) = &self.floating_ip {
             https::take_floating_ip(floating_ip, &report.installed.config(), out).await;
         }
-        if self.acme != ChangeCertificatesRequest::default() {
-            client.change_certificates(self.acme).await?;
+        if self.acme_request != ChangeCertificatesRequest::default() {
+            client.change_certificates(self.acme_request).await?;
         }
         Ok(())
     }

@@ -94,11 +94,11 @@ pub(crate) struct CancelArgs {
 }
 
 impl InvitationCommand {
-    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Send(c) => client(outer, c, send),
-            Self::List(c) => client(outer, c, list),
-            Self::Cancel(c) => client(outer, c, cancel),
+            Self::Send(command) => client(connection, command, send),
+            Self::List(command) => client(connection, command, list),
+            Self::Cancel(command) => client(connection, command, cancel),
         }
     }
 }
@@ -106,6 +106,7 @@ impl InvitationCommand {
 async fn send(args: SendArgs, context: &Context) -> CommandResult {
     check_possible(context).await?;
     let options = SendOptions {
+        // `unanswered` is `--pending`, which selects only users who were invited before.
         again: args.again || args.selection.unanswered,
         waits: !args.no_wait,
         dry_run: args.dry_run,
@@ -133,10 +134,10 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
         ],
     );
     printed.await?;
-    let all = client.invitation_counts(read).await?;
+    let counts = client.invitation_counts(read).await?;
     context.out.note(&format!(
         "{} waiting, {} deferred, {} sent, {} failed, {} accepted",
-        all.waiting, all.deferred, all.sent, all.failed, all.answered
+        counts.waiting, counts.deferred, counts.sent, counts.failed, counts.answered
     ));
     Ok(())
 }

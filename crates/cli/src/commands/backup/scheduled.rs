@@ -1,4 +1,8 @@
 //! `quorid backup show`, `set` and `now`: the state and the settings of scheduled backups.
+//!
+//! A *place* is a location that backups are written to: a server's backup directory, or the bucket.
+//! A *recipient* is the public half of a backup key. The cluster also stores its CA key encrypted
+//! (*sealed*) to the recipients, so changing the backup key means encrypting the CA key again.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -100,13 +104,15 @@ pub(crate) struct SetArgs {
 }
 
 impl BackupsCommand {
-    pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
+    pub(crate) fn run(self, connection: ConnectionOptions) -> ExitCode {
         match self {
-            Self::Show(c) => client(outer, c, async |_, context| {
+            Self::Show(command) => client(connection, command, async |_, context| {
                 show(&context.client.site().await?, context)
             }),
-            Self::Set(c) => client(outer, *c, set),
-            Self::Now(c) => client(outer, c, async |_, context| now(context).await),
+            Self::Set(command) => client(connection, *command, set),
+            Self::Now(command) => {
+                client(connection, command, async |_, context| now(context).await)
+            }
         }
     }
 }
@@ -115,13 +121,13 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     let secret = args.access.secret()?;
     let site = context.client.site().await?;
     let stored = site.backups.clone().unwrap_or_default();
-    let key = args.new_key.then(BackupPublicKey::generate);
-    let given = args
+    let new_key = args.new_key.then(BackupPublicKey::generate);
+    let given_recipients = args
         .recipients
         .iter()
-        .chain(key.iter().map(|(public, _)| public));
+        .chain(new_key.iter().map(|(public, _)| public));
     let mut backups = BackupSettings {
-        recipients: given.map(ToString::to_string).collect(),
+        recipients: given_recipients.map(ToString::to_string).collect(),
         every_minutes: args.every_minutes.unwrap_or(stored.every_minutes),
         keep: args.keep.unwrap_or(stored.keep),
         // The addressing style depends on the URL, so keep it only if the URL is unchanged.
@@ -132,10 +138,12 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         access_key: stored.access_key,
         role: stored.role,
     };
+    // An access key and a role are alternatives, so giving one clears the other.
     if args.access.access_key.is_some() || args.access.role.is_some() {
         backups.access_key = args.access.access_key.unwrap_or_default();
         backups.role = args.access.role.map_or("", BucketRole::as_str).to_owned();
     }
+    // No key was given, so keep the current ones.
     if backups.recipients.is_empty() {
         backups.recipients = if backups.bucket.is_empty() {
             stored.recipients
@@ -149,9 +157,11 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
                 .hint("--new-key, or --recipient AGE1..."),
         );
     }
-    let mut sealed = Vec::new();
-    if key.is_some() || !args.recipients.is_empty() {
-        sealed =
+    // Change the key in three steps, so that the current backup key always decrypts the CA key: add
+    // copies of the CA key for the new recipients, change the settings, and drop the old copies.
+    let mut new_ca_copies = Vec::new();
+    if new_key.is_some() || !args.recipients.is_empty() {
+        new_ca_copies =
             add_ca_recipients(&args.ca, args.old_key_lost, &backups.recipients, context).await?;
     }
     let change = ChangeSiteRequest {
@@ -160,8 +170,9 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         skip_test: args.no_test,
         ..ChangeSiteRequest::default()
     };
-    let private = key.as_ref().map(|(_, private)| private.as_str());
+    let private = new_key.as_ref().map(|(_, private)| private.as_str());
     let changed = context.client.change_site(change).await;
+    // After `Unavailable` the outcome is unknown, and this is the only copy of the private key.
     if let (Err(quorid_api::Error::Unavailable(_)), Some(private)) = (&changed, private) {
         context.out.warn(&format!(
             "the new key may be in use already, so save it: {private}"
@@ -175,10 +186,10 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         &json,
         text + "saved for all servers; see `quorid backup show` for the results",
     )?;
-    // The old key stops working only once the user has the new one.
+    // Drop the old copies of the CA key only after the new backup key has been printed.
     context.out.flush()?;
-    if !sealed.is_empty()
-        && let Err(failure) = store_ca_key(sealed, context).await
+    if !new_ca_copies.is_empty()
+        && let Err(failure) = store_ca_key(new_ca_copies, context).await
     {
         let why = failure.message;
         context.out.warn(&format!(
@@ -189,7 +200,8 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
 }
 
 /// Encrypts the cluster's CA key to the new backup keys too, so that both old and new keys work
-/// during the rotation. Returns the copies for the new keys.
+/// during the rotation. Returns the copies for the new keys, or none if the cluster does not keep
+/// the CA key or it cannot be decrypted here.
 async fn add_ca_recipients(
     ca: &CaKeyOptions,
     is_old_key_lost: bool,
@@ -200,6 +212,8 @@ async fn add_ca_recipients(
     if status.ca_key.is_empty() {
         return Ok(Vec::new());
     }
+    // While `is_only_ca_key` is set, the servers reject backup keys that cannot decrypt the CA key.
+    // Clear it, because the CA key is lost anyway.
     if is_old_key_lost {
         let change = ChangeCertificatesRequest {
             is_only_ca_key: Some(false),
@@ -211,6 +225,7 @@ async fn add_ca_recipients(
     let has_file = quorid_net::certs::CertPaths::authority(ca.dir(context))
         .key
         .exists();
+    // The CA key exists in a file elsewhere, so warn instead of asking for the old backup key.
     if !status.is_only_ca_key && !has_file && ca.keys.identities.is_empty() {
         context.out.warn("the CA key stays encrypted to the old backup key; keep that key until you have run: quorid \
             cert manage");
@@ -222,6 +237,7 @@ async fn add_ca_recipients(
     })?;
     let new = ca_key::seal_to(&trusted_ca, recipients)?;
     let mut old_and_new = status.ca_key;
+    // Drop the old copies that `new` replaces, and those of another CA.
     old_and_new.retain(|old| {
         new.iter()
             .all(|new| new.recipient != old.recipient && new.ca_fingerprint == old.ca_fingerprint)
@@ -242,7 +258,7 @@ async fn store_ca_key(ca_key: Vec<SealedCaKey>, context: &Context) -> CommandRes
 
 async fn now(context: &Context) -> CommandResult {
     let before = context.client.site().await?;
-    if places(&before).is_empty() && bucket(&before).is_none() {
+    if places(&before).is_empty() && bucket_url(&before).is_none() {
         return Err(CommandFailure::usage(before.backup_gap)
             .hint("quorid backup set --bucket URL, or quorid backup FILE"));
     }
@@ -251,6 +267,8 @@ async fn now(context: &Context) -> CommandResult {
         ..ChangeSiteRequest::default()
     };
     let changed = context.client.change_site(change).await?;
+    // Every place must now get a backup of `due_revision` or later. A server sets `tried_revision`
+    // once it has tried, with or without success.
     let due_revision = changed.backup_due_revision;
     let deadline = Instant::now() + WAIT_MAX;
     loop {
@@ -259,7 +277,7 @@ async fn now(context: &Context) -> CommandResult {
         let places = places(&site);
         let is_reported = |bucket: &String| places.iter().any(|place| place.location == *bucket);
         let is_tried = |place: &BackupPlace| place.tried_revision >= due_revision;
-        let is_finished = bucket(&site).is_none_or(is_reported) && places.iter().all(is_tried);
+        let is_finished = bucket_url(&site).is_none_or(is_reported) && places.iter().all(is_tried);
         if !is_finished && Instant::now() < deadline {
             continue;
         }
@@ -272,7 +290,7 @@ async fn now(context: &Context) -> CommandResult {
     }
 }
 
-fn bucket(site: &SiteSettings) -> Option<&String> {
+fn bucket_url(site: &SiteSettings) -> Option<&String> {
     Some(&site.backups.as_ref()?.bucket).filter(|bucket| !bucket.is_empty())
 }
 

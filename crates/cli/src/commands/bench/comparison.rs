@@ -1,4 +1,7 @@
 //! Shows the result of a benchmark that compares two kinds of requests, as text or JSON.
+//!
+//! Each kind of request is a *side* of the comparison. The *bound* is the limit on how much slower
+//! the second side may be than the first.
 
 use quorid_lab::{
     compare::{ComparisonBenchmarkOptions, ComparisonBenchmarkResult, ComparisonKind, CostLimit},
@@ -66,6 +69,7 @@ fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String
             &ms(side.latency.value_at_quantile(0.99)),
         ]);
     }
+    // `ratios` has one value for each round, in ascending order.
     let min = compared.ratios.first().copied().unwrap_or(f64::NAN);
     let max = compared.ratios.last().copied().unwrap_or(f64::NAN);
     let verdict = if compared.is_within(pair.bound()) {

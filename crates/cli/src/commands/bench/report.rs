@@ -69,6 +69,7 @@ fn to_text(measured: &LoadTestResult) -> String {
     text
 }
 
+/// Formats a number of microseconds as milliseconds.
 pub(super) fn ms(us: u64) -> String {
     format!("{:.2}", Duration::from_micros(us).as_secs_f64() * 1_000.0)
 }

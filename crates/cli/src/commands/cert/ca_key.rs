@@ -1,4 +1,7 @@
 //! Gets the CA for signing: from `ca.key`, or from the cluster's copy with the backup key.
+//!
+//! To *seal* the CA is to encrypt it to a *recipient*, the public half of a backup key. The cluster
+//! stores one sealed copy for each recipient.
 
 use std::path::{Path, PathBuf};
 
@@ -48,7 +51,8 @@ impl CaKeyOptions {
         Ok(ca)
     }
 
-    /// Returns the CA. Without `ca.key`, it asks for the backup key, unless one is given.
+    /// Returns the CA from `ca.key`. If that file does not exist, decrypts the cluster's copy, and
+    /// asks for the backup key unless `--identity` gives one.
     pub(crate) async fn authority(&self, context: &Context) -> CommandResult<CertificateAuthority> {
         let dir = self.dir(context);
         let error = match CertificateAuthority::read(dir) {
@@ -70,11 +74,11 @@ impl CaKeyOptions {
     }
 }
 
-/// Decrypts the CA with the user's backup key, and checks that it is a CA in the file `trusted`.
+/// Decrypts the CA with the user's backup key, and checks that it is a CA in `trusted_file`.
 pub(crate) fn recover<'a>(
     sealed: impl Iterator<Item = &'a [u8]>,
     keys: &BackupDecryptionOptions,
-    trusted: &Path,
+    trusted_file: &Path,
 ) -> CommandResult<CertificateAuthority> {
     let keys = keys.keys_or_ask()?.ok_or_else(|| {
         CommandFailure::usage("this command needs the backup key to decrypt the CA key")
@@ -85,10 +89,10 @@ pub(crate) fn recover<'a>(
             "the cluster's current backup key, or the previous one if the key was changed in the console",
         )
     })?;
-    if !file_contains_ca(trusted, &ca)? {
+    if !file_contains_ca(trusted_file, &ca)? {
         let why = format!(
             "the CA key stored in the cluster does not belong to the CA in {}",
-            trusted.display()
+            trusted_file.display()
         );
         return Err(CommandFailure::input(why)
             .hint("quorid cert manage, on the host that has the current ca.key"));

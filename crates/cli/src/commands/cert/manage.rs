@@ -1,4 +1,7 @@
 //! `quorid cert manage`: signs the renewals of all servers, and stores the encrypted CA key.
+//!
+//! *Renewals* are the future certificates of a server. No server can sign a certificate, so they
+//! are signed here in advance, up to the CA's expiry, and stored in the cluster.
 
 use std::fs;
 
@@ -57,6 +60,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
     let key_file = CertPaths::authority(args.ca.dir(context)).key;
     let removes_file = args.remove_ca_key && key_file.exists();
     if removes_file {
+        // Before `ca.key` is deleted, prove that the admin's backup key decrypts the sealed copy.
         let ciphertexts = sealed.iter().map(|key| key.ciphertext.as_slice());
         ca_key::recover(ciphertexts, &args.ca.keys, &context.ca)?;
     }
@@ -95,6 +99,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         text,
     )?;
 
+    // `status` lists only the servers that responded, so any other member has no new renewals.
     let members = client.cluster().await?.servers;
     if let Some(missing) = members
         .iter()
@@ -111,6 +116,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
 }
 
 /// Stores the CA key in the cluster, encrypted to `recipients`, and signs the servers' renewals.
+/// `is_only_copy` says that no `ca.key` file has the key.
 pub(crate) async fn hand_over(
     client: &Client,
     ca: &CertificateAuthority,
@@ -149,6 +155,8 @@ pub(crate) async fn renew(
     certificate: &[u8],
 ) -> CommandResult<CertificateStatus> {
     let known = status.servers.iter().find(|server| server.server == name);
+    // The cluster accepts only renewals that were signed later than the stored ones, even if this
+    // host's clock is behind.
     let signed_ms = now_ms().max(known.map_or(0, |server| server.renewals_signed_ms + 1));
     let renewals = ca.sign_renewals(name, &certificate.into(), Time(signed_ms))?;
     if renewals.is_empty() {

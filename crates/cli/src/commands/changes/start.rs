@@ -42,6 +42,8 @@ impl Start {
             return Ok(0);
         };
         if !is_earlier(&oldest) {
+            // All retained changes are at or after `start`. To learn whether earlier ones were
+            // discarded, ask for those after revision 1: the server then rejects the request.
             if let Err(Error::Rejected(why)) = context.client.list_changes(1, 1, read).await
                 && why.reason == Reason::ChangesGone
             {
@@ -53,6 +55,7 @@ impl Start {
             return Ok(0);
         }
         // Binary search for the last change before `start`, which is in `low..=high`.
+        // `session_revision` is the highest revision in the responses so far.
         let mut low = oldest.revision;
         let mut high = context.client.session_revision();
         while low < high {
@@ -66,6 +69,7 @@ impl Start {
     }
 }
 
+/// Returns the first change after `revision`. Skips empty pages that are followed by more.
 async fn first_after(
     mut revision: u64,
     read: Read,

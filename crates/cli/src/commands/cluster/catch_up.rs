@@ -43,6 +43,7 @@ pub(crate) async fn replace(
     timeout: Option<Duration>,
     context: &Context,
 ) -> Result<ClusterView, Error> {
+    // An empty name means that the new server takes the name of the lost one.
     let name = match request.new_server_name.as_str() {
         "" => &request.server_name,
         name => name,
@@ -104,9 +105,9 @@ async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let mut servers = view.servers.iter();
     let learner = servers.rfind(|server| !server.voter && server.name == name)?;
     let leader = leader_of(&view)?;
-    let learner = client.server_status(&learner.client_address, false, 0);
-    let leader = client.server_status(&leader.client_address, false, 0);
-    let (learner, leader) = tokio::try_join!(learner, leader).ok()?;
+    let learner_request = client.server_status(&learner.client_address, false, 0);
+    let leader_request = client.server_status(&leader.client_address, false, 0);
+    let (learner, leader) = tokio::try_join!(learner_request, leader_request).ok()?;
     Some(format!(
         "{name} is catching up: revision {} of {}, {} on disk",
         learner.applied_index,

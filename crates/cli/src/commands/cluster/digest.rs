@@ -1,4 +1,8 @@
 //! Compares the servers' copies of the directory, by their digests at one revision.
+//!
+//! A server reports two values. Its `digest` covers its state at the revision that it has applied
+//! by then, which may be past the requested one. Its `row_sum` is a checksum over all rows at
+//! exactly the requested revision, and is empty if the server no longer remembers it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,9 +37,9 @@ pub(crate) struct Digests {
     /// Whether the servers were compared by checksums over all rows, and not by the digests that
     /// `quorid check` prints.
     uses_checksums: bool,
-    /// Whether two servers that were both past the requested revision reported different digests
-    /// for the same later revision.
-    differ_later: bool,
+    /// Whether two servers that had applied the same revision reported different digests. That
+    /// revision may be later than `revision`, where the checksums would not show the difference.
+    differ_at_same_revision: bool,
     /// Name of each server that sent no digest of its copy of the directory, and the reason.
     missing: Vec<(String, String)>,
 }
@@ -56,11 +60,13 @@ pub(super) async fn compare(
         if answers(&statuses).next().is_none() {
             break;
         }
-        if answers(&statuses).all(|(_, status)| !status.row_sum.is_empty()) {
+        let all_know_revision = answers(&statuses).all(|(_, status)| !status.row_sum.is_empty());
+        if all_know_revision {
             return Ok(collect(&statuses, revision));
         }
         revision = highest_applied(&statuses);
     }
+    // `request_statuses` keeps only the text of an error, so ask again to get a rejection's reason.
     let rejection = first_rejection(view, context, revision).await;
     Err(rejection.unwrap_or_else(|| {
         CommandFailure::unavailable(
@@ -103,7 +109,7 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> Digests {
         revision,
         by_server: Vec::new(),
         uses_checksums: answers(members).any(|(_, status)| status.applied_index != revision),
-        differ_later: false,
+        differ_at_same_revision: false,
         missing: Vec::new(),
     };
     let mut digest_by_revision = BTreeMap::new();
@@ -114,7 +120,7 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> Digests {
                 let digest = digest_by_revision
                     .entry(status.applied_index)
                     .or_insert(&status.digest);
-                digests.differ_later |= **digest != status.digest;
+                digests.differ_at_same_revision |= **digest != status.digest;
                 let value = if digests.uses_checksums {
                     &status.row_sum
                 } else {
@@ -132,7 +138,7 @@ impl Digests {
     fn are_equal(&self) -> bool {
         let distinct: BTreeSet<_> = self.by_server.iter().map(|(_, digest)| digest).collect();
         distinct.len() == 1
-            && !self.differ_later
+            && !self.differ_at_same_revision
             && !self.by_server.iter().any(|(_, digest)| digest.is_empty())
     }
 

@@ -149,6 +149,7 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
     }
     loop {
         let request = inviter.certify().await?;
+        // The server is not running yet, so it cannot be added now. Print the command for later.
         if request.starts_later {
             inviter.confirm_joined().await;
             let command = mode.command(&name, &request);
@@ -168,9 +169,10 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
         };
         let is_taken = matches!(&error, Error::Rejected(why) if why.reason == Reason::ServerExists);
         let failure = CommandFailure::from(error);
+        // A conflict with an existing server is final, so close the invitation.
         if is_taken {
             let why = failure.message.clone();
-            inviter.end(&refused(Refusal::Over, why)).await;
+            inviter.close(&refused(Refusal::Over, why)).await;
             return Err(failure);
         }
         // The invitation stays open after a failure, because the user may start the server again
@@ -193,7 +195,8 @@ pub(crate) async fn admin(args: InviteAdminArgs, context: &Context) -> CommandRe
     context.out.result(&json!({ "operator": name }), text)
 }
 
-/// Adds a running server to the cluster. Returns when the server has received the whole directory.
+/// Adds a running server to the cluster. Returns when a voter has received the whole directory; a
+/// learner may still be catching up.
 async fn join(
     mode: &JoinMode,
     name: &str,
@@ -211,6 +214,8 @@ async fn join(
                 learner: *learner,
             };
             match catch_up::add(request, None, context).await {
+                // Only the request for a learner ends this way. The learner is a member already,
+                // and catches up by itself.
                 Err(error) if catch_up::is_catching_up(&error) => context.client.cluster().await,
                 added => added,
             }

@@ -38,6 +38,7 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
         let members = request_statuses(&view, context, StatusQuery::Overview).await;
         let leaderless = explain_missing_leader(&view, &members);
         return Err(leaderless.unwrap_or_else(|| {
+            // The view has a leader's ID, but that server is not among the members.
             let term = view.term;
             let why = format!("the leader of term {term} was removed");
             CommandFailure::unavailable(Cause::NoLeader, why)
@@ -130,6 +131,7 @@ impl LeaderReport {
 }
 
 pub(super) fn leader_of(view: &ClusterView) -> Option<&Server> {
+    // A `leader_id` of 0 means that no leader is known.
     let is_leader = |server: &&Server| view.leader_id != 0 && server.id == view.leader_id;
     view.servers.iter().find(is_leader)
 }

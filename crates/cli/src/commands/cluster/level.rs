@@ -60,11 +60,11 @@ pub(super) async fn run(args: RaiseFeatureLevelArgs, context: &Context) -> Comma
     context.out.result(&json!({ "level": level }), line)
 }
 
-/// The effects of the highest level, as `quorid doctor` lists them.
+/// Describes the users, tokens and apps that the highest level affects, as `quorid doctor` does.
 async fn effects(context: &Context) -> CommandResult<Vec<String>> {
     let checks = context.client.run_checks().await?.into_iter();
-    let level = checks.filter(|check| check.id == "feature_level");
-    Ok(level.flat_map(|check| check.details).collect())
+    let level_checks = checks.filter(|check| check.id == "feature_level");
+    Ok(level_checks.flat_map(|check| check.details).collect())
 }
 
 /// Prints a note if users can see all attributes, as in clusters that predate that setting. Only an
@@ -86,10 +86,10 @@ async fn note_visible_attributes(context: &Context) {
 /// Whether the requested level is above the current one and the leader supports it. Returns true if
 /// that is unknown.
 async fn would_raise_level(requested: Option<u32>, context: &Context) -> CommandResult<bool> {
-    let Some((level, supported)) = leader_levels(&context.client).await? else {
+    let Some((current, supported)) = leader_levels(&context.client).await? else {
         return Ok(true);
     };
-    Ok((level + 1..=supported).contains(&requested.unwrap_or(supported)))
+    Ok((current + 1..=supported).contains(&requested.unwrap_or(supported)))
 }
 
 /// Returns the current feature level and the highest one that the leader supports. `None` if no

@@ -129,14 +129,16 @@ pub(super) async fn add(args: AddServerArgs, context: &Context) -> CommandResult
 
 pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
-    let cost = view.cost_of_removal(&args.name);
-    if let Some(cost) = &cost {
+    // `Some` if the cluster would survive fewer failures without this server.
+    let tolerance_warning = view.cost_of_removal(&args.name);
+    if let Some(tolerance_warning) = &tolerance_warning {
         context.out.warn(&format!(
-            "{cost}. To replace the server instead, run: quorid cluster replace {}",
+            "{tolerance_warning}. To replace the server instead, run: quorid cluster replace {}",
             args.name
         ));
     }
-    if cost.is_some() && !args.confirmation.yes && can_ask() {
+    // Ask only one question. An unknown name needs none, because the leader rejects it.
+    if tolerance_warning.is_some() && !args.confirmation.yes && can_ask() {
         let question = format!("Remove {} anyway?", args.name);
         confirm(question, "nothing was changed").await?;
     } else if view.servers.iter().any(|server| server.name == args.name) {
@@ -147,6 +149,8 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
         args.confirmation.require(&consequence, context).await?;
     }
     let view = context.client.remove_server(&args.name).await?;
+    // The removal revokes the server's certificates up to the current second. Wait, so that a
+    // certificate issued right after this command is valid.
     wait_for_next_second(now_ms()).await;
     show(&view, context)
 }

@@ -51,7 +51,7 @@ enum HolderRole {
 }
 
 impl HolderRole {
-    /// The holder as a certificate names it.
+    /// The holder as a certificate names it. Certificates call an admin `operator`.
     fn label(self, name: &str) -> String {
         match self {
             Self::Server => format!("server {name}"),
@@ -127,17 +127,17 @@ fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
 }
 
 fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
-    let rows = revoked.iter().filter_map(|certificate| {
-        let (role, name) = match certificate.holder.as_ref()? {
+    let rows = revoked.iter().filter_map(|revocation| {
+        let (role, name) = match revocation.holder.as_ref()? {
             Holder::Server(name) => ("server", name),
             Holder::Operator(name) => ("operator", name),
         };
-        let until = time_of_seconds(certificate.issued_until_ms / 1_000);
-        Some((role, name, until))
+        let issued_until = time_of_seconds(revocation.issued_until_ms / 1_000);
+        Some((role, name, issued_until))
     });
     if context.out.is_json() {
         let rows = rows.map(
-            |(role, name, until)| json!({ "role": role, "name": name, "issued_until": until }),
+            |(role, name, issued_until)| json!({ "role": role, "name": name, "issued_until": issued_until }),
         );
         return context.out.json(&rows.collect::<Vec<_>>());
     }
@@ -145,8 +145,8 @@ fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
         return context.out.line("no certificates have been revoked");
     }
     let mut table = TextTable::new(&["role", "name", "rejected if issued up to"]);
-    for (role, name, until) in rows {
-        table.row([role, name, &until]);
+    for (role, name, issued_until) in rows {
+        table.row([role, name, &issued_until]);
     }
     context.out.line(table.to_string())
 }

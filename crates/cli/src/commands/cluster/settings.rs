@@ -45,8 +45,8 @@ const COLUMNS: &[TextColumn<Setting>] = &[
 
 pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult {
     let mut settings = context.client.settings().await?;
-    if !(args.set.is_empty() && args.reset.is_empty()) {
-        let changes = changes(args, &settings)?;
+    if !args.set.is_empty() || !args.reset.is_empty() {
+        let changes = parse_changes(args, &settings)?;
         let warnings = Warnings::for_settings(&context.client, &changes).await;
         settings = context.client.change_settings(changes, None).await?;
         context.out.warn_all(warnings.0);
@@ -68,7 +68,7 @@ pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult 
 
 /// Parses the new values of directory settings, each in the unit that the servers report for its
 /// setting.
-fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingChange>> {
+fn parse_changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingChange>> {
     let mut changes = Vec::new();
     for (name, text) in args.set {
         let value = Some(parse(&name, &text, known)?);
@@ -118,7 +118,7 @@ mod tests {
             ("tries", "5", 5, "5"),
             ("visible", "title,mail", 5, "mail,title"),
         ] {
-            let changes = changes(args(name, text), &known).expect("read");
+            let changes = parse_changes(args(name, text), &known).expect("read");
             assert_eq!(changes[0].value, Some(value), "{text}");
             let of = known
                 .iter()
@@ -133,7 +133,10 @@ mod tests {
             ("space", "-1"),
             ("visible", "salary"),
         ] {
-            assert!(changes(args(name, text), &known).is_err(), "{name}={text}");
+            assert!(
+                parse_changes(args(name, text), &known).is_err(),
+                "{name}={text}"
+            );
         }
     }
 }

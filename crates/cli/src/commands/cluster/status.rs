@@ -32,7 +32,8 @@ features are enabled: see `quorid cluster raise-level`.";
 /// Round-trip time at which read leases are suggested, because they then save 100 ms per login.
 const LEASE_ADVICE_ROUND_TRIP_MS: u64 = 20;
 
-/// Time after which an overview reports a server as starting. It may be waiting to be replaced.
+/// Time after which `StatusQuery::Overview` stops waiting for a server that is still starting. Such
+/// a server may be empty and waiting to replace a lost one, so it may never be ready.
 const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The details to request from each member.
@@ -154,6 +155,7 @@ pub(super) fn explain_missing_leader(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
 ) -> Option<CommandFailure> {
+    // A `leader_id` of 0 means that no leader is known.
     if view.leader_id != 0 {
         return None;
     }
@@ -162,7 +164,8 @@ pub(super) fn explain_missing_leader(
     let unresponsive: Vec<_> = unresponsive
         .map(|member| member.server.name.as_str())
         .collect();
-    if 2 * unresponsive.len() < voters().count() {
+    let majority_responds = 2 * unresponsive.len() < voters().count();
+    if majority_responds {
         let message = format!(
             "there is no leader in term {}, although a majority responds: an election is under way",
             view.term
@@ -312,6 +315,7 @@ pub(crate) fn to_text(
 /// Lists the holders of read leases, or suggests enabling leases if the servers are far apart.
 fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
     let statuses = || answers(members).map(|(_, status)| status);
+    // Take the setting from the most up-to-date server. 0 means that leases are off.
     let length_ms = statuses()
         .max_by_key(|status| status.applied_index)?
         .read_lease_ms;
@@ -383,6 +387,7 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
         if !status.certificate_expires_soon {
             continue;
         }
+        // A new certificate cannot outlive the CA, so warn once about the CA instead.
         if status.authority_expires_ms <= status.certificate_expires_ms {
             ca_expiry_ms = Some(status.authority_expires_ms);
             continue;
@@ -393,7 +398,7 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
         let server_files = CertPaths::named(ca_dir, &server.name);
         let ca = CertPaths::authority(ca_dir);
         let needs_hosts = ca.key.exists() && !server_files.certificate.exists();
-        let (hosts, others) = if needs_hosts {
+        let (host_option, host_advice) = if needs_hosts {
             (
                 format!(" --host {}", escape(&host_of(&server.client_address))),
                 ", and --host for each other name that clients use",
@@ -404,7 +409,7 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
         warnings.push(format!(
             "the certificate of {name} expires at {at}, after which nobody can connect to {name}; \
              create a new certificate on the host that has the CA key, and copy it to {name}: \
-             quorid cert server {name}{hosts} --ca {} --force{others}",
+             quorid cert server {name}{host_option} --ca {} --force{host_advice}",
             escape_path(ca_dir)
         ));
     }
@@ -423,9 +428,9 @@ struct FeatureLevels {
     /// Current feature level of the directory.
     level: u32,
     /// Highest feature level that all servers support.
-    all: u32,
+    supported_by_all: u32,
     /// Highest feature level that at least one server supports.
-    any: u32,
+    supported_by_any: u32,
 }
 
 impl FeatureLevels {
@@ -435,36 +440,39 @@ impl FeatureLevels {
         let supported = || answered().map(|status| status.supported_level);
         Some(Self {
             level: answered().map(|status| status.level).max()?,
-            all: supported().min()?,
-            any: supported().max()?,
+            supported_by_all: supported().min()?,
+            supported_by_any: supported().max()?,
         })
     }
 
     /// Explains how the directory can get a higher feature level. None if no server supports a
     /// higher one.
     fn to_text(self, members: &[ClusterMemberStatus]) -> Option<String> {
-        let answered = members.iter().all(|member| member.status.is_ok());
-        if self.all > self.level && answered {
-            let (last, status) =
+        let all_answered = members.iter().all(|member| member.status.is_ok());
+        if self.supported_by_all > self.level && all_answered {
+            // The level rises automatically once every server's `raise_level_after` has passed, so
+            // the longest remaining wait counts.
+            let (slowest, status) =
                 answers(members).max_by_key(|(_, status)| status.level_hold_seconds)?;
             let wait = Duration::from_secs(status.level_hold_seconds);
             return Some(format!(
                 "the feature level rises to {} in {} (raise_level_after on {}); to raise it now: \
                  quorid cluster raise-level",
-                self.all,
+                self.supported_by_all,
                 humantime::format_duration(wait),
-                last.name
+                slowest.name
             ));
         }
-        if self.any <= self.level {
+        if self.supported_by_any <= self.level {
             return None;
         }
-        let older = answers(members).filter(|(_, status)| status.supported_level < self.any);
+        let older =
+            answers(members).filter(|(_, status)| status.supported_level < self.supported_by_any);
         let names: Vec<_> = older.map(|(server, _)| escape(&server.name)).collect();
         (!names.is_empty()).then(|| {
             format!(
                 "some servers support feature level {}; install the same Quorid version on {} too",
-                self.any,
+                self.supported_by_any,
                 names.join(", ")
             )
         })
@@ -488,7 +496,7 @@ pub(crate) fn to_json(
                 "voter": member.server.voter,
                 "reachable": member.status.is_ok(),
             });
-            let more = match &member.status {
+            let details = match &member.status {
                 Ok(status) => json!({
                     "role": role_name(status.role()),
                     "term": status.term,
@@ -527,8 +535,8 @@ pub(crate) fn to_json(
                 }),
                 Err(reason) => json!({"error": reason}),
             };
-            if let (Value::Object(server), Value::Object(more)) = (&mut server, more) {
-                server.extend(more);
+            if let (Value::Object(server), Value::Object(details)) = (&mut server, details) {
+                server.extend(details);
             }
             server
         })
@@ -538,7 +546,7 @@ pub(crate) fn to_json(
         "term": view.term,
         "leader_id": view.leader_id,
         "level": FeatureLevels::from_members(members).map(|levels| levels.level),
-        "supported_level": FeatureLevels::from_members(members).map(|levels| levels.all),
+        "supported_level": FeatureLevels::from_members(members).map(|levels| levels.supported_by_all),
         "servers": servers,
     });
     if let Some(digests) = digests {

@@ -48,6 +48,12 @@ pub(super) struct LdifExporter<'a> {
     services: HashSet<String>,
 }
 
+/// Numbers of exported accounts and groups.
+pub(super) struct ExportCounts {
+    pub(super) accounts: u64,
+    pub(super) groups: u64,
+}
+
 /// Name and value of an LDAP attribute.
 type AttributeLine = (String, String);
 
@@ -75,30 +81,33 @@ impl<'a> LdifExporter<'a> {
         Ok(entries)
     }
 
-    /// Writes all accounts and groups as LDIF. Returns the number of accounts and the number of
-    /// groups.
+    /// Writes all accounts and then all groups as LDIF. The order matters: the DNs of group members
+    /// depend on `services`, which is filled while the accounts are written.
     pub(super) async fn write(
         mut self,
         destination: &mut CliOutputDestination,
-    ) -> CommandResult<[u64; 2]> {
+    ) -> CommandResult<ExportCounts> {
         let mut account_count = 0;
         let mut group_count = 0;
         let mut accounts = pin!(self.context.client.accounts(self.read));
         while let Some(account) = accounts.next().await {
-            self.account(&account?).await?;
+            self.write_account(&account?).await?;
             destination.add(&self.text.take())?;
             account_count += 1;
         }
         let mut groups = pin!(self.context.client.groups(self.read));
         while let Some(group) = groups.next().await {
             if let Some(group) = with_members(group?, self.read, self.context).await? {
-                self.group(&group).await?;
+                self.write_group(&group).await?;
                 destination.add(&self.text.take())?;
                 group_count += 1;
             }
         }
         destination.add(&self.text.take())?;
-        Ok([account_count, group_count])
+        Ok(ExportCounts {
+            accounts: account_count,
+            groups: group_count,
+        })
     }
 
     /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers
@@ -116,25 +125,25 @@ impl<'a> LdifExporter<'a> {
             let why = format!("`{base}` does not begin with dc=, o= or ou=");
             return Err(CommandFailure::usage(why).hint("--base dc=example,dc=org"));
         };
-        self.entry(&self.tree.to_string(), &[class]);
+        self.begin_entry(&self.tree.to_string(), &[class]);
         self.text.attribute(&rdn.attribute, &rdn.value);
         self.text.end();
         for unit in ["people", "services", "groups"] {
-            self.entry(&format!("ou={unit},{}", self.tree), &["organizationalUnit"]);
+            self.begin_entry(&format!("ou={unit},{}", self.tree), &["organizationalUnit"]);
             self.text.attribute("ou", unit);
             self.text.end();
         }
         Ok(())
     }
 
-    fn entry(&mut self, dn: &str, classes: &[&str]) {
+    fn begin_entry(&mut self, dn: &str, classes: &[&str]) {
         self.text.entry(dn);
         for class in classes {
             self.text.attribute("objectClass", class);
         }
     }
 
-    async fn account(&mut self, account: &Account) -> CommandResult {
+    async fn write_account(&mut self, account: &Account) -> CommandResult {
         let is_service = account.kind == SERVICE;
         let kind = account_kind(is_service);
         if is_service {
@@ -146,6 +155,8 @@ impl<'a> LdifExporter<'a> {
         let (standard, custom) = self.ldap_attributes(kind, attributes).await?;
         let has = |name: &str| standard.iter().any(|(attribute, _)| attribute == name);
         let is_posix = has("uidNumber");
+        // `extensibleObject` allows attributes that the other classes do not: `account` has no
+        // `mail` or `manager`, and only `posixAccount` has the `POSIX_ATTRIBUTES`.
         let needs_extensible_object = (is_service && (has("mail") || has("manager")))
             || (!is_posix && POSIX_ATTRIBUTES.into_iter().any(has));
         let mut classes = if is_service {
@@ -156,27 +167,28 @@ impl<'a> LdifExporter<'a> {
         classes.extend(is_posix.then_some("posixAccount"));
         classes.extend(needs_extensible_object.then_some("extensibleObject"));
         let username = &account.login_name;
-        let mut filled_in = Vec::new();
+        let mut placeholders = Vec::new();
+        // Make up values for the attributes that the object classes require and the account lacks.
         if !is_service && !has("sn") {
             let last = account.real_name.split_whitespace().last();
-            filled_in.push(("sn", last.unwrap_or(username).to_owned()));
+            placeholders.push(("sn", last.unwrap_or(username).to_owned()));
         }
         if is_service && is_posix {
-            filled_in.push(("cn", username.clone()));
+            placeholders.push(("cn", username.clone()));
         }
         if is_posix && !has("homeDirectory") {
-            filled_in.push(("homeDirectory", format!("/home/{username}")));
+            placeholders.push(("homeDirectory", format!("/home/{username}")));
         }
-        self.entry(&self.tree.entry(kind, username), &classes);
+        self.begin_entry(&self.tree.entry(kind, username), &classes);
         self.text.attribute("uid", username);
         if !is_service {
             self.text.attribute("cn", &account.real_name);
         }
-        self.end(&standard, &custom, &filled_in);
+        self.finish_entry(&standard, &custom, &placeholders);
         Ok(())
     }
 
-    async fn group(&mut self, group: &ParsedGroup) -> CommandResult {
+    async fn write_group(&mut self, group: &ParsedGroup) -> CommandResult {
         let attributes = group.attributes.iter();
         let attributes = attributes.map(|(name, values)| (name.as_str(), values.as_slice()));
         let (mut standard, custom) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
@@ -190,7 +202,7 @@ impl<'a> LdifExporter<'a> {
         let members: Vec<AttributeLine> = members.collect();
         let has_members = !members.is_empty();
         standard.extend(members);
-        let mut filled_in = Vec::new();
+        let mut placeholders = Vec::new();
         // OpenLDAP does not accept the object classes `posixGroup` and `groupOfNames` in one entry.
         let classes = match (is_posix, has_members) {
             (true, true) => &["posixGroup", "extensibleObject"][..],
@@ -198,28 +210,32 @@ impl<'a> LdifExporter<'a> {
             (false, _) => &["groupOfNames"],
         };
         if is_posix {
+            // The syntax of `memberUid` allows only ASCII.
             let names = group.members.iter().filter(|name| name.is_ascii());
             standard.extend(names.map(|name| ("memberUid".to_owned(), name.clone())));
         } else if !has_members {
-            filled_in.push(("member", String::new()));
+            // `groupOfNames` requires at least one `member`.
+            placeholders.push(("member", String::new()));
         }
         let dn = self.tree.entry(ObjectKind::Group, &group.group_name);
-        self.entry(&dn, classes);
+        self.begin_entry(&dn, classes);
         self.text.attribute("cn", &group.group_name);
-        self.end(&standard, &custom, &filled_in);
+        self.finish_entry(&standard, &custom, &placeholders);
         Ok(())
     }
 
-    fn end(
+    /// Writes the attributes of an entry and ends it. `placeholders` are marked so that `quorid
+    /// import` ignores them. `custom` attributes become comments, which only `quorid import` reads.
+    fn finish_entry(
         &mut self,
         standard: &[AttributeLine],
         custom: &[AttributeLine],
-        filled_in: &[(&str, String)],
+        placeholders: &[(&str, String)],
     ) {
         for (name, value) in standard {
             self.text.attribute(name, value);
         }
-        for (name, value) in filled_in {
+        for (name, value) in placeholders {
             self.text.placeholder(name, value);
         }
         for (name, value) in custom {
@@ -240,23 +256,25 @@ impl<'a> LdifExporter<'a> {
         for (name, values) in attributes {
             // An attribute that only newer servers know has no syntax in this program's schema, so
             // the LDIF export leaves it out.
-            let Ok(row) = self.schema.by_name(name) else {
+            let Ok(definition) = self.schema.by_name(name) else {
                 continue;
             };
-            if row.is_read_only() {
+            if definition.is_read_only() {
                 continue;
             }
-            let mut names: Vec<_> = row.ldap_names().collect();
-            match (row.number, kind) {
+            let mut names: Vec<_> = definition.ldap_names().collect();
+            // Use only the preferred LDAP name. The exception is an account's POSIX number, because
+            // `posixAccount` requires both `uidNumber` and `gidNumber`.
+            match (definition.number, kind) {
                 (POSIX_NUMBER, ObjectKind::User | ObjectKind::Service) => {}
                 _ => names.truncate(1),
             }
             for value in values {
-                let Some(value) = self.value(row, value).await? else {
+                let Some(value) = self.ldap_value(definition, value).await? else {
                     continue;
                 };
                 for name in &names {
-                    let is_known = !row.ldap.is_empty() && name != NEEDS_EXTRA_SCHEMA;
+                    let is_known = !definition.ldap.is_empty() && name != NEEDS_EXTRA_SCHEMA;
                     let is_accepted = value.is_ascii() || !ASCII_ONLY.contains(&name.as_ref());
                     let target = if is_known && is_accepted {
                         &mut standard
@@ -272,16 +290,20 @@ impl<'a> LdifExporter<'a> {
 
     /// Converts an attribute value to its form in LDAP. None if the value refers to an account that
     /// no longer exists.
-    async fn value(&mut self, row: &SchemaAttribute, value: &str) -> CommandResult<Option<String>> {
-        Ok(match LdapValueFormat::for_syntax(row.syntax) {
+    async fn ldap_value(
+        &mut self,
+        definition: &SchemaAttribute,
+        value: &str,
+    ) -> CommandResult<Option<String>> {
+        Ok(match LdapValueFormat::for_syntax(definition.syntax) {
             LdapValueFormat::Flag => Some(value.to_uppercase()),
             LdapValueFormat::Time => Some(value.replace(['-', ':', 'T'], "")),
-            LdapValueFormat::Account => self.referenced(value).await?,
+            LdapValueFormat::Account => self.referenced_dn(value).await?,
             LdapValueFormat::Text => Some(value.to_owned()),
         })
     }
 
-    async fn referenced(&mut self, id: &str) -> CommandResult<Option<String>> {
+    async fn referenced_dn(&mut self, id: &str) -> CommandResult<Option<String>> {
         if let Some(known) = self.referenced.get(id) {
             return Ok(known.clone());
         }

@@ -51,9 +51,10 @@ pub(super) struct Extras<'a> {
     requested: BTreeSet<Extra>,
     /// Names of groups, by username.
     groups: BTreeMap<String, Vec<String>>,
+    /// Memberships with their expiry times. Empty unless `Extra::ExpiringGroups` is requested.
     memberships: Memberships,
     /// Name of the attribute that lists the MFA methods.
-    factors: &'a str,
+    factors_attribute: &'a str,
     read: Read,
     context: &'a Context,
 }
@@ -91,14 +92,14 @@ impl<'a> Extras<'a> {
         if requested.contains(&Extra::ExpiringGroups) {
             memberships = Memberships::read(schema, read, context).await?;
         }
-        let factors = schema
+        let factors_attribute = schema
             .by_number(SECOND_FACTORS)
             .map_or("second_factors", |row| &row.name);
         Ok(Self {
             requested: requested.into_iter().collect(),
             groups,
             memberships,
-            factors,
+            factors_attribute,
             read,
             context,
         })
@@ -107,12 +108,13 @@ impl<'a> Extras<'a> {
     pub(super) fn columns(&self) -> impl Iterator<Item = &str> {
         self.requested.iter().map(|extra| match extra {
             Extra::Groups => "groups",
-            Extra::Factors => self.factors,
+            Extra::Factors => self.factors_attribute,
             Extra::LastLogin => LAST_LOGIN_DAY,
             Extra::ExpiringGroups => EXPIRING_GROUPS,
         })
     }
 
+    /// Returns an account's extra values, in the order of `columns`.
     pub(super) async fn cells(&self, account: &Account) -> Result<Vec<Cell>, Error> {
         let mut cells = Vec::new();
         for extra in &self.requested {
@@ -121,7 +123,9 @@ impl<'a> Extras<'a> {
                     let groups = self.groups.get(&account.login_name);
                     Cell::Many(groups.cloned().unwrap_or_default())
                 }
-                Extra::Factors => Cell::Many(values(&account.attributes, self.factors).to_vec()),
+                Extra::Factors => {
+                    Cell::Many(values(&account.attributes, self.factors_attribute).to_vec())
+                }
                 Extra::LastLogin => Cell::One(last_login(account, self.read, self.context).await?),
                 Extra::ExpiringGroups => Cell::Many(self.memberships.expiring(&account.id)),
             });

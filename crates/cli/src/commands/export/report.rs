@@ -79,6 +79,7 @@ impl Memberships {
             };
             for member in members {
                 let direct = memberships.direct.entry(member.id).or_default();
+                // The group is pushed below, so its index is the current length.
                 direct.push((memberships.groups.len(), time(member.end_time)));
             }
             memberships.groups.push(GroupSummary {
@@ -113,6 +114,7 @@ impl Memberships {
     /// The cells with an account's direct groups, inherited groups and roles.
     fn cells(&self, account: &str) -> [String; 3] {
         let direct = self.direct_groups(account);
+        // Walk up from the direct groups to all groups that contain them. Roles come from both.
         let mut to_visit: Vec<_> = direct.iter().map(|(group, _)| *group).collect();
         let mut visited: BTreeSet<_> = to_visit.iter().copied().collect();
         let mut inherited = BTreeSet::new();
@@ -139,11 +141,11 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
         page_size: 1,
         ..AccessQuery::default()
     });
-    let question = Query::Entries(ListAccessRequest {
+    let permission_probe = Query::Entries(ListAccessRequest {
         query,
         ..ListAccessRequest::default()
     });
-    Table::read(&context.client, question, 1).await?;
+    Table::read(&context.client, permission_probe, 1).await?;
     let schema = schema::load_schema(context).await?;
     let memberships = Memberships::read(schema, read, context).await?;
     let mut destination = CliOutputDestination::overwrite(out).await?;

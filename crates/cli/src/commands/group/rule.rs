@@ -39,6 +39,8 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
     let group = GroupName::meant_by(&args.group_name);
     let plan = Plan::new(&context.client, group, args.rule.as_deref()).await?;
     context.out.warn_all(plan.warning);
+    // A rule that removes too many members needs `--approve`. Without it, a real run fails before
+    // any change; a dry run first prints the plan, and then fails with the same error.
     let threshold_check = plan.check_threshold(args.approve.unwrap_or(0));
     let mut summary = format!(
         "{} join, {} leave, {} stay",
@@ -47,6 +49,7 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
         plan.staying
     );
     if args.dry_run {
+        // Record the change, so that its effects on access are printed after the command.
         plan.draft(&context.client, &context.draft).await?;
         summary = format!("dry run: {summary}; nothing was changed");
     } else {

@@ -38,7 +38,8 @@ const RESPONSE_BYTES_MAX: usize = 4096;
 pub(super) enum Probe {
     /// Whether the server can serve requests.
     Clients,
-    /// Also whether its HTTPS port is open. keepalived's check reports its floating IP.
+    /// Also whether its HTTPS port is open. When keepalived runs the check, it passes the floating
+    /// IP (the address that it moves between hosts), which tells the server that it is monitored.
     Browsers(Option<Ipv4Addr>),
 }
 
@@ -49,7 +50,8 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
         Probe::Clients => None,
         Probe::Browsers(address) => address,
     };
-    let tls = load_tls(config).and_then(|tls| tls.client_config_own(probe != Probe::Clients));
+    let sends_certificate = probe != Probe::Clients;
+    let tls = load_tls(config).and_then(|tls| tls.client_config_own(sends_certificate));
     let tls = tls.map_err(|error| CommandFailure::usage(error.to_string()))?;
     let not_ready = |why| CommandFailure::unavailable(Cause::NotReady, why);
     let why = match timeout(

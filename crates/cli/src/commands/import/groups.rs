@@ -59,7 +59,7 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
     };
     let lines = lines.or_failure(CommandFailure::usage, &origin.name)?;
     // Read the whole file first, so that no group is imported if reading fails.
-    let read: Vec<_> = lines
+    let lines: Vec<_> = lines
         .collect::<Result<_, _>>()
         .or_failure(CommandFailure::usage, &origin.name)?;
     let import = Import {
@@ -77,12 +77,14 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
     report.only_groups = true;
     report.ignored = rules.ignored_others();
     let mut groups = Vec::new();
-    for line in read {
+    for line in lines {
         let position = FilePosition {
             line: line.number,
             bytes: line.bytes,
         };
         match line.content {
+            // The importer takes groups in their LDIF form. The LDIF-only fields stay empty,
+            // because `line` has the members by name.
             Ok(line) => groups.push(LdifGroup {
                 sam_name: String::new(),
                 key: String::new(),

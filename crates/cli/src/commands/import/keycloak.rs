@@ -4,6 +4,11 @@
 //! the realm, to check them against the directory, and to import them. Changes that remove access
 //! come first: users are disabled and removed from groups, then groups and clients are updated, and
 //! only then are users imported and added to groups.
+//!
+//! The `Site` is the realm's groups, roles, clients and identity providers, translated for Quorid;
+//! groups are referred to by their index in it. The `Survey` is a summary of the users from the
+//! first pass. The *MFA group* (`Site::factor_group`) has the users who need MFA but have no method
+//! here, and must set one up at their next login.
 
 mod files;
 mod memberships;
@@ -117,15 +122,22 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     }
     let (export, survey) = Export::open(&args.path, args.realm.as_deref())?;
     let schema = schema::load_schema(context).await?;
-    let mut site = Site::new(&export.realm, &survey, &args.options.columns(schema, true)?);
+    // A migration can be repeated, so it always updates existing accounts.
+    let update = true;
+    let mut site = Site::new(
+        &export.realm,
+        &survey,
+        &args.options.columns(schema, update)?,
+    );
     let skipped = &args.without_providers;
     site.providers
         .retain(|provider| !skipped.contains(&provider.record.source_name));
     let other_passkey_hosts = other_passkey_hosts(&args, &export, survey.passkey_kinds, &issuer)?;
+    // `owner` is the value of `managed_by` that marks the objects of this realm.
     let owner = format!("{KEYCLOAK_SOURCE}{}", export.realm.name);
     let mut import = Import {
-        // Do not record a draft: without the realm's groups and clients, the reported effects on
-        // access would be wrong.
+        // Do not use `context.client(dry_run)`, which also predicts the effects on access. The
+        // realm's groups and clients do not exist in a dry run, so the prediction would be wrong.
         client: if args.options.dry_run {
             context.client.dry_run()
         } else {
@@ -133,7 +145,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         },
         schema: schema.clone(),
         in_flight: usize::from(args.options.in_flight),
-        update: true,
+        update,
         creates_groups: true,
         rejects_denied: false,
     };
@@ -152,11 +164,12 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     }
     context.out.warn_all(&site.notes);
     warn_about_session_limits(&site, context).await?;
+    // Nothing was changed up to here. This is the first write.
     let claimed_attributes = add_attributes(&site, schema, args.options.dry_run, context).await?;
     // Read the schema again, because it now has the added attributes.
     let schema = schema::load_schema(context).await?;
     let rules = UserRules {
-        columns: args.options.columns(schema, true)?,
+        columns: args.options.columns(schema, update)?,
         owner,
         trusts_addresses: args.trust_addresses,
         other_passkey_hosts,
@@ -183,6 +196,9 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     report.into_report().finish(&origin.name, result.err())
 }
 
+/// Plans and applies the migration. The order of the steps is a safety property: access is removed
+/// before any is granted, so a run that stops halfway gives nobody access that Keycloak has
+/// revoked.
 async fn migrate(
     export: Export,
     mut rules: UserRules,
@@ -201,30 +217,40 @@ async fn migrate(
     };
     let site = Arc::clone(&rules.site);
     let owner = rules.owner.clone();
+    // Plan, without changing anything. `migration` covers the groups, clients and identity
+    // providers, `plan` the users, and `memberships` the users' groups.
     let mut migration = Migration::new(&site, &owner, options, client).await?;
     let mut memberships = Memberships::default();
     let needs_mfa_group = add_users(&export, &rules, &mut planner, &mut memberships, report)?;
     let mut plan = planner
         .finish(import, args.delete, args.approve.unwrap_or(0))
         .await?;
+    // Disable or delete the users who are disabled in Keycloak or missing from the export. If the
+    // plan exceeds the deletion threshold without `--approve`, the run ends after this step.
     let outcome = plan.restrict(import, report).await?;
     if plan.needs_approval() {
         report.end_sync(outcome);
         return Ok(());
     }
-    let mut results = Results {
+    let mut printer = ProgressPrinter {
         context,
         report,
         client,
     };
-    migration.restore(client, &mut results).await?;
+    // Restore the objects that an earlier run deleted and the realm has again. This comes before
+    // `leave`, because a restored group has its old members.
+    migration.restore(client, &mut printer).await?;
     memberships
         .leave(&migration, &plan, site.factor_group(), client)
         .await?;
+    // Update the groups, clients and providers only after `leave`: a group may gain access here,
+    // which its former members must not get.
     migration
-        .execute(needs_mfa_group, client, &mut results)
+        .execute(needs_mfa_group, client, &mut printer)
         .await?;
 
+    // Finally write the users, who refer to the providers and the MFA group by the names or IDs
+    // that these have here, and add them to their groups.
     let targets = migration.targets();
     let providers = site.providers.iter().zip(targets.providers);
     rules.providers = providers
@@ -248,15 +274,17 @@ fn add_users(
 ) -> CommandResult<bool> {
     let mut needs_mfa_group = false;
     export.users(|file, position, user| {
+        // Record the position of the last user in each file. Positions run through all files, and
+        // the report uses these to name the file of a rejected user.
         match report.files.last_mut() {
-            Some((name, end)) if name == file => *end = position.bytes,
+            Some((name, last_position)) if name == file => *last_position = position.bytes,
             Some(_) | None => report.files.push((file.to_owned(), position.bytes)),
         }
         let user = rules.translate(&user);
-        let mfa_group = user.needs_factor.then_some(rules.site.factor_group());
-        let groups: Vec<_> = user.groups.iter().copied().chain(mfa_group).collect();
+        let mfa_group_index = user.needs_factor.then_some(rules.site.factor_group());
+        let groups: Vec<_> = user.groups.iter().copied().chain(mfa_group_index).collect();
         if let Some(row) = planner.add(position, user, rules) {
-            needs_mfa_group |= mfa_group.is_some();
+            needs_mfa_group |= mfa_group_index.is_some();
             memberships.add(row, &groups);
         }
         Ok(())
@@ -264,7 +292,8 @@ fn add_users(
     Ok(needs_mfa_group)
 }
 
-/// Reads the users again, in a thread of its own, and writes them.
+/// Reads the users again, in a thread of its own, and writes them. `mfa_group` is the ID or name of
+/// the MFA group.
 async fn write_users(
     export: Export,
     rules: UserRules,
@@ -278,33 +307,34 @@ async fn write_users(
     let reader = std::thread::spawn({
         let rules = Arc::clone(&rules);
         move || {
-            let mut unread = IgnoredLdifItemCounts::default();
+            // Counts the attributes and required actions that are not migrated, for the summary.
+            let mut ignored = IgnoredLdifItemCounts::default();
             let read = export.users(|_, position, user| {
                 let mut user = rules.translate(&user);
                 user.unread
                     .drain(..)
-                    .for_each(|what| unread.count_value(what));
+                    .for_each(|name| ignored.count_value(name));
                 let sent = sender.blocking_send((position, user));
                 sent.map_err(|_| CommandFailure::interrupted())
             });
-            read.map(|()| unread)
+            read.map(|()| ignored)
         }
     });
     let users = ReceiverStream::new(receiver);
     plan.write(import, users, &rules, mfa_group, report).await?;
-    let unread = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
-    report.pass_over(unread);
+    let ignored = reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+    report.pass_over(ignored);
     Ok(())
 }
 
 /// Prints the results for groups, clients and identity providers. Failures go to the import report.
-struct Results<'a> {
+struct ProgressPrinter<'a> {
     context: &'a Context,
     report: &'a mut Report,
     client: &'a Client,
 }
 
-impl Progress for Results<'_> {
+impl Progress for ProgressPrinter<'_> {
     type Error = CommandFailure;
 
     fn done(&mut self, difference: &Difference, _: Option<&str>) -> CommandResult {
@@ -330,7 +360,9 @@ impl Progress for Results<'_> {
 /// Detects whether the cluster is at `SAFE_DEFAULTS` or below it. Uses a dry run, because that is
 /// the only method available to every admin.
 async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
-    // The lower level accepts http:// URLs without this flag, so a migration loses nothing.
+    // The probe sets `ALLOWS_PLAIN_HTTP`, which a cluster below `SAFE_DEFAULTS` rejects with one of
+    // the two reasons below. Such a cluster accepts http:// URLs without that attribute, so a
+    // migration loses nothing.
     let probe_account = NewAccount {
         login_name: "keycloak".to_owned(),
         service: true,
@@ -396,7 +428,8 @@ async fn warn_about_session_limits(site: &Site, context: &Context) -> CommandRes
     Ok(())
 }
 
-/// Adds the attributes that claims need. Returns those that exist.
+/// Adds the attributes that the clients' claims need to the schema. Returns a map from Keycloak's
+/// attribute names to Quorid's. In a dry run, it omits the attributes that would be added.
 async fn add_attributes(
     site: &Site,
     schema: &Schema,
@@ -404,13 +437,13 @@ async fn add_attributes(
     context: &Context,
 ) -> CommandResult<BTreeMap<String, String>> {
     let mut available = site.claimed_attributes.clone();
-    for (source, name) in &site.claimed_attributes {
+    for (keycloak_name, name) in &site.claimed_attributes {
         if schema.by_name(name).is_ok() {
             continue;
         }
         let verb = if dry_run { "would add" } else { "adding" };
         context.out.note(&format!(
-            "{verb} the attribute {name}, for the claims that use `{source}`"
+            "{verb} the attribute {name}, for the claims that use `{keycloak_name}`"
         ));
         let attribute = AttributeDefinition {
             name: name.clone(),
@@ -423,7 +456,7 @@ async fn add_attributes(
             ..AttributeDefinition::default()
         };
         if dry_run {
-            available.remove(source);
+            available.remove(keycloak_name);
         } else {
             let new = NewAttribute {
                 attribute,
@@ -435,12 +468,14 @@ async fn add_attributes(
     Ok(available)
 }
 
-/// Returns the domains for which security keys and passkeys, in that order, were registered. Each
-/// is `None` if it is unknown or is the issuer's domain.
+/// Returns the domains (relying party IDs) for which security keys and passkeys were
+/// registered. Each is `None` if it is unknown or is the issuer's domain. Both the result and
+/// `kinds_in_use` have security keys first and passkeys second. Fails if a kind is in use and its
+/// domain is unknown.
 fn other_passkey_hosts(
     args: &KeycloakArgs,
     export: &Export,
-    are_used: [bool; 2],
+    kinds_in_use: [bool; 2],
     issuer: &str,
 ) -> CommandResult<[Option<String>; 2]> {
     let host = |url: &str| {
@@ -448,11 +483,14 @@ fn other_passkey_hosts(
         let host = rest.split([':', '/']).next().unwrap_or_default();
         host.to_ascii_lowercase()
     };
-    let relying_parties = [false, true].map(|is_passwordless| {
+    let relying_party = |is_passwordless| {
         let exported = export.realm.relying_party(is_passwordless);
         exported.or(args.keycloak_host.as_deref())
-    });
-    let mut parties = relying_parties.iter().zip(are_used);
+    };
+    let security_key_party = relying_party(false);
+    let passkey_party = relying_party(true);
+    let relying_parties = [security_key_party, passkey_party];
+    let mut parties = relying_parties.iter().zip(kinds_in_use);
     if parties.any(|(party, is_used)| is_used && party.is_none()) {
         let why = "some users have passkeys, which work only on Keycloak's domain, but the export does not include \
             that domain";

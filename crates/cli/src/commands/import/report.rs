@@ -82,7 +82,9 @@ impl fmt::Display for ImportOutcomeCounts {
 /// The results that only a sync has.
 #[derive(Default)]
 struct SyncResults {
+    /// Usernames of the users whom the sync enabled.
     enabled: Vec<String>,
+    /// Usernames of the existing accounts that the source took over.
     adopted: Vec<String>,
     skipped: usize,
     /// Number of users who were disabled or left a group.
@@ -104,6 +106,8 @@ pub(super) struct ImportReporter {
     /// Counts of the imported groups. None while accounts are imported, and for sources without
     /// groups.
     groups: Option<ImportOutcomeCounts>,
+    /// Counts of the source's entries and values that are not imported, because Quorid has no use
+    /// for them.
     pub(super) passed_over: IgnoredLdifItemCounts,
     /// Unknown columns that were ignored because of `--ignore-others`.
     pub(super) ignored: Vec<String>,
@@ -124,7 +128,7 @@ pub(super) struct ImportReporter {
     /// Whether a dry run leaves out the unchanged accounts.
     pub(super) hides_unchanged: bool,
     /// Output for the rejected lines of the import. None for standard error.
-    file: Option<CliOutputDestination>,
+    rejected_file: Option<CliOutputDestination>,
 }
 
 impl ImportReporter {
@@ -156,10 +160,11 @@ impl ImportReporter {
             last_line: 0,
             files: Vec::new(),
             hides_unchanged: false,
-            file,
+            rejected_file: file,
         })
     }
 
+    /// The counts of the groups once `begin_groups` was called, and those of the accounts before.
     fn current_counts(&mut self) -> &mut ImportOutcomeCounts {
         self.groups.as_mut().unwrap_or(&mut self.accounts)
     }
@@ -177,7 +182,7 @@ impl ImportReporter {
     /// Prints the result of an imported line to standard output, or to standard error if standard
     /// output receives the rejected lines.
     fn show(&self, text: &str) -> CommandResult {
-        if matches!(self.file, Some(CliOutputDestination::Stdout(_))) {
+        if matches!(self.rejected_file, Some(CliOutputDestination::Stdout(_))) {
             note(text);
             return Ok(());
         }
@@ -189,7 +194,8 @@ impl ImportReporter {
     }
 
     pub(super) fn end_sync(&mut self, outcome: Outcome) {
-        // A run that is waiting for approval has no users to invite.
+        // A sync that failed before it accepted any user, such as one that needs `--approve`, sends
+        // no invitations.
         self.imported
             .take_if(|accounts| accounts.is_empty() && outcome.failure.is_some());
         let sync = self.sync.get_or_insert_default();
@@ -198,7 +204,7 @@ impl ImportReporter {
     }
 
     /// Writes a rejection to the file of `--rejected`, or to standard error.
-    fn list(&mut self, position: FilePosition, line: &ReportLine) -> CommandResult {
+    fn write_rejection(&mut self, position: FilePosition, line: &ReportLine) -> CommandResult {
         let file = self.files.iter().find(|(_, end)| position.bytes <= *end);
         let place = match file {
             Some((name, _)) if position != NO_LINE => format!(" (in {name})"),
@@ -210,7 +216,7 @@ impl ImportReporter {
             cause: line.cause.clone(),
             message: without_hashes(&line.message) + &place,
         };
-        if let Some(file) = &mut self.file {
+        if let Some(file) = &mut self.rejected_file {
             return file.add(&csv_line(&[
                 position.line.to_string().as_str(),
                 &line.login_name,
@@ -239,23 +245,23 @@ impl ImportReporter {
     fn advance(&mut self, position: FilePosition) {
         self.last_line = self.last_line.max(position.line);
         self.progress.set_position(position.bytes);
-        self.progress.set_message(self.counts());
+        self.progress.set_message(self.counts_text());
     }
 
-    /// The result of a sync, for its stored source.
+    /// Returns the result of a sync, as the servers record it for the source.
     pub(super) fn source_run(&self, abort_error: Option<&CommandFailure>) -> SourceRun {
         let partial = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
         let failure = abort_error.or(partial);
         SourceRun {
             error: failure.map_or_else(String::new, |failure| failure.message.clone()),
-            summary: self.counts(),
+            summary: self.counts_text(),
             losses: self.sync.as_ref().map_or(0, |sync| sync.losses),
             rejected: self.accounts.rejected.try_into().unwrap_or(u32::MAX),
             ..Default::default()
         }
     }
 
-    fn counts(&self) -> String {
+    fn counts_text(&self) -> String {
         let mut text = self.accounts.to_string();
         if let Some(sync) = &self.sync {
             text.extend((sync.skipped > 0).then(|| format!(", {} skipped", sync.skipped)));
@@ -341,22 +347,24 @@ impl ImportReporter {
             }
             to_json(&summary)?
         } else if dry_run {
-            format!("dry run: {}; nothing was changed", self.counts())
+            format!("dry run: {}; nothing was changed", self.counts_text())
         } else {
             let rate = self.accounts.created as f64 / seconds.max(0.001);
-            let counts = self.counts();
+            let counts = self.counts_text();
             let invited = invited.map_or_else(String::new, |summary| format!("\n{summary}"));
             format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
         };
         self.show(&summary)?;
-        let rejected_file = match self.file.take() {
+        let rejected_path = match self.rejected_file.take() {
             Some(file) => file.finish()?,
             None => None,
         };
+        // Choose the command's result. A sync that was applied only in part comes first, then an
+        // error that stopped the import, then rejected lines and values.
         if let Some(failure) = incomplete {
             return Err(failure.after(source));
         }
-        let counts = self.counts();
+        let counts = self.counts_text();
         let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
         match abort_error {
             Some(failure) => {
@@ -387,7 +395,7 @@ impl ImportReporter {
                 ];
                 let clauses: Vec<_> = clauses.into_iter().flatten().collect();
                 let why = format!("{source}: {}", clauses.join(", and "));
-                let hint = rejected_file.map(|path| format!("see {} for the list", path.display()));
+                let hint = rejected_path.map(|path| format!("see {} for the list", path.display()));
                 Err(CommandFailure::partly_done(Cause::LinesRejected, why).hints(hint))
             }
             None => Ok(()),
@@ -474,7 +482,7 @@ impl Report for ImportReporter {
             cause: failure.cause,
             message: failure.message,
         };
-        self.list(position, &line)
+        self.write_rejection(position, &line)
     }
 
     fn left_out(&mut self, position: FilePosition, name: &str, message: String) -> CommandResult {
@@ -484,7 +492,7 @@ impl Report for ImportReporter {
             cause: Cause::ValueLeftOut,
             message,
         };
-        self.list(position, &line)
+        self.write_rejection(position, &line)
     }
 
     fn warn(&mut self, position: FilePosition, name: &str, text: &str) {

@@ -40,8 +40,10 @@ pub(crate) struct SyncOptions {
     /// With --sync, do not create users who are inactive or whose end date has passed
     #[arg(long, requires = "sync")]
     skip_inactive: bool,
+    // The source, if `quorid migrate` runs the sync.
     #[arg(skip)]
     migration: Option<Source>,
+    // Whether an LDAP source refers to other servers, which may have the users who seem missing.
     #[arg(skip)]
     has_referrals: bool,
 }
@@ -90,9 +92,9 @@ pub(super) async fn run(
     report: &mut Recorder<ImportReporter>,
     out: CliOutputWriter,
 ) -> CommandResult {
-    let name = source.id.strip_prefix("import:").map(str::to_owned);
+    let file_source = source.id.strip_prefix("import:").map(str::to_owned);
     let result = plan_and_apply(source, options, lines, import, report, out).await;
-    if let Some(name) = name
+    if let Some(name) = file_source
         && !import.client.is_dry_run()
     {
         let run = report.source_run(result.as_ref().err());
@@ -116,7 +118,9 @@ async fn plan_and_apply(
     if mode == Mode::Migration {
         planner.read_groups(lines.remainder.take().unwrap_or_default());
     }
-    // Read in a separate thread, so that Ctrl-C works even while standard input blocks.
+    // Read in a separate thread, so that Ctrl-C works even while standard input blocks. Nothing is
+    // sent on the channel: `ended` completes when the thread drops `running`, even by a panic, so
+    // `join` does not block the runtime.
     let (running, ended) = oneshot::channel::<()>();
     let reader = std::thread::spawn(move || {
         let _running = running;

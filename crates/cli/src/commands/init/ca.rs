@@ -3,7 +3,7 @@
 use quorid_api::{Client, pem};
 use quorid_net::certs::{CA_DAYS, CertPaths, CertificateAuthority, to_pem, write_file};
 
-use super::recovery::Source;
+use super::recovery::BackupSource;
 use crate::{
     commands::cert::manage,
     shared::{
@@ -23,19 +23,19 @@ pub(super) struct ClusterCa {
 }
 
 impl ClusterCa {
-    /// Uses the admin's `ca.key`, or else the CA in the backup, or else a new one.
-    /// `can_seal` says whether the cluster will get the key, and `prefers_no_file` whether that
-    /// should be the only copy.
+    /// Uses the admin's `ca.key`, or else the CA in the backup, or else a new one. `can_seal` says
+    /// whether the cluster will get the key, encrypted to the backup key. `prefers_no_file` says
+    /// whether that should be the only copy.
     pub(super) fn choose(
         admin: &AdminCredentialsFolder,
-        source: Option<&Source<'_>>,
+        backup: Option<&BackupSource<'_>>,
         can_seal: bool,
         prefers_no_file: bool,
         out: CliOutputWriter,
     ) -> CommandResult<Self> {
         let files = CertPaths::authority(&admin.dir);
         if files.key.exists() {
-            if source.is_some_and(Source::wants_new_ca) {
+            if backup.is_some_and(BackupSource::wants_new_ca) {
                 let why = format!("--new-ca would replace {}", files.key.display());
                 return Err(CommandFailure::usage(why).hint("move that directory aside"));
             }
@@ -46,10 +46,13 @@ impl ClusterCa {
                 files,
             });
         }
-        let restored = source.and_then(|source| source.authority(out));
+        let restored = backup.and_then(|backup| backup.authority(out));
         let is_reused = restored.is_some();
-        let had_no_file = is_reused && source.is_some_and(Source::is_only_ca_key);
+        // If the old cluster had the only copy of the key, the restored one does too.
+        let had_no_file = is_reused && backup.is_some_and(BackupSource::is_only_ca_key);
         let ca = restored.map_or_else(|| CertificateAuthority::generate(CA_DAYS), Ok)?;
+        // Do not overwrite the `ca.crt` of another cluster, unless `--force` replaces the admin's
+        // files.
         let is_another_ca = pem::authorities(&files.certificate)
             .is_ok_and(|known| !known.contains(ca.certificate()));
         if is_another_ca && !admin.replaces {

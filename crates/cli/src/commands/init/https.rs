@@ -84,7 +84,8 @@ impl HttpsOptions {
         let settings = request.acme.clone().unwrap_or_default();
         check_acme(url.host(), &settings, &request.eab_key)
             .map_err(|error| CommandFailure::usage(error.to_string()))?;
-        // Port 80 is not checked, because it only serves the redirect.
+        // Check that the HTTPS port can be bound, unless the environment sets another listen
+        // address. Port 80 is not checked, because it only serves the redirect.
         if env::var_os("QUORID_ACME_HTTPS_LISTEN").is_none()
             && let Err(error) = TcpListener::bind((Ipv4Addr::UNSPECIFIED, url.port()))
         {
@@ -135,6 +136,7 @@ pub(super) async fn take_floating_ip(floating: &FloatingIp, config: &Path, out: 
 /// Whether this host has the address. Checks the route's source address, because with
 /// `ip_nonlocal_bind` any address can be bound.
 fn is_local(address: Ipv4Addr) -> bool {
+    // Connecting a UDP socket only selects a route and sends nothing, so the port does not matter.
     let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
     let source = socket.and_then(|socket| {
         socket

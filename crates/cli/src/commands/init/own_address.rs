@@ -8,6 +8,8 @@ pub(super) fn find() -> Option<Ipv4Addr> {
     choose(&read("/proc/net/fib_trie"), &read("/proc/net/route"))
 }
 
+/// Picks from `trie`, the content of `/proc/net/fib_trie`, the local address that shares the
+/// longest prefix with the default gateway. That address has the smallest XOR with it.
 fn choose(trie: &str, routes: &str) -> Option<Ipv4Addr> {
     let gateway = default_gateway(routes).unwrap_or(Ipv4Addr::UNSPECIFIED);
     // A line with an address is followed by a line with its kind.
@@ -22,6 +24,8 @@ fn choose(trie: &str, routes: &str) -> Option<Ipv4Addr> {
 fn default_gateway(routes: &str) -> Option<Ipv4Addr> {
     routes.lines().find_map(|line| {
         let fields: Vec<_> = line.split_whitespace().collect();
+        // The columns are interface, destination and gateway. The addresses are hexadecimal, in the
+        // host's byte order, and the default route has the destination 0.
         let [_, "00000000", gateway, ..] = fields[..] else {
             return None;
         };

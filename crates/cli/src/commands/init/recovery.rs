@@ -75,11 +75,12 @@ pub(super) struct RecoveryOptions {
 }
 
 /// The verified backup from which the cluster is restored.
-pub(super) struct Source<'a> {
+pub(super) struct BackupSource<'a> {
     file: &'a Path,
     keys: BackupDecryptionKeys,
     summary: VerifiedBackupSummary,
-    /// The state, if the source is a bucket or a directory.
+    /// The state that was rebuilt from a backup and the archived log, if `--from-backup` names a
+    /// bucket or a directory. `None` for a single file.
     rebuilt: Option<RebuiltState>,
     pub(super) is_drill: bool,
     wants_new_ca: bool,
@@ -91,17 +92,17 @@ pub(super) struct BackupKeys {
     /// Empty if there are no scheduled backups.
     pub(super) recipients: Vec<String>,
     /// The private key, if it was just generated.
-    pub(super) new: Option<Zeroizing<String>>,
+    pub(super) generated: Option<Zeroizing<String>>,
 }
 
 impl RecoveryOptions {
     /// Verifies the backup, before anything is installed. Asks for its key at a terminal, if none
     /// is given.
-    pub(super) fn source(
+    pub(super) fn open_backup(
         &self,
         install_options: &ServerInstallOptions,
         out: CliOutputWriter,
-    ) -> CommandResult<Option<Source<'_>>> {
+    ) -> CommandResult<Option<BackupSource<'_>>> {
         let Some(file) = &self.from_backup else {
             if !self.keys.identities.is_empty() {
                 return Err(CommandFailure::usage(
@@ -118,7 +119,7 @@ impl RecoveryOptions {
             }
             return Ok(None);
         };
-        let source = |keys, summary, rebuilt| Source {
+        let new_source = |keys, summary, rebuilt| BackupSource {
             file,
             keys,
             summary,
@@ -126,11 +127,17 @@ impl RecoveryOptions {
             is_drill: self.drill,
             wants_new_ca: self.new_ca,
         };
+        // `--from-backup` names either a bucket or directory of scheduled backups, or a single
+        // file.
         if let Some(chosen) = self.archive.choose(file)? {
             install_options.check_no_other_server()?;
             let keys = self.keys.keys_or_ask()?.unwrap_or_default();
             let rebuilt = chosen.rebuild(&keys, &install_options.data_dir, out)?;
-            return Ok(Some(source(keys, rebuilt.summary.clone(), Some(rebuilt))));
+            return Ok(Some(new_source(
+                keys,
+                rebuilt.summary.clone(),
+                Some(rebuilt),
+            )));
         }
         if file.is_dir() {
             return Err(without_backups(&file.to_string_lossy()));
@@ -145,15 +152,23 @@ impl RecoveryOptions {
             opened = open_verified(file, &keys);
         }
         let (_, summary) = opened.map_err(|error| failure(&error))?;
-        Ok(Some(source(keys, summary, None)))
+        Ok(Some(new_source(keys, summary, None)))
     }
 
-    pub(super) fn backup_keys(&self, source: Option<&Source<'_>>) -> CommandResult<BackupKeys> {
+    /// Chooses the public keys (recipients) that scheduled backups are encrypted to. The first of
+    /// these applies: those stored in the backup, `--backup-recipient`, those of `--identity`, or a
+    /// new key.
+    pub(super) fn backup_keys(
+        &self,
+        source: Option<&BackupSource<'_>>,
+    ) -> CommandResult<BackupKeys> {
         if self.no_backups {
             return Ok(BackupKeys::default());
         }
+        // `--new-ca` also replaces the backup key, which may have been stolen with the CA key.
         let source = if self.new_ca { None } else { source };
-        // Recipients stored in the backup take precedence over those in a server's `[fallback]`.
+        // `--backup-recipient` would have no effect here: it goes into the server's `[fallback]`
+        // table, which the restored cluster setting overrides.
         let stored_recipients = source.map_or(&[][..], |source| &source.summary.recipients);
         if !stored_recipients.is_empty() {
             if !self.recipients.is_empty() {
@@ -164,7 +179,7 @@ impl RecoveryOptions {
             }
             return Ok(BackupKeys {
                 recipients: stored_recipients.to_vec(),
-                new: None,
+                generated: None,
             });
         }
         if !BackupPublicKey::can_combine(&self.recipients) {
@@ -184,17 +199,17 @@ impl RecoveryOptions {
             let (public, private) = BackupPublicKey::generate();
             return Ok(BackupKeys {
                 recipients: vec![public.to_string()],
-                new: Some(private),
+                generated: Some(private),
             });
         }
         Ok(BackupKeys {
             recipients: given.iter().map(ToString::to_string).collect(),
-            new: None,
+            generated: None,
         })
     }
 }
 
-impl Source<'_> {
+impl BackupSource<'_> {
     pub(super) fn url(&self) -> Option<OidcIssuerUrl> {
         OidcIssuerUrl::parse(self.summary.issuer.as_ref()?).ok()
     }
@@ -208,6 +223,7 @@ impl Source<'_> {
         self.wants_new_ca
     }
 
+    /// Whether the old cluster had the only copy of the CA key, with no `ca.key` file.
     pub(super) fn is_only_ca_key(&self) -> bool {
         self.summary.certificates.is_only_ca_key
     }
@@ -228,7 +244,9 @@ impl Source<'_> {
         None
     }
 
-    /// If the CA is reused, server certificates issued up to `revoke_servers_until` are revoked.
+    /// Creates the server's data directory from the backup. `revoke_servers_until` is `Some` if the
+    /// CA is reused: server certificates issued up to that time are then revoked. With `None`, the
+    /// backup's CA key and certificate renewals are dropped.
     pub(super) fn restore(
         &self,
         directory: &Path,

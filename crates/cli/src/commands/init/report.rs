@@ -16,7 +16,7 @@ use serde_json::json;
 use super::{
     ADMIN,
     proxy::ProxyLines,
-    recovery::{BackupKeys, Source},
+    recovery::{BackupKeys, BackupSource},
 };
 use crate::{
     commands::{admin::BACKUP_KEY_FILE, backup::scheduled::KEY_ADVICE},
@@ -39,11 +39,13 @@ pub(super) struct Report<'a> {
     pub(super) url: Option<&'a OidcIssuerUrl>,
     pub(super) proxy: Option<ProxyLines>,
     pub(super) floating_ip: Option<Ipv4Addr>,
-    pub(super) source: Option<&'a Source<'a>>,
+    /// The backup that the cluster was restored from, if any.
+    pub(super) backup: Option<&'a BackupSource<'a>>,
     pub(super) keys: BackupKeys,
     /// The file with a new backup key, which is then not printed.
     pub(super) key_file: Option<PathBuf>,
     pub(super) has_ca_file: bool,
+    /// How the server was started. `None` while it is not running.
     pub(super) started: Option<LaunchMethod>,
     /// The link for the first admin's account.
     pub(super) link: Option<CreatePasswordLinkResponse>,
@@ -54,10 +56,10 @@ impl Report<'_> {
         let ca_key = self
             .has_ca_file
             .then(|| CertPaths::authority(self.admin_dir).key);
-        let is_drill = self.source.is_some_and(|source| source.is_drill);
+        let is_drill = self.backup.is_some_and(|backup| backup.is_drill);
         let backup_dir =
             (!self.keys.recipients.is_empty() && !is_drill).then(|| self.installed.backup_dir());
-        let backup_key = self.keys.new.as_ref().map(|key| key.as_str());
+        let backup_key = self.keys.generated.as_ref().map(|key| key.as_str());
         if out.is_json() {
             return out.json(&json!({
                 "cluster_id": self.cluster_id,
@@ -82,8 +84,8 @@ impl Report<'_> {
             self.state()
         )];
         lines.extend(
-            self.source
-                .map(|source| format!("restored   {}", source.to_text())),
+            self.backup
+                .map(|backup| format!("restored   {}", backup.to_text())),
         );
         lines.push(format!(
             "admin      credentials for `{ADMIN}` saved to {}",
@@ -108,13 +110,13 @@ impl Report<'_> {
                 escape_path(path)
             )
         }));
-        lines.push(format!("next       {}", self.next()));
+        lines.push(format!("next       {}", self.next_step()));
         out.line(lines.join("\n"))
     }
 
-    /// Moves a new backup key to a file, because the output goes to a log.
+    /// Moves a new backup key to a file, because the output of `--unattended` goes to a log.
     pub(super) fn write_key_file(&mut self) -> CommandResult {
-        if let Some(key) = self.keys.new.take() {
+        if let Some(key) = self.keys.generated.take() {
             let path = self.admin_dir.join(BACKUP_KEY_FILE);
             write_file(&path, &key, 0o600, true)?;
             self.key_file = Some(path);
@@ -123,8 +125,8 @@ impl Report<'_> {
     }
 
     /// Prints a new backup key after a failure, because the configuration already written uses it.
-    pub(super) fn save_key(&self, out: CliOutputWriter) {
-        if let Some(key) = &self.keys.new {
+    pub(super) fn warn_with_new_key(&self, out: CliOutputWriter) {
+        if let Some(key) = &self.keys.generated {
             out.warn(&format!(
                 "the key for this server's backups is {}; {KEY_ADVICE}",
                 key.as_str()
@@ -153,21 +155,21 @@ impl Report<'_> {
                 escape(&link.url),
                 time(link.expire_time)
             ),
-            (None, Some(url)) if self.source.is_some() => {
+            (None, Some(url)) if self.backup.is_some() => {
                 format!("{}: users log in as before", url.url("/console"))
             }
             (None, _) => "quorid password-link --new-admin, once the server is running".to_owned(),
         }
     }
 
-    fn next(&self) -> String {
+    fn next_step(&self) -> String {
         let target = self
             .floating_ip
             .map_or_else(|| "this host".to_owned(), |address| address.to_string());
         let dns = format!("point DNS to {target}");
         let proxy = "add the lines above to your proxy's configuration";
-        match (self.url, self.source, &self.proxy) {
-            (_, Some(source), _) if source.is_drill => DRILL_NEXT.to_owned(),
+        match (self.url, self.backup, &self.proxy) {
+            (_, Some(backup), _) if backup.is_drill => DRILL_NEXT.to_owned(),
             (None, ..) => "quorid cluster invite s2".to_owned(),
             (_, Some(_), Some(_)) => format!("{dns}, and {proxy}"),
             (_, Some(_), None) => dns,

@@ -15,6 +15,8 @@ use crate::shared::{
     installation::{DOMAIN_HEADING, EMAIL_HEADING, ServerInstallOptions},
 };
 
+// The group `way_in` is the choice of how HTTPS is served, and `source_of_name` is where the public
+// URL comes from.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("way_in").args(["acme", "behind_proxy", "public_cert"]).requires("source_of_name")))]
 #[command(group(ArgGroup::new("source_of_name").args(["url", "from_backup"])))]
@@ -87,7 +89,8 @@ pub(super) struct EmailOptions {
 }
 
 impl EmailOptions {
-    /// Request that stores validated settings for all servers. The SMTP server may not be up yet.
+    /// Request that stores validated settings for all servers. It skips the connection test,
+    /// because the SMTP server may not be up yet.
     pub(super) fn request(email: SharedMailSettings, password: String) -> ChangeSiteRequest {
         ChangeSiteRequest {
             mail: Some(MailSettings {

@@ -1,4 +1,9 @@
 //! Keeps an invitation open, and signs a certificate for the host that uses it.
+//!
+//! The *inviter* is this command, and the *invitee* is `quorid join` on the other host. They do not
+//! connect to each other: the inviter polls the leader, which relays their messages. The invitee
+//! first sends its public key and receives a certificate. Once it has installed that, it sends a
+//! final request, with `settled` set.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -39,8 +44,9 @@ pub(super) struct InviterSession<'a> {
     invitation: Invitation,
     invited: Invited,
     authority: CertificateAuthority,
-    days: u32,
-    valid: Duration,
+    certificate_days: u32,
+    /// Lifetime of the invitation. It starts again when a certificate is issued.
+    lifetime: Duration,
     deadline: Instant,
     /// Name of each server in the cluster, and the host at which clients reach it.
     other_servers: Vec<(String, String)>,
@@ -52,8 +58,16 @@ pub(super) struct InviterSession<'a> {
     last_answer: Vec<u8>,
 }
 
+/// What the leader does with the invitation after an exchange of messages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AfterExchange {
+    KeepOpen,
+    Close,
+}
+
 struct Invitee {
     public_key: Vec<u8>,
+    /// IP address from which the invitee connected.
     from: String,
     /// The last certificate issued to the invitee, as PEM.
     certificate: String,
@@ -98,8 +112,8 @@ impl<'a> InviterSession<'a> {
             invitation,
             invited,
             authority,
-            days: args.days,
-            valid: args.valid,
+            certificate_days: args.days,
+            lifetime: args.valid,
             deadline: Instant::now() + args.valid,
             other_servers: servers
                 .map(|server| (server.name.clone(), host_of(&server.client_address)))
@@ -170,6 +184,8 @@ impl<'a> InviterSession<'a> {
         server.check().err().map(|why| why.to_string())
     }
 
+    /// Answers a request from the IP address `from` with a certificate or a refusal. The invitation
+    /// is bound to the first public key that gets a certificate.
     fn certificate_for(
         &mut self,
         request: &InvitedRequest,
@@ -198,9 +214,9 @@ impl<'a> InviterSession<'a> {
             },
             Invited::Operator(name) => NewCertificateSubject::Admin(name),
         };
-        let signed = self
-            .authority
-            .sign_for(&applicant, &request.public_key, self.days);
+        let signed =
+            self.authority
+                .sign_for(&applicant, &request.public_key, self.certificate_days);
         let certificate = match signed {
             Ok(certificate) => certificate,
             Err(error) => return Ok(refused(Refusal::Hosts, error.to_string())),
@@ -215,7 +231,7 @@ impl<'a> InviterSession<'a> {
             "{invited} connected from {from}, and received a certificate{hosts}"
         ));
         // Extend the invitation, so that the invitee has time to complete its installation.
-        self.deadline = Instant::now() + self.valid;
+        self.deadline = Instant::now() + self.lifetime;
         self.invitee = Some(Invitee {
             public_key: request.public_key.clone(),
             from,
@@ -231,8 +247,9 @@ impl<'a> InviterSession<'a> {
     /// Waits for a new request from the invitee. Returns it with the sender's IP address.
     async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
         loop {
-            match self.exchange(false).await {
+            match self.exchange(AfterExchange::KeepOpen).await {
                 Ok(waiting) if waiting.request != self.last_request => {
+                    // Ignore a request that is not authenticated with the invitation's secret.
                     if let Some(request) = self.invitation.open_request(&waiting.request) {
                         self.last_request = waiting.request;
                         self.last_answer.clear();
@@ -245,7 +262,7 @@ impl<'a> InviterSession<'a> {
                 Err(error) => return Err(error.into()),
             }
             if Instant::now() >= self.deadline {
-                let _ = self.exchange(true).await;
+                let _ = self.exchange(AfterExchange::Close).await;
                 return Err(self.expired());
             }
             sleep(POLL_INTERVAL).await;
@@ -277,7 +294,7 @@ impl<'a> InviterSession<'a> {
             loop {
                 // A failed renewal of the invitation is ignored, because the next round of the loop
                 // tries again.
-                let _ = self.exchange(false).await;
+                let _ = self.exchange(AfterExchange::KeepOpen).await;
                 sleep(RENEW_INTERVAL).await;
             }
         };
@@ -287,8 +304,8 @@ impl<'a> InviterSession<'a> {
         }
     }
 
-    /// Stores renewals for the new member, if the other servers have them and `--days` is the
-    /// default.
+    /// Stores renewals (certificates signed in advance) for the new member, if the cluster manages
+    /// its certificates and `--days` is the default. A failure does not undo the join.
     pub(super) async fn add_renewals(&self, name: &str) {
         let client = &self.context.client;
         let Some(invitee) = &self.invitee else { return };
@@ -302,7 +319,7 @@ impl<'a> InviterSession<'a> {
         let is_managed =
             !status.ca_key.is_empty() || servers.any(|server| server.renewals_signed_ms > 0);
         if is_managed
-            && self.days == LEAF_DAYS
+            && self.certificate_days == LEAF_DAYS
             && let Err(failure) =
                 manage::renew(client, &self.authority, status, name, &certificate).await
         {
@@ -316,42 +333,44 @@ impl<'a> InviterSession<'a> {
     /// Tells the invitee that it has joined the cluster. If this message is lost, the invitee
     /// detects that itself.
     pub(super) async fn confirm_joined(self) {
-        self.end(&InvitedAnswer::default()).await;
+        self.close(&InvitedAnswer::default()).await;
     }
 
     /// Answers the invitee's last request, and closes the invitation.
-    pub(super) async fn end(mut self, answer: &InvitedAnswer) {
+    pub(super) async fn close(mut self, answer: &InvitedAnswer) {
         self.seal(answer);
-        let _ = self.exchange(true).await;
+        let _ = self.exchange(AfterExchange::Close).await;
     }
 
     /// Answers the invitee's last request.
     pub(super) async fn answer(&mut self, answer: &InvitedAnswer) {
         self.seal(answer);
         // Ignore a failure: the next renewal of the invitation sends the answer again.
-        let _ = self.exchange(false).await;
+        let _ = self.exchange(AfterExchange::KeepOpen).await;
     }
 
+    /// Authenticates `answer` with the invitation's secret, and keeps it for the next `exchange`.
     fn seal(&mut self, answer: &InvitedAnswer) {
         self.last_answer = self.invitation.seal_answer(&self.last_request, answer);
     }
 
-    /// Renews the invitation at the leader, and sends the last answer for the invitee. A newly
-    /// elected leader learns of the invitation from this message. `last` closes the invitation.
-    async fn exchange(&self, last: bool) -> Result<HoldResponse, Error> {
+    /// Sends the last answer for the invitee to the leader, and fetches the invitee's latest
+    /// request. This also renews the invitation, and is how a newly elected leader learns of it.
+    async fn exchange(&self, then: AfterExchange) -> Result<HoldResponse, Error> {
         let hold = HoldRequest {
             invitation_id: self.invitation.id(),
             invited: self.invited.to_string(),
             request: self.last_request.clone(),
             answer: self.last_answer.clone(),
-            last,
+            last: then == AfterExchange::Close,
         };
         self.context.client.hold_invitation(hold).await
     }
 }
 
 /// Returns an error message if clients reach another server at one of `hosts`, because the new
-/// server could then impersonate it. Servers on the same host may share its address.
+/// server could then impersonate it. `localhost` and the invitee's own IP address, `from`, are
+/// exempt, so that servers on the same host can share an address.
 fn host_conflict(
     other_servers: &[(String, String)],
     hosts: &[String],

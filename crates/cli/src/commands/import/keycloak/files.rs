@@ -15,13 +15,14 @@ use quorid_formats::{
 
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
+/// Hint for an export that is incomplete.
 pub(super) const WHOLE_EXPORT: &str =
     "kc.sh export --realm NAME --dir DIRECTORY, then migrate that directory";
 
 /// One realm of an export.
 pub(super) struct Export {
     pub(super) realm: Realm,
-    parts: Vec<UsersFile>,
+    user_files: Vec<UsersFile>,
 }
 
 /// A file with users of a realm.
@@ -37,12 +38,12 @@ struct UsersFile {
 struct RealmParts {
     /// The realm, and the quoted name of the file that defines it.
     realm: Option<(Realm, String)>,
-    parts: Vec<UsersFile>,
+    user_files: Vec<UsersFile>,
     survey: Survey,
 }
 
 impl Export {
-    /// Reads every file to its end, and chooses the realm.
+    /// Reads every file to its end, and chooses the realm. Also returns a summary of its users.
     pub(super) fn open(path: &Path, requested: Option<&str>) -> CommandResult<(Self, Survey)> {
         let mut realms_by_name = BTreeMap::<String, RealmParts>::new();
         for file in files(path)? {
@@ -52,17 +53,18 @@ impl Export {
                 ControlFlow::Continue(())
             })?;
             for (index, realm) in realms.into_iter().enumerate() {
-                let content = realms_by_name.entry(realm.name.clone()).or_default();
+                let parts = realms_by_name.entry(realm.name.clone()).or_default();
                 if let Some(survey) = surveys.remove(&index) {
-                    content.survey.merge(survey);
-                    content.parts.push(UsersFile {
+                    parts.survey.merge(survey);
+                    parts.user_files.push(UsersFile {
                         path: file.clone(),
                         realm_index: index,
                         bytes: fs::metadata(&file).map_or(0, |metadata| metadata.len()),
                     });
                 }
+                // A realm's users may be spread over many files, but only one file may define it.
                 if !realm.is_users_only()
-                    && let Some((_, first)) = content.realm.replace((realm, quoted(&file)))
+                    && let Some((_, first)) = parts.realm.replace((realm, quoted(&file)))
                 {
                     let why = format!("{first} and {} contain the same realm", quoted(&file));
                     let hint = "a directory that contains only one export";
@@ -71,8 +73,8 @@ impl Export {
             }
         }
         let chosen = choose(realms_by_name, requested);
-        let (name, content) = chosen.map_err(|error| error.after(&quoted(path)))?;
-        let Some((realm, _)) = content.realm else {
+        let (name, parts) = chosen.map_err(|error| error.after(&quoted(path)))?;
+        let Some((realm, _)) = parts.realm else {
             let why = format!(
                 "{}: the realm `{name}` has users, but the file with its groups and clients is \
                  missing",
@@ -80,14 +82,17 @@ impl Export {
             );
             return Err(CommandFailure::input(why).hint(WHOLE_EXPORT));
         };
-        let parts = content.parts;
-        check_no_file_missing(&parts)?;
-        Ok((Self { realm, parts }, content.survey))
+        let user_files = parts.user_files;
+        check_no_file_missing(&user_files)?;
+        Ok((Self { realm, user_files }, parts.survey))
     }
 
     /// Size of the files with users.
     pub(super) fn bytes(&self) -> u64 {
-        self.parts.iter().map(|part| part.bytes).sum()
+        self.user_files
+            .iter()
+            .map(|users_file| users_file.bytes)
+            .sum()
     }
 
     /// Passes each user to `visit`, with the name of the file. Positions count the bytes of all
@@ -97,30 +102,33 @@ impl Export {
         mut visit: impl FnMut(&str, FilePosition, User) -> CommandResult,
     ) -> CommandResult {
         let mut offset = 0;
-        for part in &self.parts {
-            let name = quoted(&part.path);
-            let mut result = Ok(());
-            // Decoded text can be longer than its file.
-            let mut length = part.bytes;
-            let read = read(&part.path, &mut |index, mut position, user| {
+        for users_file in &self.user_files {
+            let name = quoted(&users_file.path);
+            let mut visit_result = Ok(());
+            // Positions count decoded text, which can be longer than its file. `length` grows to
+            // cover them, so that the positions in the next file do not overlap with these.
+            let mut length = users_file.bytes;
+            let read_result = read(&users_file.path, &mut |index, mut position, user| {
                 length = length.max(position.bytes);
-                if index == part.realm_index && user.is_user() {
+                if index == users_file.realm_index && user.is_user() {
                     position.bytes += offset;
-                    result = visit(&name, position, user);
+                    visit_result = visit(&name, position, user);
                 }
-                if result.is_ok() {
+                if visit_result.is_ok() {
                     ControlFlow::Continue(())
                 } else {
                     ControlFlow::Break(())
                 }
             });
-            result.and(read)?;
+            visit_result.and(read_result)?;
             offset += length;
         }
         Ok(())
     }
 }
 
+/// Returns the requested realm, or else the only one. Keycloak's own realm, `master`, counts only
+/// if there is no other.
 fn choose(
     mut realms: BTreeMap<String, RealmParts>,
     requested: Option<&str>,
@@ -142,12 +150,16 @@ fn choose(
 }
 
 /// Keycloak numbers its user files from 0. If one were missing, `--delete` would delete its users.
-fn check_no_file_missing(parts: &[UsersFile]) -> CommandResult {
-    let number = |part: &UsersFile| {
-        let (_, number) = part.path.file_stem()?.to_str()?.rsplit_once("-users-")?;
+fn check_no_file_missing(user_files: &[UsersFile]) -> CommandResult {
+    let number = |users_file: &UsersFile| {
+        let (_, number) = users_file
+            .path
+            .file_stem()?
+            .to_str()?
+            .rsplit_once("-users-")?;
         number.parse::<usize>().ok()
     };
-    let numbers: HashSet<_> = parts.iter().filter_map(number).collect();
+    let numbers: HashSet<_> = user_files.iter().filter_map(number).collect();
     match (0..numbers.len()).find(|number| !numbers.contains(number)) {
         Some(missing) => Err(CommandFailure::input(format!(
             "users file number {missing} is missing from the export"

@@ -1,4 +1,7 @@
 //! Syncs each group's migrated users with the export. Other members are left unchanged.
+//!
+//! A user is identified by their *row*, which is their index in the `RealmPlan`, and a group by its
+//! index among the realm's groups. The methods are called in the order `add`, `leave`, `join`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,12 +26,13 @@ use crate::shared::errors::CommandResult;
 /// Batch size: this many users are added to all their groups before the next batch starts. A batch
 /// fits in a server's cache, whereas processing a large realm group by group would touch most pages
 /// of the state each time.
-const WINDOW_USERS: usize = 20_000;
+const BATCH_USERS: usize = 20_000;
 
 /// Membership changes, keyed by group index.
 #[derive(Default)]
 pub(super) struct Memberships {
-    /// The plan's rows of the users who join, in ascending order.
+    /// For each group, the rows of the users who join it, in ascending order. Until `leave` has
+    /// run, this includes the users who are members already.
     joining: BTreeMap<usize, Vec<usize>>,
     /// Number of members removed from each group.
     left: BTreeMap<usize, usize>,
@@ -50,13 +54,14 @@ impl Memberships {
         &mut self,
         migration: &Migration<'_>,
         plan: &RealmPlan,
-        factor_group: usize,
+        mfa_group_index: usize,
         client: &Client,
     ) -> CommandResult {
+        // `index` is `None` for a group that was migrated earlier and is no longer in the realm.
         for (id, index) in migration.stored_groups() {
-            let missing_rows = index.and_then(|index| self.joining.remove(&index));
-            let mut missing_rows: BTreeSet<_> =
-                missing_rows.unwrap_or_default().into_iter().collect();
+            let rows_to_add = index.and_then(|index| self.joining.remove(&index));
+            let mut rows_to_add: BTreeSet<_> =
+                rows_to_add.unwrap_or_default().into_iter().collect();
             let mut leaving = Vec::new();
             let mut members = pin!(client.members(GroupName::meant_by(id), Read::Linearizable));
             while let Some(member) = members.try_next().await? {
@@ -64,7 +69,10 @@ impl Memberships {
                     continue;
                 };
                 let leaves = match plan.standing(member) {
-                    Standing::Exported(row) => !missing_rows.remove(&row),
+                    // An exported user stays if the export lists this membership, which then need
+                    // not be added.
+                    Standing::Exported(row) => !rows_to_add.remove(&row),
+                    // A user who is no longer exported leaves only the groups that are gone too.
                     Standing::Missing => index.is_none(),
                     Standing::Unrelated => false,
                 };
@@ -73,11 +81,13 @@ impl Memberships {
                 }
             }
             if let Some(index) = index {
-                let rows = missing_rows.into_iter().collect();
+                let rows = rows_to_add.into_iter().collect();
                 self.joining.insert(index, rows);
                 self.left.insert(index, leaving.len());
             }
-            if index == Some(factor_group) {
+            // Users stay in the MFA group until `join`, after their MFA methods are imported.
+            // Otherwise they could log in with only a password in between.
+            if index == Some(mfa_group_index) {
                 self.pending_mfa_removals = Some((id.to_owned(), leaving));
             } else {
                 remove(id, leaving, client).await?;
@@ -95,20 +105,22 @@ impl Memberships {
         report: &mut Report,
     ) -> CommandResult {
         let targets = migration.targets().groups;
+        // Drop the users who got no account, and the groups that were skipped.
         self.joining.retain(|index, rows| {
             rows.retain(|row| plan.account(*row).is_some());
             targets[*index].is_some() && !rows.is_empty()
         });
-        let windows = self.joining.values().flatten();
-        let windows = if client.is_dry_run() {
+        let all_rows = self.joining.values().flatten();
+        let batches = if client.is_dry_run() {
             BTreeSet::new()
         } else {
-            windows.map(|row| row / WINDOW_USERS).collect()
+            all_rows.map(|row| row / BATCH_USERS).collect()
         };
-        for window in windows {
+        for batch in batches {
             for (index, rows) in &self.joining {
-                let [from, to] = [window, window + 1]
-                    .map(|bound| rows.partition_point(|row| row / WINDOW_USERS < bound));
+                // `rows` is sorted, so the rows of this batch are one slice of it.
+                let [from, to] = [batch, batch + 1]
+                    .map(|bound| rows.partition_point(|row| row / BATCH_USERS < bound));
                 let accounts = rows[from..to].iter().filter_map(|row| plan.account(*row));
                 let member = |account: String| MemberName::Account(AccountName::meant_by(&account));
                 let members = MemberChanges {
