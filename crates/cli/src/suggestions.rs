@@ -85,7 +85,8 @@ const SYNONYMS: [&str; 5] = [
     "delete remove rm del",
 ];
 
-/// Nouns that users type, each with the command that they mean.
+/// Nouns that users type, separated by spaces, each with the command that they mean. A *noun* is a
+/// command with subcommands (*verbs*), such as `user` in `quorid user show`.
 const NOUNS: [(&str, &str); 6] = [
     ("users account accounts person people", "user"),
     ("backups", "backup"),
@@ -183,18 +184,20 @@ fn find_command<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) 
     (command, name_end)
 }
 
-/// Suggests commands that the user may have meant. The first word in `wrong` is not a command of
-/// Quorid.
+/// Suggests commands that the user may have meant. `wrong` starts with the word that is not a
+/// command of Quorid, and `before` has the words in front of it.
 fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let [word, rest @ ..] = wrong else {
         return Vec::new();
     };
-    let (noun, depth) = find_command(cli, before);
-    let noun_name = if depth == 0 { "" } else { noun.get_name() };
+    let (noun, name_end) = find_command(cli, before);
+    let is_top_level = name_end == 0;
+    let noun_name = if is_top_level { "" } else { noun.get_name() };
+    // If the word stands for one of our nouns, replace it and continue with the verb.
     let noun_suggestion = NOUNS
         .iter()
         .find(|(typed, _)| typed.split(' ').any(|typed| typed == word));
-    if depth == 0
+    if is_top_level
         && let Some((_, suggestion)) = noun_suggestion
         && let Some(verb) = rest.first()
     {
@@ -204,11 +207,14 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
             None => commands(cli, &path, rest),
         };
     }
+    // Otherwise look the word up in `SUGGESTIONS`. The next word fills in `{}` if it looks like a
+    // name; otherwise an example does.
     let is_plain = |letter: char| letter.is_alphanumeric() || "._".contains(letter);
     let name = rest.first().filter(|name| name.chars().all(is_plain));
     let name = name.map_or("ana", String::as_str);
     let mut tips = Vec::new();
     for (parent, known, suggestion) in rows() {
+        // Top-level rows that suggest `quorid user …` also apply after `user`.
         let is_for_noun = parent == noun_name
             || (noun_name == "user" && parent.is_empty() && suggestion.starts_with("quorid user "));
         if is_for_noun && known.split(' ').any(|known| known == word) {
@@ -217,7 +223,7 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     }
     if !tips.is_empty() {
         tips
-    } else if depth == 0 {
+    } else if is_top_level {
         under_other_commands(cli, word)
     } else {
         // Suggest only synonyms under this noun: the same verb under another noun would act on a
@@ -278,7 +284,7 @@ fn has_option(command: &Command, long_name: &str) -> bool {
 /// Returns a hint for an unexpected command-line argument. It may be an option typed before its
 /// subcommand, a value without its option, or the second word of a text that needs quotes.
 fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option<String> {
-    let (command, count) = find_command(cli, &words[..at]);
+    let (command, name_end) = find_command(cli, &words[..at]);
     let word = &words[at];
     if let Some(option) = word.strip_prefix("--") {
         let subcommand = find_command(command, &words[at..]).0;
@@ -292,23 +298,27 @@ fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option
         {
             return Some(format!("--{suggestion}"));
         }
-        return (count == 0 && has_option(subcommand, option))
+        return (name_end == 0 && has_option(subcommand, option))
             .then(|| format!("options of `{}` go after its name", subcommand.get_name()));
     }
     if word.ends_with(".toml") && has_option(command, "config") {
         return Some(format!("--config {word}"));
     }
-    let before = at.checked_sub(1).filter(|before| *before >= count);
-    let is_value = before.is_some_and(|index| index > 0 && words[index - 1].starts_with("--"));
-    if word.contains('=') && has_option(command, "set") && !is_value {
+    // The index of the previous word, unless that is part of the command's name. If the previous
+    // word is the value of an option, this word may be the rest of that value.
+    let previous = at.checked_sub(1).filter(|index| *index >= name_end);
+    let follows_option_value =
+        previous.is_some_and(|index| index > 0 && words[index - 1].starts_with("--"));
+    if word.contains('=') && has_option(command, "set") && !follows_option_value {
         return Some(format!("--set {word}"));
     }
     // Suggest quotes only for values that can contain spaces. Usernames, for example, cannot.
-    let last = command.get_positionals().last()?.get_id().as_str();
-    if !(is_value || ["real_name", "group_name", "new_group_name"].contains(&last)) {
+    let last_positional = command.get_positionals().last()?.get_id().as_str();
+    let allows_spaces = ["real_name", "group_name", "new_group_name"].contains(&last_positional);
+    if !(follows_option_value || allows_spaces) {
         return None;
     }
-    let value = words[before?..]
+    let value = words[previous?..]
         .iter()
         .take_while(|word| !word.starts_with('-'));
     let value: Vec<_> = value.map(String::as_str).collect();

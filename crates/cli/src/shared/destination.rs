@@ -58,10 +58,10 @@ impl CliOutputDestination {
     /// Opens a device or a pipe for output. Opening a pipe blocks until another process reads it,
     /// so it runs in a separate thread and Ctrl-C still ends the command.
     async fn special(path: PathBuf) -> CommandResult<Self> {
-        let to = path.clone();
+        let target = path.clone();
         // The output is appended, because a path such as /dev/stderr may stand for another
         // program's open file, which already has content.
-        let opened = spawn_blocking(move || OpenOptions::new().append(true).open(to));
+        let opened = spawn_blocking(move || OpenOptions::new().append(true).open(target));
         let opened = opened
             .await
             .or_failure(CommandFailure::fault, "opening a file")?;
@@ -121,8 +121,10 @@ impl Write for CliOutputDestination {
 /// the output's option, for the error message.
 pub(crate) fn check_not_overwritten(input: &Path, output: &Path, option: &str) -> CommandResult {
     let input_id = file_id(input, io::stdin());
-    let temp_id = partial_path(output).and_then(|temp_id| file_id(&temp_id, io::stdout()));
-    if input_id.is_none() || (input_id != file_id(output, io::stdout()) && input_id != temp_id) {
+    let temp_id = partial_path(output).and_then(|temp_path| file_id(&temp_path, io::stdout()));
+    let is_overwritten =
+        input_id.is_some() && (input_id == file_id(output, io::stdout()) || input_id == temp_id);
+    if !is_overwritten {
         return Ok(());
     }
     let input = input.display();
@@ -133,7 +135,7 @@ pub(crate) fn check_not_overwritten(input: &Path, output: &Path, option: &str) -
 
 /// Returns the device and inode of a file or a pipe, to detect a command whose output would
 /// overwrite its input. None for a character device, such as a terminal or /dev/null, because it
-/// can be input and output at once.
+/// can be input and output at once. If `path` is `-`, `stream` is examined instead.
 fn file_id(path: &Path, stream: impl AsFd) -> Option<(u64, u64)> {
     let metadata = if path == Path::new(STDIO) {
         let stream: OwnedFd = stream.as_fd().try_clone_to_owned().ok()?;

@@ -1,4 +1,7 @@
 //! Reads the file of `quorid apply`, executes its plan, and prints the results.
+//!
+//! The file is called a *document*. It describes the desired apps, identity providers and other
+//! configuration. Each of its entries has a `place`, which identifies the entry in error messages.
 
 use std::{
     io,
@@ -140,6 +143,7 @@ pub(crate) fn to_json(difference: &Difference) -> Value {
     })
 }
 
+/// Describes a difference in one line. `prefix` is the verb, such as `created` or `would create`.
 pub(crate) fn to_text(difference: &Difference, prefix: &str) -> String {
     let text = format!("{prefix} the {} {}", difference.kind, difference.name);
     let mut text = text.trim_end().to_owned();

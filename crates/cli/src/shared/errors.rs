@@ -185,10 +185,10 @@ impl CommandFailure {
         matches!(self.exit, CliExitCode::Rejected | CliExitCode::NotFound)
     }
 
-    /// Puts a description of the work that was completed before the failure in front of the error
-    /// message.
-    pub(crate) fn after(mut self, done: &str) -> Self {
-        self.message = format!("{done}: {}", self.message);
+    /// Puts `context` in front of the error message: the work that was completed before the
+    /// failure, or the place in a file that caused it.
+    pub(crate) fn after(mut self, context: &str) -> Self {
+        self.message = format!("{context}: {}", self.message);
         // After Ctrl-C, show the error message, so that the user learns which work was completed.
         // After a closed output pipe, stay quiet.
         self.quiet &= self.cause == Cause::ClosedPipe;
@@ -375,13 +375,13 @@ impl From<TestbedError> for CommandFailure {
 
 impl From<LabError> for CommandFailure {
     fn from(error: LabError) -> Self {
-        let closed = error.is_closed_pipe();
+        let is_closed_pipe = error.is_closed_pipe();
         let message = error.to_string();
         match error {
             LabError::Testbed(error) => error.into(),
             LabError::Client(error) => error.into(),
             LabError::Interrupted => Self::interrupted(),
-            LabError::Output(_) if closed => Self::closed_pipe(),
+            LabError::Output(_) if is_closed_pipe => Self::closed_pipe(),
             LabError::Output(_) | LabError::Io { .. } => Self::io(message),
             LabError::Fault(_) => Self::fault(message),
             LabError::DirectoryInUse(_) => Self::usage(message).hint("another --dir, or none"),
@@ -401,6 +401,7 @@ impl From<LabError> for CommandFailure {
     }
 }
 
+/// Exit code for a request that a server rejected with this gRPC status code and reason.
 fn exit_code_for(code: Code, reason: &Reason) -> CliExitCode {
     match code {
         Code::NotFound => CliExitCode::NotFound,

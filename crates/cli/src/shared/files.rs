@@ -1,4 +1,5 @@
-//! Reads the local files and fetches the URLs that a spec refers to.
+//! Reads the local files and fetches the URLs that a spec refers to. A *spec* is the desired
+//! configuration of an object, such as an app, from which `quorid_plans` computes the changes.
 
 use std::{
     env,
@@ -25,6 +26,7 @@ const DER_SEQUENCE: &[u8] = b"\x30\x82";
 const NOT_PEM: &str = "it is a binary (DER) certificate, but PEM is needed; export it as \"Base-64 \
     encoded X.509\", or convert it with `openssl x509 -inform der -in FILE -out ca.pem`";
 
+/// Gives `quorid_plans` access to this host's files and to the network.
 pub(crate) struct LocalFiles;
 
 impl Files for LocalFiles {

@@ -87,6 +87,7 @@ pub(crate) struct LocalServerInstallation {
     user: Option<UnixUser>,
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
     is_running: bool,
+    /// The files that the user gave as options, to be copied into the configuration directory.
     copies: Vec<FileCopy>,
 }
 
@@ -107,8 +108,8 @@ impl LocalServerInstallation {
             ..options.clone()
         };
         let copies = options.files.read()?;
-        let joining = fs::read_to_string(options.dir.join(JOINING)).ok();
-        let is_resuming = invitation.is_some() && joining.as_deref() == invitation;
+        let earlier_invitation = fs::read_to_string(options.dir.join(JOINING)).ok();
+        let is_resuming = invitation.is_some() && earlier_invitation.as_deref() == invitation;
         if !is_resuming {
             options.check_no_other_server()?;
             options.remove_old_server(name)?;
@@ -208,7 +209,8 @@ impl LocalServerInstallation {
         &self.options.data_dir
     }
 
-    /// Without systemd, only the data directory is known to be writable, as in a container.
+    /// Directory for backups. Without systemd, it is inside the data directory, because only that
+    /// is known to be writable, as in a container.
     pub(crate) fn backup_dir(&self) -> PathBuf {
         if start::is_service(self) {
             SYSTEM_BACKUP_DIR.into()
@@ -249,8 +251,9 @@ impl LocalServerInstallation {
         }
     }
 
-    /// Writes the server's certificates and then its configuration file. If the configuration file
-    /// exists, the certificates do too.
+    /// Writes the server's certificates and then its configuration file, so that an existing
+    /// configuration file implies the certificates. The private key must already be at its path in
+    /// [`certificate`](Self::certificate). `authorities` has the CA certificates, as PEM.
     pub(crate) fn write(
         &self,
         certificate: &str,
@@ -297,6 +300,8 @@ impl ServerInstallOptions {
             .unwrap_or(if has_public_cert { 443 } else { 7400 })
     }
 
+    /// Fails if a configuration file exists and `--force` is not given, or if the data directory is
+    /// not empty.
     pub(crate) fn check_no_other_server(&self) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if config.exists() && !self.force {
@@ -305,10 +310,11 @@ impl ServerInstallOptions {
             let hint = "another --dir and --data-dir; or --force, if that server is gone for good";
             return Err(CommandFailure::usage(why).hint(hint));
         }
-        let is_foreign = |entry: io::Result<fs::DirEntry>| {
+        // The folder in which a restore rebuilds the state does not count as content.
+        let is_content = |entry: io::Result<fs::DirEntry>| {
             !entry.is_ok_and(|entry| entry.file_name() == quorid_server::restore::rebuild::FOLDER)
         };
-        if fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.any(is_foreign)) {
+        if fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.any(is_content)) {
             let data_dir = self.data_dir.display();
             let why = format!("the data directory {data_dir} is not empty");
             let hint = "if the server that used it is gone for good, move its contents elsewhere; otherwise use \

@@ -102,6 +102,7 @@ impl ConnectionOptions {
 }
 
 impl CliOutputOptions {
+    /// Like [`ConnectionOptions::over`]. The counts of `-v` add up.
     pub(crate) fn over(self, outer: Self) -> Self {
         Self {
             output: self.output.or(outer.output),
@@ -112,18 +113,18 @@ impl CliOutputOptions {
 }
 
 /// Longest duration that a command-line option accepts.
-const SPAN_MAX: Duration = Duration::from_secs(24 * 3_600);
+const DURATION_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Parses a duration as people write it: `500ms`, `10s`, `2m`, or a plain number of seconds.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let unit = if text.parse::<f64>().is_ok() { "s" } else { "" };
-    let span = humantime::parse_duration(&format!("{text}{unit}")).map_err(|_| {
+    let duration = humantime::parse_duration(&format!("{text}{unit}")).map_err(|_| {
         format!("`{text}` is not a duration: use a format such as 500ms, 10s, 2m or 1h")
     })?;
-    if !(Duration::from_millis(1)..=SPAN_MAX).contains(&span) {
+    if !(Duration::from_millis(1)..=DURATION_MAX).contains(&duration) {
         return Err(format!("`{text}` is not between 1ms and 24h"));
     }
-    Ok(span)
+    Ok(duration)
 }
 
 /// Word by which the user selects a value of an option, such as `create`.

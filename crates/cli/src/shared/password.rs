@@ -83,6 +83,8 @@ impl NewPasswordOptions {
     }
 }
 
+/// Picks the source that the options select. `value` is `Some(None)` if the option was given
+/// without a value.
 fn source(
     value: &Option<Option<String>>,
     standard_input: bool,
@@ -175,6 +177,7 @@ pub(crate) fn from_optional_file(path: Option<&Path>) -> CommandResult<Option<Pa
     path.map(from_file).transpose()
 }
 
+/// Reads one line as a password. Error messages call the input "standard input".
 pub(crate) fn from_line(input: &mut impl BufRead) -> CommandResult<Password> {
     let mut line = String::new();
     io::Read::take(input, BYTES_MAX)

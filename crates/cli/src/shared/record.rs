@@ -69,6 +69,8 @@ impl Stamps {
         rows.push("changed", &changed);
     }
 
+    /// Formats `TIME by AUTHOR from ADDRESS`, without the unknown parts. If the author is an
+    /// account, `actor` ends with its id.
     fn describe(&self, time: &str, actor: &str, address: &str) -> String {
         let account = self.actors.iter().find(|known| actor.ends_with(&known.id));
         let actor = author(actor, account.map_or("", |account| &account.login_name));
@@ -105,7 +107,9 @@ impl From<Account> for AccountRecord {
     }
 }
 
-/// Orders the cells of an export row: leading attributes, computed columns, appended attributes.
+/// Orders the cells of an export row: most attributes, then the `computed` columns such as the id,
+/// then the *appended* attributes. Those were added in later versions, and come last so that the
+/// older columns keep their positions.
 fn in_export_order<'s, T>(
     schema: &'s Schema,
     cell: impl Fn(&'s SchemaAttribute) -> T,
@@ -151,6 +155,7 @@ impl AccountRecord {
                 values.map_or_else(String::new, |values| values.join("\n"))
             }
         };
+        // In the order of `KIND` and `COMPUTED_COLUMNS`.
         let computed = [
             self.kind.as_str(),
             &self.id,

@@ -64,12 +64,13 @@ type BoxedCommand = Box<dyn FnOnce(&Context) -> LocalBoxFuture<'_, CommandResult
 
 fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     let environment = |name: &str| env::var_os(name);
-    let early = CliOutputWriter {
+    // Errors in the settings need an output format before the settings are known.
+    let early_out = CliOutputWriter {
         format: settings::early_format(&options, &environment),
     };
     let settings = match ClientSettings::resolve(options, &environment) {
         Ok(settings) => settings,
-        Err(failure) => return exit_code(early, Err(failure)),
+        Err(failure) => return exit_code(early_out, Err(failure)),
     };
     settings.color.apply();
     log_to_stderr(settings.verbose, settings.color);
@@ -117,7 +118,8 @@ pub(crate) fn offline<A: Args>(
 }
 
 /// Runs a command that contacts no server. `display` has the output options given after the
-/// command's name, if the command accepts any.
+/// command's name, if the command accepts any. `outer` has those before the name, and is rejected
+/// if it has a connection option.
 pub(crate) fn local(
     outer: &ConnectionOptions,
     display: Option<CliOutputOptions>,
@@ -141,6 +143,7 @@ pub(crate) fn local(
     exit_code(out, result)
 }
 
+/// Prints a failure, unless it is quiet, and returns the exit code of the result.
 pub(crate) fn exit_code(out: CliOutputWriter, result: Result<(), CommandFailure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -105,13 +105,15 @@ impl ClientSettings {
         Self::over_file(options, &env, config, file)
     }
 
+    /// Like [`resolve`](Self::resolve), with a configuration `file` that has already been read from
+    /// the path `config`.
     pub(crate) fn over_file(
         options: ConnectionOptions,
         env: &EnvironmentVariables<'_>,
         config: Option<PathBuf>,
         file: ClientConfigFile,
     ) -> CommandResult<Self> {
-        let order = compare_credential_precedence(&options, env, &file)?;
+        let user_vs_certificate = compare_credential_precedence(&options, env, &file)?;
         let file_dir = config
             .as_deref()
             .and_then(Path::parent)
@@ -151,9 +153,9 @@ impl ClientSettings {
             verbose: display.verbose,
             config,
         };
-        // The client authenticates with the credentials that were configured with higher
-        // precedence.
-        match order {
+        // If both a user and a certificate are configured, keep the one whose source takes
+        // precedence: options, then environment, then file. `Less` means that the user wins.
+        match user_vs_certificate {
             Some(Ordering::Less) => (settings.cert, settings.key) = (None, None),
             Some(Ordering::Greater) => settings.user = None,
             Some(Ordering::Equal) | None => {}
@@ -170,13 +172,13 @@ fn compare_credential_precedence(
     env: &EnvironmentVariables<'_>,
     file: &ClientConfigFile,
 ) -> CommandResult<Option<Ordering>> {
-    let first = |given: [bool; 3]| given.iter().position(|is_given| *is_given);
-    let user = first([
+    let first_source = |given: [bool; 3]| given.iter().position(|is_given| *is_given);
+    let user = first_source([
         options.user.is_some(),
         env.text("QUORID_USER")?.is_some(),
         file.user.is_some(),
     ]);
-    let certificate = first([
+    let certificate = first_source([
         options.cert.is_some(),
         env.path("QUORID_CERT").is_some(),
         file.cert.is_some(),
@@ -205,13 +207,15 @@ pub(crate) fn default_config_dir(environment: EnvLookup<'_>) -> Option<PathBuf> 
         .map(|dir| dir.join("quorid"))
 }
 
+/// Returns the path and the content of the configuration file. A missing file counts as empty,
+/// unless `--config` or `QUORID_CONFIG` names it.
 fn read_config(
     given: Option<PathBuf>,
     env: &EnvironmentVariables<'_>,
 ) -> CommandResult<(Option<PathBuf>, ClientConfigFile)> {
     let given = given.or(env.path("QUORID_CONFIG"));
-    let usual = || Some(default_config_dir(env.0)?.join("client.toml"));
-    let Some(path) = given.clone().or_else(usual) else {
+    let default_path = || Some(default_config_dir(env.0)?.join("client.toml"));
+    let Some(path) = given.clone().or_else(default_path) else {
         return Ok((None, ClientConfigFile::default()));
     };
     let text = match read_file(&path) {

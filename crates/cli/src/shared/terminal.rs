@@ -77,7 +77,7 @@ impl CliOutputWriter {
         self.format == CliOutputFormat::Json
     }
 
-    /// Converts these output settings to those of `quorid demo`.
+    /// The printer that does the writing, which is shared with `quorid demo`.
     pub(crate) fn screen(self) -> Printer {
         Printer {
             json: self.is_json(),

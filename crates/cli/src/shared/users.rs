@@ -47,6 +47,7 @@ impl Context {
         let username = AccountName::Login(address.to_owned());
         match self.client.get_account(&username, read).await {
             Ok(_) => return Ok(None),
+            // No account has this username, so search for the email address.
             Err(Error::Rejected(why))
                 if matches!(
                     why.reason,

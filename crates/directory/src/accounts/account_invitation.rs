@@ -47,7 +47,8 @@ impl AccountInvitation {
     pub const BATCH_MAX: usize = 500;
     /// Maximum number of valid links. A further one replaces the oldest.
     pub const LINKS_MAX: usize = 4;
-    /// Number of emails with an unknown outcome after which no further one is sent (RFC 1047).
+    /// Number of emails with an unknown outcome after which no more are sent, because each of them
+    /// may have arrived (RFC 1047).
     pub const UNKNOWN_MAX: usize = 3;
 }
 
@@ -77,7 +78,7 @@ pub enum InvitationState {
         /// Cause of the failure.
         reason: InvitationFailure,
     },
-    /// The account has got a password or a passkey.
+    /// The user has accepted the invitation: the account has got a password or a passkey.
     Answered {
         /// Time of that change.
         time: Time,

@@ -6,6 +6,9 @@
 //!
 //! The manual hold is stored only together with other holds. An account that only admins have
 //! disabled thus looks as it did below feature level 15.
+//!
+//! A *writer* is whoever disables accounts: an admin, or an automatic one such as the inactivity
+//! check, a SCIM client or the sync of a source. See [`Hold`].
 
 use std::{borrow::Cow, fmt};
 
@@ -139,6 +142,8 @@ impl DirectoryObject {
     ) -> Result<(), SchemaViolation> {
         let had_manual = before.contains(&Hold::Manual);
         let mut holds: Vec<_> = self.texts(HOLDS).map(Hold::parse).collect();
+        // The manual hold may not be stored, so `holds` does not show whether it survives the edit.
+        // Replacing `holds` with other values drops it, unless they list it.
         let has_manual = if edit.attribute == HOLDS {
             match &edit.action {
                 EditAction::Remove(lifted) => had_manual && !lifted.contains(&Hold::Manual.value()),
@@ -149,6 +154,7 @@ impl DirectoryObject {
             // Setting `disabled` adds the manual hold. A removal that left it set changes nothing.
             had_manual || !matches!(edit.action, EditAction::Remove(_))
         } else {
+            // Unsetting `disabled` lifts all holds.
             holds.clear();
             false
         };
@@ -163,6 +169,7 @@ impl DirectoryObject {
         // The manual hold is stored only together with others.
         let stored: &[Hold] = if automatic_count == 0 { &[] } else { &holds };
         self.set_values(HOLDS, stored.iter().map(Hold::value).collect());
+        // Derive `disabled` from the holds.
         if holds.is_empty() && self.is_set(DISABLED) {
             self.attributes.remove(&DISABLED);
         } else if !holds.is_empty() && !self.is_set(DISABLED) {
@@ -223,10 +230,10 @@ pub(crate) fn migrate_hold<'a, V: StateView>(
         return Ok(Cow::Borrowed(edits));
     }
     // If the last relevant record changed `holds`, the remaining manual hold is intentional.
-    let concerns_flag = |record: &ChangeRecord| {
+    let changes_disabled_or_holds = |record: &ChangeRecord| {
         record.attributes.contains_key(&DISABLED) || record.attributes.contains_key(&HOLDS)
     };
-    let hold = match last_change_where(view, Revision(0), account, concerns_flag)? {
+    let hold = match last_change_where(view, Revision(0), account, changes_disabled_or_holds)? {
         Some((_, record)) if !record.attributes.contains_key(&HOLDS) => {
             disabling_writer(view, account, &record)?
         }
@@ -250,7 +257,8 @@ fn disabling_writer<O: ObjectView>(
     if record.stamp.is_by_server() && record.reason == inactivity::REASON {
         return Ok(Some(Hold::Inactivity));
     }
-    // Below the feature level of holds, a sync marks the users whom it disables.
+    // Below the feature level of holds, a sync set `migrated_state` to `absent…` or `inactive…` for
+    // the users whom it disabled.
     let is_marked = |values: &[AttributeValue]| {
         let state = values.first().and_then(AttributeValue::as_text);
         state.is_some_and(|state| state.starts_with("absent") || state.starts_with("inactive"))
@@ -285,8 +293,10 @@ pub(crate) fn check_last_admin<V: StateView>(
 ) -> Result<(), ExecutionError<V::Error>> {
     let adds_hold =
         |edit: &AttributeEdit| edit.attribute == HOLDS && matches!(edit.action, EditAction::Add(_));
+    // The sync of a source also runs as `Principal::Admin`, but is not exempt.
+    let has_admin_certificate = matches!(principal, Principal::Admin(name) if !is_source(name));
     if edits.iter().any(adds_hold)
-        && !matches!(principal, Principal::Admin(name) if !is_source(name))
+        && !has_admin_certificate
         && account.may_log_in(now)
         && roles_of(view, &account.id)?.contains(&Role::Operator)
         && !has_permanent_admin(view, now, |admin| Ok(admin.id != account.id))?

@@ -55,6 +55,8 @@ impl InactivityState {
         now: Time,
     ) -> Result<Self, V::Error> {
         let is_active = |admin: &DirectoryObject| Ok(!is_unused(view, admin, after_ms, now)?);
+        // An admin (`Role::Operator`) counts as inactive only if another admin is active and has no
+        // expiry.
         let is_inactive = is_unused(view, account, after_ms, now)?
             && (!roles_of(view, &account.id)?.contains(&Role::Operator)
                 || has_permanent_admin(view, now, is_active)?);
@@ -83,6 +85,9 @@ impl DirectoryObject {
     }
 }
 
+/// Whether a user has not logged in for `after_ms`, counted at the earliest from their creation and
+/// their `valid_from`. False for exempt accounts, and if `after_ms` is 0, which turns the feature
+/// off.
 fn is_unused<V: StateView>(
     view: &V,
     account: &DirectoryObject,

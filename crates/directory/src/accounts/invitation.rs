@@ -34,6 +34,7 @@ pub fn is_unused_invitation<V: StateView>(
         return Ok(false);
     }
     let tokens = view.tokens_of(&account.id)?;
+    // Without a token, the link was revoked or is about to be created, so wait before deleting.
     let is_link_unusable = if tokens.is_empty() {
         account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now
     } else {
@@ -41,6 +42,8 @@ pub fn is_unused_invitation<V: StateView>(
             .iter()
             .all(|token| token.purpose == TokenPurpose::PasswordLink && token.is_expired(now))
     };
+    // The last two conditions read the history: the latest change of the account is not a restore,
+    // and its password was set by the change that created it.
     Ok(is_link_unusable
         && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
         && view.last_login(&account.id)?.is_none()

@@ -29,8 +29,9 @@ pub fn alias_key(text: &str) -> UniqueValueKey {
     }
 }
 
-/// Rejects a new username that is another user's alias. Sources are exempt, because the user could
-/// otherwise not be synced at all.
+/// Rejects a new username that is another user's alias. The sync of a source (an HR file or an LDAP
+/// server) is exempt, because the user could otherwise not be synced at all. `before` is `None` if
+/// the account did not exist before the change.
 pub(crate) fn check_username<O: ObjectView>(
     objects: &O,
     author: &ChangeAuthor,

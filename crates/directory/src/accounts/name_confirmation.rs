@@ -4,6 +4,10 @@
 //!
 //! The attribute `confirmed_login_name` contains the confirmed name, so a confirmation does not
 //! carry over to a new name.
+//!
+//! A *stranger* is someone whom no admin or user manager has vetted: a user whom a provider created
+//! at their first login, or an unauthenticated client of an *open directory*, where anyone may
+//! create accounts.
 
 use std::borrow::Cow;
 
@@ -48,6 +52,7 @@ pub(crate) fn is_named_by_domain<O: ObjectView>(
     let Some(provider) = objects.object(&provider)? else {
         return Ok(false);
     };
+    // `hd` is the claim for a Google Workspace domain.
     let mut domains = provider.texts(PROVIDER_ADMITS).filter_map(|rule| {
         rule.strip_prefix("hd=")
             .or_else(|| rule.strip_prefix("email_domain="))
@@ -60,6 +65,8 @@ pub(crate) fn is_named_by_domain<O: ObjectView>(
     }))
 }
 
+/// Whether a stranger may have chosen the account's username: an unauthenticated client created the
+/// account or set its password (`is_vouched` is false), or an identity provider created it.
 fn needs_confirmation<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -78,8 +85,9 @@ pub(crate) fn confirmation(edits: &[AttributeEdit]) -> Option<AttributeEdit> {
     Some(AttributeEdit::set(CONFIRMED_LOGIN_NAME, name.clone()))
 }
 
-/// Adds the confirmation to authorized edits by which a manager renames an account that has keys or
-/// a confirmed name.
+/// Prepends a confirmation of the new name if `edits` rename an account that has SSH keys or a
+/// confirmed name. `edits` must already be authorized, so any authenticated client other than the
+/// account itself counts as a manager.
 pub(crate) fn confirm_rename<'a, O: ObjectView>(
     objects: &O,
     principal: &Principal,
@@ -113,13 +121,15 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
     if keys.is_empty() || objects.level()? < FeatureLevel::CONFIRMED_NAMES {
         return Ok(());
     }
-    let unchanged = before.filter(|before| {
+    // The previous version, if the change neither renames the account nor adds a key. Such a change
+    // is rejected only if it is what makes the name unconfirmed.
+    let before_with_same_name_and_keys = before.filter(|before| {
         before.username() == after.username()
             && keys
                 .iter()
                 .all(|key| before.values(SSH_PUBLIC_KEY).contains(key))
     });
-    let is_rejected = match unchanged {
+    let is_rejected = match before_with_same_name_and_keys {
         Some(before) => {
             has_unconfirmed_name(objects, after)? && !has_unconfirmed_name(objects, before)?
         }

@@ -9,6 +9,9 @@
 //! `check_grant` adds the facts of a stored grant to this decision. For a client from Keycloak,
 //! `entitlements.rs` then decides scopes, roles and audiences; it admits nobody. A new input of the
 //! decision needs its case in `grant/sweep.rs` and in `report.rs`.
+//!
+//! A *service* is the service account that represents an app or an API. An *M2M app* (machine to
+//! machine) gets tokens in its own name, without a user.
 
 mod applicant;
 pub mod entitlements;
@@ -43,7 +46,8 @@ pub(crate) use opening::{
     assigned_groups, check_apps_of_deleted, keep_apps_closed, keep_edited_app_closed,
 };
 
-/// Placeholder for a login whose strength is checked later.
+/// A login method that satisfies every MFA requirement. Callers pass it if the actual method is
+/// checked later or does not matter.
 pub const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
 
 /// The service that an account wants to use, and how it requests access.
@@ -165,7 +169,7 @@ pub fn decide<O: ObjectView>(
         Target::Provisioning(_) | Target::Adoption(_) => Ok(()),
     };
     let may_adopt = matches!(target, Target::Adoption(_));
-    let facts = Facts {
+    let inputs = Inputs {
         applicant,
         service,
         open_to: open_to(view, service)?,
@@ -174,21 +178,26 @@ pub fn decide<O: ObjectView>(
         needs_factor,
         now,
     };
-    Ok(facts.evaluate(target))
+    Ok(inputs.evaluate(target))
 }
 
-/// The facts on which a decision depends.
-struct Facts<'a> {
+/// Everything that [`decide`] has read from the state, so that the checks themselves cannot fail to
+/// read.
+struct Inputs<'a> {
     applicant: &'a Applicant,
+    /// The app or API whose groups and settings apply. For `Target::Machine`, the applicant itself.
     service: &'a DirectoryObject,
     open_to: OpenTo,
+    /// Whether the service denies the account because its username is unconfirmed.
     is_name_denied: bool,
+    /// Whether the client may use the requested flow.
     flow_check: Result<(), FlowRefusal>,
     needs_factor: bool,
     now: Time,
 }
 
-impl Facts<'_> {
+impl Inputs<'_> {
+    /// Runs the checks for the target. Their order decides which refusal is reported.
     fn evaluate(&self, target: Target<'_>) -> Result<Admission, Refusal> {
         match target {
             Target::App { app, login, .. } => {
@@ -231,6 +240,8 @@ impl Facts<'_> {
                 Ok(admission)
             }
             Target::Provisioning(_) | Target::Adoption(_) => {
+                // The account is checked last, so that `Refusal::Blocked` means that it would
+                // otherwise be provisioned.
                 let admission = self.admit()?;
                 self.check_account()?;
                 Ok(admission)
@@ -239,8 +250,8 @@ impl Facts<'_> {
     }
 
     fn check_account(&self) -> Result<(), Refusal> {
-        let bar = self.applicant.account.login_block(self.now);
-        bar.map_or(Ok(()), |bar| Err(Refusal::Blocked(bar)))
+        let block = self.applicant.account.login_block(self.now);
+        block.map_or(Ok(()), |block| Err(Refusal::Blocked(block)))
     }
 
     /// Checks that the client may act for the account at all.
@@ -255,7 +266,8 @@ impl Facts<'_> {
         require(is_strong_enough, Refusal::SecondFactor)
     }
 
-    /// Applies the rules that all targets share.
+    /// Applies the rules that all targets but `Machine` share: the account is not controlled by an
+    /// unauthenticated client, is in a required group, and has a usable email address or username.
     fn admit(&self) -> Result<Admission, Refusal> {
         let account = &self.applicant.account;
         require(!self.applicant.is_stranger, Refusal::Stranger)?;
@@ -280,10 +292,10 @@ impl Facts<'_> {
         let app = self.service;
         let mut roles = BTreeMap::new();
         for (name, until) in self.applicant.grants_at(app) {
-            if !app
+            let is_scope = app
                 .texts(API_SCOPE)
-                .any(|scope| grants_scope(app, name, scope))
-            {
+                .any(|scope| grants_scope(app, name, scope));
+            if !is_scope {
                 let latest_expiry = roles.entry(name).or_insert(until);
                 *latest_expiry = until.max(*latest_expiry);
             }
@@ -317,6 +329,7 @@ impl Facts<'_> {
 }
 
 impl Admission {
+    /// An admission that never expires and has no roles or scopes. Others are built from it.
     pub(crate) const UNLIMITED: Self = Self {
         paths: Vec::new(),
         roles: Vec::new(),
@@ -338,6 +351,7 @@ impl Admission {
         Ok(())
     }
 
+    /// Shortens the admission, so that it expires at `end` at the latest.
     fn end_by(&mut self, end: Time) {
         self.until = self.until.min(end);
     }

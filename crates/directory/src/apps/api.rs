@@ -51,6 +51,8 @@ pub fn exchangeable_scopes(
 ) -> Vec<String> {
     let from_name = from.username();
     let to_name = to.username();
+    // Compare the names without the prefix of either API: `from:read`, `to:read` and `read` all
+    // match.
     let token_scopes: Vec<_> = token_scopes
         .iter()
         .map(|scope| short_scope(to_name, short_scope(from_name, scope)))

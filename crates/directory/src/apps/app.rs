@@ -3,6 +3,8 @@
 //! The kind of a service is not stored. It follows from its attributes, and only this module
 //! infers it. Token requests need one fact at a time, so they call the predicates that
 //! [`App::parse`] is built on.
+//!
+//! An *M2M app* (machine to machine) calls APIs in its own name, without a user.
 
 use super::client::{awaits_address, has_keycloak_format};
 use crate::{
@@ -55,11 +57,12 @@ pub enum Protocol {
 #[derive(Debug, Clone, Copy)]
 pub struct App<'a> {
     pub(super) service: &'a DirectoryObject,
-    /// The first [`Kind`] that the service can act as. It is `Machine` if there is none.
+    /// The main role: `App` if users can log in to it, else `Api` if it is one, else `Machine`.
     pub kind: Kind,
     /// The protocol of its requests.
     pub protocol: Protocol,
-    /// Whether it is set up as any kind. A plain service account is not.
+    /// Whether it is set up as an app, an API or an M2M app. A plain service account is not,
+    /// although its `kind` is `Machine`.
     pub is_client: bool,
     /// Whether it accepts access tokens, as an app may do too.
     pub is_api: bool,

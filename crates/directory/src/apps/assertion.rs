@@ -18,8 +18,9 @@ use crate::{
 /// Number of stored assertions that a new one examines, to remove those that have expired. Ids are
 /// digests, so its neighbours are a random sample, and no index by time is needed.
 const SAMPLE_SIZE: usize = 8;
-/// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is
-/// never examined as a neighbour.
+/// Id of a special row, the *floor*: the latest expiry among all removed assertions. An assertion
+/// that expires no later may have been used and removed, so it is rejected. The id is the lowest
+/// one, so the row is never examined as a neighbour.
 const FLOOR: TokenId = TokenId::from_bytes([0; 8]);
 
 /// A client assertion that was used.
@@ -51,10 +52,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         let floor = floor.map_or(Time(0), |floor| floor.expires);
         let stored = self.view.assertion(&new.id)?;
         let is_used = stored.is_some_and(|assertion| !has_expired(&assertion));
+        // A planted bug is a deliberate one, which only the simulation turns on.
         let is_replay = is_used && !is_planted(PlantedBug::AssertionAcceptedTwice);
         if is_replay || has_expired(&new) || new.expires <= floor {
             return reject(Rejection::TokenEnded { token: new.id });
         }
+        // Remove the expired neighbours, and raise the floor to cover them.
         let mut expired = self.view.assertions_after(&new.id, SAMPLE_SIZE)?;
         expired.retain(has_expired);
         let mut events = Vec::new();

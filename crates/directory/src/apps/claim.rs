@@ -32,7 +32,8 @@ pub enum Subject {
     Email,
     /// The username.
     Username,
-    /// The `sub` at an earlier identity server, or else the id.
+    /// The `sub` at an earlier identity server (`former_subject` for a user, `machine_subject` for
+    /// a service), or else the id.
     Former,
 }
 
@@ -47,7 +48,7 @@ impl Subject {
         }
     }
 
-    /// The choice of an app or an API.
+    /// The source that an app or an API has chosen in its attribute `subject`.
     pub fn chosen_by(service: &DirectoryObject) -> Self {
         Self::parse(service.text(SUBJECT)).unwrap_or_default()
     }
@@ -91,22 +92,24 @@ pub(crate) fn check_former_subject<O: ObjectView>(
     account: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> Result<(), ExecutionError<O::Error>> {
-    let (own, other) = if account.kind == ObjectKind::User {
+    let (own_attribute, other_attribute) = if account.kind == ObjectKind::User {
         (FORMER_SUBJECT, MACHINE_SUBJECT)
     } else {
         (MACHINE_SUBJECT, FORMER_SUBJECT)
     };
-    if edits.iter().any(|edit| edit.attribute == own)
-        && let [value] = account.values(own)
+    if edits.iter().any(|edit| edit.attribute == own_attribute)
+        && let [value] = account.values(own_attribute)
         && view.level()? >= FeatureLevel::STATED_ACCESS
     {
+        // The attribute is already unique by itself. The value can still collide with the other
+        // attribute, or with the id of another object, which is its `sub` by default.
         let syntax = view
             .schema()
-            .by_number(other)
+            .by_number(other_attribute)
             .expect("it is built in")
             .syntax;
         let holder = view.unique_value_owner(&UniqueValueKey {
-            attribute: other,
+            attribute: other_attribute,
             key: syntax.key(value),
         })?;
         let Some(id) = holder.or(referenced(value)).filter(|id| *id != account.id) else {
@@ -118,7 +121,7 @@ pub(crate) fn check_former_subject<O: ObjectView>(
             (None, None) => return Ok(()),
         };
         return reject(Rejection::ValueTaken {
-            attribute: view.schema().name(own),
+            attribute: view.schema().name(own_attribute),
             value: value.clone(),
             kind,
             holder: id,
@@ -128,7 +131,8 @@ pub(crate) fn check_former_subject<O: ObjectView>(
     Ok(())
 }
 
-/// Data that a template can name in braces, beside the claims of its service.
+/// Data that a placeholder in braces can name in a template (see [`fill_template`]), in addition to
+/// the service's own claims. *Shared roles* are Keycloak's realm roles and client roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source<'a> {
     /// The shared roles of the whole site.
@@ -177,7 +181,7 @@ pub fn attribute_claims<'a>(
 ) -> impl Iterator<Item = (&'a str, &'a SchemaAttribute)> {
     [CLAIM, STAFF_CLAIM].into_iter().flat_map(move |list| {
         let values = service.values(list).iter();
-        values.filter_map(move |value| source(schema, list, value).ok())
+        values.filter_map(move |value| parse_claim(schema, list, value).ok())
     })
 }
 
@@ -187,6 +191,7 @@ pub fn claim_path(name: &str) -> Vec<String> {
     if name.contains("://") || name.starts_with("urn:") {
         return vec![name.to_owned()];
     }
+    // Hide the escaped dots as NUL characters while splitting.
     let escaped = name.replace("\\.", "\0");
     escaped
         .split('.')
@@ -223,7 +228,7 @@ fn pattern(text: &str) -> WildcardTextPattern {
     }
 }
 
-/// Rejects an edit that adds a claim which tokens would never have.
+/// Rejects an edit that adds an invalid claim, which would silently be left out of tokens.
 pub(crate) fn check_claims(schema: &Schema, edit: &AttributeEdit) -> Result<(), SchemaViolation> {
     if ![CLAIM, STAFF_CLAIM].contains(&edit.attribute)
         || matches!(edit.action, EditAction::Remove(_))
@@ -231,11 +236,13 @@ pub(crate) fn check_claims(schema: &Schema, edit: &AttributeEdit) -> Result<(), 
         return Ok(());
     }
     let mut added = edit.action.values().iter();
-    added.try_for_each(|value| source(schema, edit.attribute, value).map(drop))
+    added.try_for_each(|value| parse_claim(schema, edit.attribute, value).map(drop))
 }
 
-/// Splits a value of `claim` or `staff_claim` into the name of the claim and its attribute.
-fn source<'a>(
+/// Parses `NAME=ATTRIBUTE`, a value of `list`, which is `claim` or `staff_claim`. The attribute
+/// must exist for accounts. One that is not readable by everyone (`ReadAccess::Staff`) is allowed
+/// only in `staff_claim`.
+fn parse_claim<'a>(
     schema: &'a Schema,
     list: AttributeNumber,
     value: &'a AttributeValue,

@@ -1,4 +1,7 @@
 //! Clients of OAuth, and the flows that each may use.
+//!
+//! An *agent* is an app that represents third-party clients; see [`is_agent`]. A *migrated* client
+//! was imported from Keycloak.
 
 mod rules;
 mod tried;
@@ -48,7 +51,7 @@ pub enum FlowRefusal {
     /// The flow needs a client that users log in to.
     #[error("users cannot log in to the client, because it has no redirect URI")]
     NoApp,
-    /// Only its redirect URIs identify an agent, and the login of a device has none.
+    /// An agent is identified only by its redirect URIs, and the device flow uses none.
     #[error(
         "a client that uses a metadata document or dynamic registration must use a redirect URI"
     )]
@@ -79,8 +82,8 @@ impl Flow {
         self.into()
     }
 
-    /// The flow by which users log in to an app: that of a browser, unless it has only that of
-    /// devices.
+    /// The flow by which users log in to an app: the authorization code flow, unless the app may
+    /// use only the device flow.
     pub fn for_login(app: &DirectoryObject) -> Self {
         [Self::AuthorizationCode, Self::DeviceCode]
             .into_iter()
@@ -139,6 +142,9 @@ impl Flow {
         Ok(self.check(client, view.level()?))
     }
 
+    /// Whether a client that lists no flows may use this one. From `SAFE_DEFAULTS` on, an app has
+    /// only the browser flows. Before, everything was allowed except client credentials for an
+    /// agent.
     fn is_default(self, client: &DirectoryObject, level: FeatureLevel) -> bool {
         if level < FeatureLevel::SAFE_DEFAULTS {
             return self != Self::ClientCredentials || !is_agent(client);
@@ -191,7 +197,8 @@ pub fn has_own_tokens(client: &DirectoryObject) -> bool {
     has_keycloak_format(client) && client.texts(CLIENT_FLOW).any(|name| name == flow)
 }
 
-/// Whether a migrated client becomes an app with its first exact redirect URI.
+/// Whether a migrated client has only wildcard patterns for redirect URIs. It becomes an app once
+/// it gets its first exact redirect URI.
 pub fn awaits_address(client: &DirectoryObject) -> bool {
     !is_app(client) && client.has(REDIRECT_PATTERN)
 }

@@ -1,4 +1,5 @@
-//! Grants: the access that an app gets by a login. A grant is a token of the user.
+//! Grants: the access that an app gets when a user logs in to it. A grant is stored as an
+//! [`AccountToken`] of the user, whose field `grant` has an [`OauthAppGrant`].
 //!
 //! ```text
 //! Approved ──> Redeemed ──> Rotated ─┐      each of the three ──> Revoked, Expired or Evicted
@@ -32,8 +33,8 @@ pub use logins::has_stale_logins;
 pub use sweep::{AffectedAccounts, SweepCursor, affected_accounts};
 pub use validity::{InvalidGrant, ValidGrant, check_grant, is_grant_valid};
 
-/// Time in which an app may repeat a request whose secret is used up, in ms. It may have lost the
-/// response.
+/// Time in which an app may repeat a request with a code or a refresh token that it has already
+/// used, in ms. It may have lost the response.
 const RETRY_MS: u64 = 10_000;
 
 /// State of a grant.
@@ -88,10 +89,11 @@ pub struct OauthAppGrant {
     /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not
     /// change within a login (OpenID Connect Core, section 12.2).
     pub subject: Option<String>,
-    /// The APIs of the login in addition to that of the token. The login stays valid without access
-    /// to them.
+    /// The APIs of the login in addition to the main one in [`AccountToken::api`]. The login stays
+    /// valid without access to them.
     pub additional_apis: Vec<ApiAccess>,
-    /// Name of the level that the app has requested and received; empty for none.
+    /// The claim `acr`: the authentication level that the app has requested and received; empty for
+    /// none.
     pub acr: String,
     /// Whether a SAML app has got a transient `NameID`.
     pub is_transient: bool,
@@ -158,10 +160,10 @@ impl AccountToken {
         self.grant.as_ref().map(|grant| &grant.app)
     }
 
-    /// The APIs of a login, the usual one first.
+    /// The APIs of a login, the main one first.
     pub fn apis(&self) -> impl Iterator<Item = &ApiAccess> + Clone {
-        let further = self.grant.iter().flat_map(|grant| &grant.additional_apis);
-        self.api.iter().chain(further)
+        let additional = self.grant.iter().flat_map(|grant| &grant.additional_apis);
+        self.api.iter().chain(additional)
     }
 
     /// Whether the token is a grant in a final state.

@@ -5,16 +5,18 @@ use std::fmt;
 use quorid_api::{Code, Error, Obstacle, Reason, Rejected, Unavailable};
 use quorid_frontend::metrics::code_name;
 
+/// Defines [`Cause`] from the reasons that only the CLI uses, each with its name in JSON output.
 macro_rules! causes {
     ($($(#[$doc:meta])+ $cause:ident = $text:literal,)+) => {
         /// Machine-readable failure reason: `reason` in JSON. docs/reference/command-line.md lists
         /// the reasons that no server sends.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub(crate) enum Cause {
-            /// A failure reason that servers send. The command line uses it too, if it detects the same problem itself.
+            /// A failure reason that servers send. The CLI uses it too, if it detects the same
+            /// problem itself.
             Reason(Reason),
-            /// gRPC status code of an answer without a failure reason. Such an answer does not come from a Quorid
-            /// server.
+            /// gRPC status code of a response without a failure reason. Such a response does not
+            /// come from a Quorid server.
             Code(Code),
             $($(#[$doc])+ $cause,)+
         }
@@ -40,8 +42,8 @@ causes! {
     Usage = "USAGE",
     /// An input file cannot be read.
     Input = "INPUT",
-    /// The TLS handshake failed: the client trusts no server's certificate, or no server trusts the client's
-    /// certificate.
+    /// The TLS handshake failed: the client trusts no server's certificate, or no server trusts the
+    /// client's certificate.
     Tls = "TLS",
     /// A TLS certificate cannot be created or shown.
     Certificate = "CERTIFICATE",
@@ -59,8 +61,8 @@ causes! {
     InvalidLine = "INVALID_LINE",
     /// An account of an import file is imported without an invalid value.
     ValueLeftOut = "VALUE_LEFT_OUT",
-    /// A line of an import file describes a user, but the account with this username is a service account, or the
-    /// reverse.
+    /// A line of an import file describes a user, but the account with this username is a service
+    /// account, or the reverse.
     KindDiffers = "KIND_DIFFERS",
     /// The servers rejected some lines of an import file.
     LinesRejected = "LINES_REJECTED",
@@ -70,7 +72,8 @@ causes! {
     TruncatedFile = "TRUNCATED_FILE",
     /// Two servers have different copies of the directory at the same revision.
     DigestsDiffer = "DIGESTS_DIFFER",
-    /// The servers never answered for the same revision, so their copies of the directory were not compared.
+    /// The servers never reported the same revision, so their copies of the directory were not
+    /// compared.
     RevisionsDiffer = "REVISIONS_DIFFER",
     /// The copy of the directory on one server could not be compared with those on the others.
     NotCompared = "NOT_COMPARED",

@@ -1,4 +1,6 @@
 //! Hints for failed commands, in terms of the commands and options of this program.
+//!
+//! A hint is printed after `try: `, so it is often not a complete sentence.
 
 use quorid_api::{Endpoint, Obstacle, Reason, Rejected, TlsError, tls::Remedy};
 use quorid_node::secrets::ADVICE;
@@ -45,6 +47,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
                  --set visible_attributes={needed}"
             )
         }
+        // The account cannot have SSH keys until its username is confirmed.
         Reason::NotPermitted if detail("unconfirmed").is_some() => {
             "as a user manager, if no host has a local account with that name: quorid user modify NAME --set \
              confirmed_login_name=NAME"
@@ -76,6 +79,8 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
         Reason::ServerNotFound | Reason::ServerExists | Reason::LevelTooLow => {
             "quorid cluster status"
         }
+        // `held` is `deleted` if a deleted object still owns the value, and `reserved` if the value
+        // is reserved. Otherwise an existing account (`account_id`) or a group has it.
         Reason::LoginNameTaken | Reason::ValueTaken => match (detail("held"), detail("account_id"))
         {
             (Some("deleted"), _) => {
@@ -112,7 +117,7 @@ pub(crate) fn of_refusal(rejected: &Rejected) -> Option<String> {
     Some(hint.to_owned())
 }
 
-/// Hints for a request that no server answered, by the cause.
+/// Hints for a request that no server could execute, depending on what prevented it.
 pub(crate) fn of_unavailable(obstacle: Obstacle) -> &'static [&'static str] {
     match obstacle {
         Obstacle::Unreachable => &[REACH],

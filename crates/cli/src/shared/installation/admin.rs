@@ -22,6 +22,7 @@ pub(crate) struct ClientDirOption {
 #[derive(Debug)]
 pub(crate) struct AdminCredentialsFolder {
     pub(crate) dir: PathBuf,
+    /// Whether existing files may be overwritten.
     pub(crate) replaces: bool,
 }
 
@@ -34,8 +35,8 @@ impl ClientDirOption {
 
     /// Like [`begin`](Self::begin), but allows an existing configuration if `replaces` is set.
     pub(crate) fn begin_or_replace(&self, replaces: bool) -> CommandResult<AdminCredentialsFolder> {
-        let usual = || settings::default_config_dir(&|name| env::var_os(name));
-        let Some(dir) = self.client_dir.clone().or_else(usual) else {
+        let default_dir = || settings::default_config_dir(&|name| env::var_os(name));
+        let Some(dir) = self.client_dir.clone().or_else(default_dir) else {
             return Err(
                 CommandFailure::usage("there is no home directory").hint("--client-dir DIR")
             );

@@ -31,7 +31,9 @@ const BACKUP_EXAMPLE: &str = "\
 
 impl LocalServerInstallation {
     /// Text of the server's configuration file. `bootstrap_line` is the line for a new cluster
-    /// (`initial_servers`) or for joining an existing cluster (`join`).
+    /// (`initial_servers`) or for joining an existing cluster (`join`). `shared` has the settings
+    /// of the server that this one joins, or those that `quorid init` has chosen. An empty string
+    /// in it means that the setting is not set.
     pub(crate) fn configuration(
         &self,
         server: &NamedServer,
@@ -63,6 +65,8 @@ impl LocalServerInstallation {
             floating_ip: _,
             has_acme: _,
         } = shared;
+        // The `[fallback]` table has values that apply only if they are set nowhere else. Its paths
+        // are chosen for this host.
         let fallback = fallback.clone().unwrap_or_default();
         let has_backups = !fallback.backup_recipients.is_empty();
         let fallback = FallbackConfigSection {
@@ -87,6 +91,7 @@ impl LocalServerInstallation {
                 format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
             }
         };
+        // The port for reverse proxies is that of the other server, unless `--proxy-port` is given.
         let http_listen = match (http_listen.rsplit_once(':'), self.options.proxy_port) {
             (Some((host, _)), Some(port)) => format!("{host}:{port}"),
             _ => http_listen.clone(),
@@ -112,6 +117,7 @@ impl LocalServerInstallation {
         let password = password_table(shared);
         let url = match url.as_str() {
             "" => URL_EXAMPLE.to_owned(),
+            // The URL is written to the `[fallback]` table instead.
             _ if fallback.url.is_some() => URL_EXAMPLE.to_owned(),
             url => format!("url = {}\n", quoted(url)),
         };
@@ -119,18 +125,19 @@ impl LocalServerInstallation {
             "" | "en" => "# language = \"de\"\n".to_owned(),
             tag => format!("language = {}\n", quoted(tag)),
         };
-        let public = match self.options.files.public_cert {
+        let public_cert_lines = match self.options.files.public_cert {
             Some(_) => format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n"),
             None => String::new(),
         };
-        // Without a proxy, the port for clients is public.
-        let metrics = if public.is_empty() {
+        // With a public certificate, there is no proxy in front of the client port, so only this
+        // host may read the metrics.
+        let metrics = if public_cert_lines.is_empty() {
             ""
         } else {
             "metrics_from = [\"127.0.0.0/8\", \"::1\"]\n"
         };
-        // Keep these in a separate table, so that a script can add the regular keys without
-        // creating duplicates.
+        // The fallbacks have a table of their own, so that a script can add the regular keys
+        // without creating duplicates.
         let fallback = if fallback == FallbackConfigSection::default() {
             String::new()
         } else {
@@ -163,7 +170,7 @@ impl LocalServerInstallation {
              ca = \"tls/ca.crt\"\n\
              cert = \"tls/{name}.crt\"\n\
              key = \"tls/{name}.key\"\n\
-             {public}{password}{ldap}{fallback}\n{mail}\n{BACKUP_EXAMPLE}",
+             {public_cert_lines}{password}{ldap}{fallback}\n{mail}\n{BACKUP_EXAMPLE}",
             quoted(name),
             quoted(&self.options.data_dir.to_string_lossy()),
             quoted(&server.client_address),
@@ -202,7 +209,8 @@ impl LocalServerInstallation {
             (secret_key, password_file),
             ("authorities", &email.authorities),
         ] {
-            // A line break would end the comment.
+            // Skip values with control characters: in a table that is commented out, a line break
+            // would end the comment and turn the rest of the value into settings.
             if !value.is_empty() && !value.contains(char::is_control) {
                 table += &format!("{comment_prefix}{key} = {}\n", quoted(value));
             }
@@ -250,6 +258,8 @@ fn quoted(text: &str) -> String {
 /// set one.
 fn password_table(shared: &SharedSettings) -> String {
     match shared.password_length_min {
+        // 0 means unset. A server of version 0.5 sends its default of 8 even if it is not
+        // configured.
         0 | 8 if !shared.has_password_length_min => String::new(),
         length_min => format!("\n[password]\nlength_min = {length_min}\n"),
     }

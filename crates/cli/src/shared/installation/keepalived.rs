@@ -45,6 +45,7 @@ impl FloatingIp {
             env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
         let Self { address, interface } = self;
         let [program, server_config] = [&program, server_config].map(|path| path.to_string_lossy());
+        // These values go into the configuration without escaping, and root runs the script.
         for word in [&*program, &server_config, interface] {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:@".contains(c);
             if word.is_empty() || !word.chars().all(is_plain) {
@@ -53,6 +54,8 @@ impl FloatingIp {
                 )));
             }
         }
+        // All hosts must use the same VRRP router id, from 1 to 255, so it is derived from the
+        // address.
         let router_id = address.octets()[3].max(1);
         Ok(format!(
             "\
@@ -91,7 +94,8 @@ vrrp_instance quorid {{
         ))
     }
 
-    /// Fails if [`install`](Self::install) could not work.
+    /// Returns the path of the keepalived binary. Fails if there is none, or if keepalived has a
+    /// configuration that Quorid did not write.
     pub(crate) fn check_installable(&self) -> CommandResult<PathBuf> {
         let address = self.address;
         if fs::read_to_string(CONFIG).is_ok_and(|text| !text.starts_with(HEADER)) {
@@ -147,6 +151,8 @@ fn running_daemon() -> Option<Pid> {
 
 /// Finds the interface with the most specific direct route to an address, in `/proc/net/route`.
 fn interface_of(address: Ipv4Addr, routes: &str) -> Option<String> {
+    // The file has addresses as hexadecimal numbers in native byte order. Its first column is the
+    // interface. A direct route has no gateway, and the default route has a mask of 0.
     let address = u32::from_ne_bytes(address.octets());
     let direct = routes.lines().filter_map(|line| {
         let fields: Vec<_> = line.split_whitespace().collect();

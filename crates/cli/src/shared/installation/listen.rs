@@ -1,5 +1,7 @@
 //! Listen addresses of a new server. They mirror those of the server that answered its invitation,
 //! so that a port restricted to one interface there is not exposed to all networks here.
+//!
+//! In this file, `theirs` is a listen address of that other server.
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
@@ -42,8 +44,8 @@ impl ListenAddresses {
     /// Whether an address bound to one interface would map to the wildcard address, because this
     /// host's IP address is unknown.
     pub(super) fn would_widen(&self, theirs: &str) -> bool {
-        let own = self.counterpart(theirs);
-        own != theirs && own.starts_with(self.any)
+        let ours = self.counterpart(theirs);
+        ours != theirs && ours.starts_with(self.any)
     }
 
     /// Like [`counterpart`](Self::counterpart) for a list, without duplicates.
@@ -57,8 +59,8 @@ impl ListenAddresses {
         all
     }
 
-    /// The address for a port at which others must reach this server. `theirs` is empty for the
-    /// first server.
+    /// The listen address for `port`, at which others must reach this server, so it is not left on
+    /// loopback as in [`counterpart`](Self::counterpart). `theirs` is empty for the first server.
     pub(super) fn reachable_counterpart(&self, theirs: &str, port: u16) -> String {
         if theirs.is_empty() || ip_of(theirs).is_some_and(|ip| ip.is_unspecified()) {
             format!("{}:{port}", self.any)

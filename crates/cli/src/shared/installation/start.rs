@@ -111,6 +111,7 @@ impl LocalServerInstallation {
 }
 
 fn start_service() -> CommandResult {
+    // Write the unit file only if systemd does not know the unit yet, for example from a package.
     if systemctl(["cat", "quorid"]).is_err() {
         let program =
             env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
@@ -133,6 +134,7 @@ pub(super) fn systemctl<const N: usize>(words: [&str; N]) -> CommandResult {
     }
 }
 
+/// Starts the server as a background process, and waits until it listens.
 fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     let log_path = log_path(installed);
     let output = || -> CommandResult<Stdio> {
@@ -165,6 +167,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     let mut server = command
         .spawn()
         .or_failure(CommandFailure::io, "cannot start the server")?;
+    // Wait until the server accepts connections on its client port.
     let port = installed.options.client_port();
     let deadline = Instant::now() + START_TIMEOUT;
     while TcpStream::connect((Ipv4Addr::LOCALHOST, port))
@@ -192,9 +195,9 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
 /// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as.
 /// LDAP needs such ports.
 fn allow_privileged_ports() -> rustix::io::Result<()> {
-    let mut own = capabilities(None)?;
-    own.inheritable |= CapabilitySet::NET_BIND_SERVICE;
-    set_capabilities(None, own)?;
+    let mut sets = capabilities(None)?;
+    sets.inheritable |= CapabilitySet::NET_BIND_SERVICE;
+    set_capabilities(None, sets)?;
     // Without the flag `NO_SETUID_FIXUP`, the process would lose the capability for low ports when
     // it changes to another user.
     set_capabilities_secure_bits(CapabilitiesSecureBits::NO_SETUID_FIXUP)?;

@@ -38,6 +38,7 @@ pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUser>> {
                 "cannot create the system user {NAME}: {why}"
             )))
         }
+        // `Err` means that `useradd` could not be run. The lookup then finds no user.
         Ok(_) | Err(_) => lookup(),
     }
 }

@@ -127,6 +127,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
             InvitationStep::Issue(links) => {
+                // Skip repeated accounts and ids: the view does not show the earlier events of this
+                // command.
                 let mut accounts = BTreeSet::new();
                 let mut ids = BTreeSet::new();
                 for link in links.iter().take(AccountInvitation::BATCH_MAX) {
@@ -147,6 +149,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(events))
     }
 
+    /// Finds the selected accounts, each once. Selectors that match nothing are skipped.
     fn find_each(&self, accounts: &[ObjectSelector]) -> Result<Vec<DirectoryObject>, V::Error> {
         let mut found = BTreeMap::new();
         for selector in accounts.iter().take(AccountInvitation::BATCH_MAX) {
@@ -199,6 +202,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         else {
             return Ok(Vec::new());
         };
+        // Never overwrite an existing token.
         if view.token(&link.id)?.is_some() {
             return Ok(Vec::new());
         }
@@ -209,6 +213,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             let failed = InvitationState::Failed { time, reason };
             return Ok(vec![stored_event(invitation, failed)]);
         }
+        // Remove the expired links, and as many of the oldest as needed to make room for this one.
         let (mut to_remove, mut valid): (Vec<_>, Vec<_>) = stored_links(view, &invitation)?
             .into_iter()
             .partition(|link| link.is_expired(time));
@@ -276,8 +281,9 @@ fn is_queued(invitation: &AccountInvitation) -> bool {
     InvitationStage::QUEUED.contains(&invitation.state.stage())
 }
 
-/// Whether a queued invitation has reached the limit of emails with an unknown outcome. Only those
-/// emails keep their links, so counting the links is enough.
+/// Whether a queued invitation has reached the limit of emails with an unknown outcome. While it is
+/// queued, only those emails keep their links, so it is enough to count the links that were created
+/// since the request.
 fn reached_unconfirmed_limit<V: StateView>(
     view: &V,
     invitation: &AccountInvitation,
@@ -311,8 +317,10 @@ fn is_inviter_authorized<V: StateView>(
     match &request.actor {
         ChangeAuthor::Unauthenticated => Ok(false),
         ChangeAuthor::Admin(name) => {
-            let revoked = view.revoked_until(&HolderName::Admin(name.clone()))?;
-            Ok(revoked < Some(request.time))
+            // The admin's certificates must not have been revoked since the request. `None`, for no
+            // revocation, is less than any time.
+            let revoked_until = view.revoked_until(&HolderName::Admin(name.clone()))?;
+            Ok(revoked_until < Some(request.time))
         }
         ChangeAuthor::Account(author) => may_set_password(view, now, author, account),
     }
@@ -331,6 +339,7 @@ fn account_failure(
     (!account.has_address(&address)).then_some(InvitationFailure::AddressLost)
 }
 
+/// The tokens of an invitation's links that still exist, the oldest first.
 fn stored_links<V: StateView>(
     view: &V,
     invitation: &AccountInvitation,

@@ -10,13 +10,15 @@ use crate::{
 
 /// The part of a [`StateView`] that an [`Applicant`] needs, and that is known for the past too.
 pub trait Memberships: ObjectView {
+    /// Whether any membership may have an expiry; if not, [`end`](Self::end) need not be called.
     /// See [`StateView::has_membership_ends`].
     fn has_ends(&self) -> Result<bool, Self::Error>;
 
-    /// See [`StateView::membership_end`].
+    /// The expiry of a membership, if it has one. See [`StateView::membership_end`].
     fn end(&self, group: &ObjectId, member: &ObjectId) -> Result<Option<Time>, Self::Error>;
 
-    /// See [`StateView::claimed_texts`].
+    /// A group's values of its name, `grants`, `shared_role` and `group_path`, in this order. See
+    /// [`StateView::claimed_texts`].
     fn claims(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Self::Error>;
 }
 
@@ -39,13 +41,17 @@ impl<V: StateView> Memberships for V {
 pub struct Applicant {
     /// The account.
     pub account: DirectoryObject,
-    /// Whether an unauthenticated client may control the account. In an open directory, the server
-    /// also sets this for accounts that are not marked as such.
+    /// Whether an unauthenticated client may control the account, because it created the account or
+    /// set its password. [`read`](Self::read) uses only `is_vouched`. In a directory where anyone
+    /// may create accounts, callers also set this from the history.
     pub is_stranger: bool,
+    /// The direct and indirect groups. Each names the `member` through which the account is in it:
+    /// the account itself, or a nested group.
     groups: Vec<ReachedGroup>,
     /// Names of the groups, each with the expiry of the membership.
     names: Vec<(String, Time)>,
-    /// Values of `grants` of the groups, each with the expiry of the membership.
+    /// Values of `grants` of the groups, `SERVICE:ROLE` or `SERVICE:SCOPE`, each with the expiry of
+    /// the membership.
     grants: Vec<(String, Time)>,
     /// Values of `shared_role` of the groups.
     shared_roles: Vec<String>,
@@ -126,7 +132,8 @@ impl Applicant {
             .filter(|reach| groups.binary_search(&reach.group).is_ok())
     }
 
-    /// The groups from a direct one to `last`.
+    /// The chain of nested groups through which the account is in `last`, from a direct group to
+    /// `last`.
     pub(super) fn path(&self, last: &ReachedGroup) -> Vec<ObjectId> {
         let inner =
             |outer: &&ReachedGroup| self.groups.iter().find(|reach| reach.group == outer.member);

@@ -1,11 +1,13 @@
 //! The scopes, shared roles and audiences that an account has in the tokens of a client, by
 //! Keycloak's rules.
 //!
-//! A group has at most one *shared role*: `/NAME` of the whole site, or `CLIENT/NAME`. Unlike a
-//! value of `grants`, it is for every client whose `role_filter` has it.
+//! A group gives its members at most one *shared role*: `/NAME` for what Keycloak calls a realm
+//! role, or `CLIENT/NAME` for a client role. A role in `grants` is for one app only, whereas a
+//! shared role is disclosed to every client whose `role_filter` lists it.
 //!
-//! A value may begin with a condition in brackets. For a scope, the condition is a role. For any
-//! other value, it is a scope.
+//! A value of a client's attributes may begin with a condition in brackets: `[CONDITION]VALUE`.
+//! For a scope, the condition is a role that the account must have. For any other value, it is a
+//! scope that the token must have.
 
 use std::collections::BTreeSet;
 
@@ -48,6 +50,7 @@ impl Entitlements {
     /// Computes the entitlements of an account that has access to the client. `requested` has the
     /// scopes of the request.
     pub fn new(applicant: &Applicant, client: &DirectoryObject, requested: &[String]) -> Self {
+        // The order matters: roles depend on the scopes, and audiences on the scopes and the roles.
         let own_roles = applicant.shared_roles();
         let has_role = |role: &str| own_roles.iter().any(|own| own == role);
         let optional = applicable_values(client.texts(OPTIONAL_SCOPE), has_role)

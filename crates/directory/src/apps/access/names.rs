@@ -1,5 +1,7 @@
 //! Keeps unconfirmed usernames out of apps that identify users by name. Such a name could match one
 //! of the app's local accounts.
+//!
+//! A username is *unconfirmed* if its user chose it and no user manager has confirmed it.
 
 use crate::{
     accounts::name_confirmation::{has_unconfirmed_name, is_named_by_domain},
@@ -16,8 +18,8 @@ use crate::{
 pub enum NameCheck {
     /// The username is confirmed, or the app does not rely on it.
     Passed,
-    /// It is unconfirmed, but the user opened the app below feature level 16 and has not been
-    /// renamed since.
+    /// It is unconfirmed, but the user keeps access: they first logged in to the app before feature
+    /// level 16 introduced this rule, and have not been renamed since.
     Kept,
     /// It is unconfirmed, so the user is denied access.
     Denied,
@@ -32,7 +34,8 @@ pub fn identifies_by_name(app: &DirectoryObject) -> bool {
         || app.has(SAML_SCOPE)
 }
 
-/// Applies the rule of feature level 16. At a lower level, this previews the effect of raising it.
+/// Decides how an app treats a user's username from feature level 16 on. At a lower level, the
+/// result previews the effect of raising the level.
 pub fn check_name<O: ObjectView>(
     view: &O,
     app: &DirectoryObject,
@@ -44,6 +47,8 @@ pub fn check_name<O: ObjectView>(
     {
         return Ok(NameCheck::Passed);
     }
+    // The user's offboarding checklist has a line for each app, which records whether they have
+    // logged in to it, and whether that was under this rule (`checks_name`).
     let line = view.checklist_line(&user.id, &app.id)?;
     if line.is_some_and(|line| line.has_login && !line.checks_name) {
         Ok(NameCheck::Kept)

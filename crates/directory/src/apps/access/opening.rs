@@ -1,8 +1,12 @@
 //! Whether an app or an API is open to everybody, or to its groups.
 //!
 //! **Invariant:** only `open_to=everybody` opens a service. Any other command that would open it,
-//! such as one that takes its last group or gives it its first redirect URI, also sets
+//! such as one that removes its last group or adds its first redirect URI, also sets
 //! `open_to=groups`, which only admins change.
+//!
+//! A service is *open to* the accounts that have access to it. A group *lists* a service in its
+//! attribute `opens_app`, which gives its members access. To *close* a service is to set
+//! `open_to=groups`.
 
 use std::collections::BTreeSet;
 
@@ -40,8 +44,8 @@ pub enum OpenTo<G = ObjectId> {
 }
 
 impl<G> OpenTo<G> {
-    /// Combines the `open_to` of a service with the groups that list it. Without a value, the
-    /// service is open to everybody until a group lists it.
+    /// Combines `stated`, the `open_to` of a service, with the groups that list it. If `stated` is
+    /// empty, the service is open to everybody until a group lists it.
     pub fn new(stated: &str, groups: Vec<G>) -> Self {
         if stated == EVERYBODY || (stated.is_empty() && groups.is_empty()) {
             Self::Everybody
@@ -98,9 +102,9 @@ pub(crate) fn keep_edited_app_closed<V: StateView>(
     Ok(())
 }
 
-/// Sets `open_to=groups` at the services that would otherwise be open to everybody after a group
-/// has begun or ceased to list them, and adds them to the record. A deleted service gets it too, so
-/// that its restoration does not open it.
+/// After a change of a group's `opens_app`, closes the added and removed services that would
+/// otherwise be open to everybody, and adds them to `record`. A deleted service is closed too, so
+/// that restoring it does not open it.
 pub(crate) fn keep_apps_closed<V: StateView>(
     view: &V,
     revision: Revision,
@@ -120,7 +124,9 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     let [before, after] = [&change.before, &change.after]
         .map(|apps| apps.iter().filter_map(referenced).collect::<BTreeSet<_>>());
     for &id in before.symmetric_difference(&after) {
-        // Close the service only if its `open_to` has this value.
+        // Close the service only if its `open_to` has this value. A service that the group now
+        // lists is closed if it was explicitly open to everybody. One that loses its only group is
+        // closed if it has no `open_to`, because it would then be open by default.
         let open_value = if after.contains(&id) {
             EVERYBODY
         } else if assigned_groups(view, &id)? == [record.id] {
@@ -144,7 +150,8 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     Ok(events)
 }
 
-/// Sets `open_to=groups` if `app` is a service whose `open_to` is `open_value`.
+/// Sets `open_to=groups` if `app` is a service whose `open_to` is `open_value`; an empty text
+/// stands for no value. Returns the entry for the history record if it did.
 fn close(app: &mut DirectoryObject, open_value: &str) -> Option<ClosedApp> {
     if app.kind != ObjectKind::Service || app.text(OPEN_TO) != open_value {
         return None;

@@ -6,8 +6,9 @@
 //!
 //! A report is computed account by account, so that its caller can stop after any of them.
 //!
-//! A `Timeline` indexes the history after a revision in one pass, and gives a view for each later
-//! one. A `Draft` is the present with the events of some commands.
+//! A `Timeline` indexes the history after a revision in one pass. It gives a [`Moment`], a view of
+//! the directory, for each later revision. A `Draft` is a view of the present as it would be after
+//! some planned commands. A *purge* erases the data of a deleted object, also from the history.
 //!
 //! **Invariant:** the history can undo every input of `access::decide`. A new one needs its case in
 //! `timeline.rs`, `draft.rs` and `report/changes.rs`.
@@ -66,7 +67,7 @@ pub struct Query {
 pub enum Obstacle {
     /// No such object is known. A purge removes the name too.
     Missing(ObjectSelector),
-    /// The object with this name exists now, but did not in the period.
+    /// The object with this name exists now, but did not exist during the period.
     Absent(String),
     /// The account with this name is neither an app nor an API.
     NoService(String),
@@ -88,6 +89,8 @@ pub enum Obstacle {
     },
 }
 
+/// The resources that a report covers: all of them, one app or API, or one group. This is not an
+/// OAuth scope.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Scope {
     All,
@@ -109,14 +112,14 @@ pub struct Report<'a, V> {
     scope: Scope,
     /// The services on which the scope depends.
     services: BTreeSet<ObjectId>,
-    /// The catalog of the first moment.
+    /// The `services` as they were at the first moment.
     catalog: Catalog<'a, V>,
 }
 
 /// The accounts that a report must examine.
 #[derive(Debug)]
 pub struct Candidates {
-    /// Includes all that have an entry or a change.
+    /// A superset of the accounts that have an entry or a change in the report.
     pub accounts: BTreeSet<ObjectId>,
     /// Accounts and services that may belong in the report, and whose attributes were purged.
     pub purged: Vec<ObjectId>,
@@ -131,25 +134,28 @@ impl<'a, V: StateView> Report<'a, V> {
         last: Moment<'a, V>,
     ) -> Result<Result<Self, Obstacle>, V::Error> {
         let period = Period { first, last };
+        // Each selector resolves to the versions that its object had during the period, or to an
+        // empty list if the query has no such selector.
         let find = |selector: Option<&ObjectSelector>| {
             selector.map_or(Ok(Ok(Vec::new())), |selector| period.find(selector))
         };
-        let (account, versions) = match (
+        let (account, resource_versions) = match (
             find(query.account.as_ref())?,
             find(query.resource.as_ref())?,
         ) {
             (Ok(account), Ok(resource)) => (account.first().map(|account| account.id), resource),
             (Err(obstacle), _) | (_, Err(obstacle)) => return Ok(Err(obstacle)),
         };
-        let (scope, services) = match versions.last() {
+        // A report about an API needs all services, because any of them may be its client.
+        let (scope, services) = match resource_versions.last() {
             None => (Scope::All, first.timeline.services().clone()),
             Some(group) if group.kind == ObjectKind::Group => {
                 (Scope::Group(group.id), BTreeSet::new())
             }
-            Some(api) if versions.iter().any(is_api) => {
+            Some(api) if resource_versions.iter().any(is_api) => {
                 (Scope::Service(api.id), first.timeline.services().clone())
             }
-            Some(app) if versions.iter().any(is_app) => {
+            Some(app) if resource_versions.iter().any(is_app) => {
                 (Scope::Service(app.id), BTreeSet::from([app.id]))
             }
             Some(other) => return Ok(Err(Obstacle::NoService(other.name().to_owned()))),
@@ -163,7 +169,9 @@ impl<'a, V: StateView> Report<'a, V> {
             services,
             catalog,
         };
-        Ok(report.unknown_group(&versions)?.map_or(Ok(report), Err))
+        Ok(report
+            .unknown_group(&resource_versions)?
+            .map_or(Ok(report), Err))
     }
 
     /// Finds the accounts to examine.
@@ -183,7 +191,9 @@ impl<'a, V: StateView> Report<'a, V> {
         };
         let mut purged = Vec::new();
         for (id, deletion) in timeline.deletions() {
-            if deletion.name.is_empty()
+            // A purged account cannot be examined, so it moves from `accounts` to `purged`.
+            let is_purged = deletion.name.is_empty();
+            if is_purged
                 && (accounts.remove(id) || self.services.contains(id))
                 && !self.period.versions(id)?.is_empty()
             {
@@ -203,6 +213,8 @@ impl<'a, V: StateView> Report<'a, V> {
             Scope::Service(_) => self.query.with_refused || self.account.is_some(),
             Scope::Group(_) => true,
         };
+        // Services that none of the account's groups has access to are listed only in a report
+        // about one account.
         let with_unassigned = with_refused && self.account.is_some();
         let mut entries = self.catalog.entries(account, with_unassigned)?;
         let is_role = |entry: &Entry| entry.resource.kind == ResourceKind::Role;
@@ -213,6 +225,7 @@ impl<'a, V: StateView> Report<'a, V> {
         let is_user_at_app = |entry: &Entry| {
             entry.resource.kind == ResourceKind::App && entry.holder.kind == ObjectKind::User
         };
+        // The offboarding checklist of a user records the day on which they last opened each app.
         if self.query.is_present
             && let Some(checklist) = self.period.first.timeline.present.checklist(account)?
         {
@@ -247,6 +260,8 @@ impl<'a, V: StateView> Report<'a, V> {
             if !deletion.lacks_members {
                 continue;
             }
+            // The members of this group are unknown. That matters if the report depends on the
+            // group, or on one that contains it.
             for outer in timeline.outer_groups(&id)?.iter().chain([&id]) {
                 let versions = self.period.versions(outer)?;
                 if versions
@@ -266,7 +281,8 @@ impl<'a, V: StateView> Report<'a, V> {
         Ok(None)
     }
 
-    /// Whether membership in `group` can affect this report.
+    /// Whether membership in `group` can affect this report. `resource` has the versions of the
+    /// queried resource, and is empty if the report covers all.
     fn depends_on(&self, group: &DirectoryObject, resource: &[DirectoryObject]) -> bool {
         let is_about = |name: &str| {
             resource.is_empty()
@@ -300,6 +316,8 @@ impl<'a, V: StateView> Period<'a, V> {
         moments
     }
 
+    /// The versions of an object during the period, the oldest first. Empty if it did not exist
+    /// then.
     fn versions(&self, id: &ObjectId) -> Result<Vec<DirectoryObject>, V::Error> {
         self.moments(id)
             .iter()

@@ -29,15 +29,16 @@ use crate::{
     },
 };
 
-/// The changes that follow a revision.
+/// An index of the history records after a starting revision.
 #[derive(Default)]
 pub struct Index {
-    /// Revisions that have changed an object, or the groups that open it. Changes of members alone
-    /// are left out.
+    /// Each object with the revisions that changed it. For a service, this includes changes of
+    /// which groups are assigned to it. Changes of a group's members alone are left out.
     edits: Vec<(ObjectId, Revision)>,
     memberships: Events,
     /// For each attribute value, the groups that had it before a change.
     former_values: BTreeMap<SearchKey, BTreeSet<ObjectId>>,
+    /// The services that the records changed. `Timeline::new` adds the present apps and APIs.
     services: BTreeSet<ObjectId>,
     deletions: BTreeMap<ObjectId, Deletion>,
     settings: Vec<(Revision, SettingDiff)>,
@@ -52,12 +53,14 @@ pub(super) struct Deletion {
     pub(super) name: String,
     /// Time of the last deletion.
     pub(super) time: Time,
-    /// Whether a purge has also erased what this group gave access to.
+    /// Whether a purge has also erased what this group gave access to. The record of its deletion
+    /// then has no `origin`.
     pub(super) lacks_permissions: bool,
     /// The members that the last deletion has recorded.
     last_members: Option<Vec<GroupMemberChange>>,
     /// Whether some former members of this group are in neither the state nor the history.
     pub(super) lacks_members: bool,
+    /// The revisions of all its deletions in the index, in ascending order.
     revisions: Vec<Revision>,
 }
 
@@ -73,7 +76,7 @@ impl Deletion {
 }
 
 impl Index {
-    /// Adds the next record.
+    /// Adds a record. Records must be added in the order of their revisions.
     pub fn add(&mut self, revision: Revision, record: &HistoryRecord) {
         match record {
             HistoryRecord::Object(record) => self.add_change(revision, record),
@@ -101,12 +104,14 @@ impl Index {
 
     fn add_change(&mut self, revision: Revision, record: &ChangeRecord) {
         self.memberships.add(revision, record, |_, _| true);
-        if record.kind.is_account()
-            || record.change_kind != ObjectChangeKind::Changed
-            || !record.attributes.is_empty()
-        {
+        let changes_only_members = !record.kind.is_account()
+            && record.change_kind == ObjectChangeKind::Changed
+            && record.attributes.is_empty();
+        if !changes_only_members {
             self.edits.push((record.id, revision));
         }
+        // A change of a group's `opens_app` also counts as an edit of the apps that it names, and
+        // of those that it restricted to their groups.
         let apps = record.attributes.get(&OPENS_APP).into_iter();
         let listed = apps
             .flat_map(|apps| apps.before.iter().chain(&apps.after))
@@ -150,7 +155,8 @@ impl Index {
 /// The states of the directory from one revision to the present.
 pub struct Timeline<'a, V> {
     pub(super) present: &'a V,
-    /// Whether unauthenticated clients may control accounts that are not marked as such.
+    /// Whether unauthenticated clients may create accounts. The history is then consulted to find
+    /// the accounts that such clients control.
     pub(super) is_open: bool,
     start: Revision,
     index: Index,

@@ -1,4 +1,5 @@
-//! Rules that keep clients apart from each other and from providers, and their URLs on TLS.
+//! Rules that keep client ids unique, keep a client from being an identity provider too, and
+//! require TLS for its URLs.
 //!
 //! They reject only violations that a change adds, so a service that broke them below feature level
 //! 14 can still be edited.
@@ -46,8 +47,10 @@ pub(crate) fn check_change<O: ObjectView>(
     if let Some(before) = before {
         check_transport(view, before, after)?;
     }
-    let former: Vec<_> = before.into_iter().flat_map(client_ids).collect();
-    for (attribute, id) in client_ids(after).filter(|id| !former.contains(id)) {
+    // A client id is the username of a client, or one of its aliases. A new one must not identify
+    // another client.
+    let former_ids: Vec<_> = before.into_iter().flat_map(client_ids).collect();
+    for (attribute, id) in client_ids(after).filter(|id| !former_ids.contains(id)) {
         // Each attribute is already unique by itself, so check only the other one.
         let other = if attribute == LOGIN_NAME {
             CLIENT_ALIAS
@@ -119,6 +122,7 @@ pub fn is_plain_http(url: &str) -> bool {
                 .parse()
                 .is_ok_and(|address: IpAddr| address.is_loopback())
     };
+    // With user information, as in `localhost:x@example.org`, `host` is not the real host.
     authority.contains('@') || !host.is_some_and(is_loopback)
 }
 

@@ -3,6 +3,8 @@
 //!
 //! **Invariant:** a pattern never makes a URL valid. It only decides which rejected URLs are listed
 //! for admins.
+//!
+//! Such a URL is called a *tried address*. An admin can then register it.
 
 use crate::{
     engine::{
@@ -88,7 +90,8 @@ impl TriedAddress {
     /// is proposed once it is full.
     pub const LISTED_MAX: usize = 16;
 
-    /// Whether the address is new, matches a pattern, and has room in the app's list.
+    /// Whether the address should be added to the app's list: it matches a pattern, is a valid
+    /// redirect URI in canonical form, is new, and the list has room.
     pub fn is_due(&self, app: &DirectoryObject) -> bool {
         let Self { kind, address, .. } = self;
         let parsed = AttributeSyntax::RedirectUri.parse(address);
@@ -132,14 +135,19 @@ fn matches(pattern: &str, address: &str) -> bool {
     if pattern.starts_with('/') {
         return is_web && matches_wildcard(pattern, path);
     }
+    // A loopback address also matches a pattern without its port.
     let host = authority
         .rsplit_once(':')
         .map_or(authority, |(host, _)| host);
     let is_loopback = scheme == "http" && ["localhost", "127.0.0.1", "[::1]"].contains(&host);
+    // A custom scheme matches only a pattern that names a scheme, so `*` does not match it.
     let matches_as_sent = (is_web || pattern.contains(':')) && matches_wildcard(pattern, address);
     matches_as_sent || (is_loopback && matches_wildcard(pattern, &format!("http://{host}{path}")))
 }
 
+/// Compares exactly, unless the pattern ends in `*` and has no query. Such a pattern matches by
+/// prefix and ignores the query of `text`, but never matches a text with `/..`. `/app/*` also
+/// matches `/app`.
 fn matches_wildcard(pattern: &str, text: &str) -> bool {
     let Some(prefix) = pattern
         .strip_suffix('*')

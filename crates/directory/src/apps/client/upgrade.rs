@@ -1,7 +1,8 @@
 //! The effect of feature level 16 on apps that do not list their flows.
 //!
-//! From that level, they have only the flows of a browser login. The service stores the flows that
-//! are in use before it raises the level, so that no command has to read all grants.
+//! From that level on, such apps have only the flows of a browser login. Before the server raises
+//! the level, it stores the other flows that an app uses in its `client_flow`, so that no command
+//! has to read all grants.
 
 use std::collections::BTreeSet;
 
@@ -51,8 +52,8 @@ pub fn narrowings<V: StateView>(view: &V) -> Result<Vec<Narrowing>, V::Error> {
         };
         after = last.id;
         for app in objects.into_iter().filter(is_app) {
-            // M2M tokens are not stored, so infer their use: only they need the app to be in
-            // groups.
+            // Tokens from the client credentials flow are not stored, so their use is inferred: an
+            // app is a member of groups, or has a workload, only in order to get them.
             let uses_m2m = !view.groups_of(&app.id)?.is_empty() || app.has(WORKLOAD);
             let (kept_flows, lost_flows): (Vec<_>, Vec<_>) = flows(&app, level)
                 .filter(|flow| flow.check(&app, FeatureLevel::SAFE_DEFAULTS).is_err())

@@ -7,6 +7,9 @@
 //! An idle session stays stored until its lifetime expires. It gives no access, but the user may be
 //! working in an app that never contacts the server, and a back-channel logout would sign them out
 //! there.
+//!
+//! *Logins* are an account's sessions and grants. Each is valid only in the *epoch* in which it
+//! began. A new epoch starts when an admin replaces the keys of single sign-on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +57,8 @@ fn stale_login_events<V: StateView>(
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let tokens = view.tokens_of(account)?;
     let mut events = Vec::new();
+    // Handle the tokens whose identity provider is disabled or deleted. Sessions and grants among
+    // them are revoked below, so that their apps are notified. Others are just removed.
     let mut orphans = BTreeSet::new();
     for token in &tokens {
         if !token.has_lost_provider(view, now)? {
@@ -74,7 +79,9 @@ pub(crate) struct Logins<'a, V> {
     view: &'a V,
     now: Time,
     account: ObjectId,
+    /// The sessions and grants as they are stored.
     before: BTreeMap<TokenId, AccountToken>,
+    /// The working copy. [`into_events`](Self::into_events) stores how it differs from `before`.
     tokens: BTreeMap<TokenId, AccountToken>,
     /// Removed sessions and grants whose apps get a back-channel logout.
     to_notify: Vec<AccountToken>,
@@ -91,18 +98,21 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(Self::new(view, now, *account, view.tokens_of(account)?))
     }
 
-    /// Reads what [`add`](Self::add) needs beside the account's sessions. That is the grants of one
-    /// app, unless a session is removed or continued.
+    /// Reads only what [`add`](Self::add) needs in order to add `new`, given the account's
+    /// `sessions`: the grants of its app, if it has one. If a session will be removed or continued,
+    /// all grants are read, because they depend on it.
     pub(crate) fn for_new(
         view: &'a V,
         now: Time,
         new: &AccountToken,
         mut sessions: Vec<AccountToken>,
     ) -> Result<Self, V::Error> {
-        let evicts = new.grant.is_none() && sessions.len() >= DirectoryLimit::Tokens.max();
-        let is_affected =
+        let evicts_session = new.grant.is_none() && sessions.len() >= DirectoryLimit::Tokens.max();
+        let is_continued_or_finished =
             |session: &AccountToken| session.id == new.id || session.is_finished(new.epoch, now);
-        if view.level()? < FeatureLevel::BOUNDED_WORK || evicts || sessions.iter().any(is_affected)
+        if view.level()? < FeatureLevel::BOUNDED_WORK
+            || evicts_session
+            || sessions.iter().any(is_continued_or_finished)
         {
             return Self::for_account(view, now, &new.account);
         }
@@ -133,18 +143,20 @@ impl<'a, V: StateView> Logins<'a, V> {
     /// rejecting it would let forgotten browsers lock the user out.
     pub(crate) fn add(&mut self, new: AccountToken) {
         self.expire(new.epoch);
+        // Sessions count towards one limit. Grants count separately for each app, and separately
+        // with and without offline access.
         let kind = |token: &AccountToken| {
             token
                 .grant
                 .as_ref()
                 .map(|grant| (grant.app, grant.outlives_session()))
         };
-        let is_peer = |token: &&AccountToken| {
+        let shares_limit = |token: &&AccountToken| {
             token.id != new.id && kind(token) == kind(&new) && !token.is_ended_grant()
         };
-        let peers: Vec<_> = self.tokens.values().filter(is_peer).collect();
-        if peers.len() >= DirectoryLimit::Tokens.max()
-            && let Some(oldest) = peers.iter().min_by_key(|token| token.last_use())
+        let same_kind: Vec<_> = self.tokens.values().filter(shares_limit).collect();
+        if same_kind.len() >= DirectoryLimit::Tokens.max()
+            && let Some(oldest) = same_kind.iter().min_by_key(|token| token.last_use())
         {
             let id = oldest.id;
             match new.grant {
@@ -171,7 +183,8 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
     }
 
-    /// Revokes a session or a grant, and notifies the apps.
+    /// Revokes a session or a grant. A grant whose app accepts back-channel logouts is removed, and
+    /// the app is notified. Any other grant only becomes `Revoked`.
     pub(crate) fn revoke(&mut self, id: &TokenId) -> Result<(), V::Error> {
         let Some(token) = self.tokens.get(id) else {
             return Ok(());
@@ -228,6 +241,7 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
         let epoch = self.view.login_epoch()?;
         let account = self.view.object(&self.account)?;
+        // An account that cannot log in loses all its sessions and grants.
         let lost = match account.filter(|account| account.may_log_in(self.now)) {
             Some(account) => {
                 self.grants_without_access(&Applicant::read(self.view, account, self.now)?)?
@@ -256,6 +270,7 @@ impl<'a, V: StateView> Logins<'a, V> {
                 lost.extend(self.is_out_of_scope(user, &grant.app)?.then_some(token.id));
                 continue;
             }
+            // A back-channel logout addresses one app in one session.
             let login = (grant.app, grant.session);
             match check_grant(self.view, user, token, self.now)? {
                 Ok(_) => {
@@ -319,6 +334,9 @@ impl<'a, V: StateView> Logins<'a, V> {
     fn prune(&mut self) {
         let mut grants: Vec<_> = self.grants().collect();
         let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);
+        // Rank the grants: active ones are best, then those whose session exists, then the most
+        // recently used. The loop visits the best first, so each app, and each pair of app and
+        // session, is represented by its best grant.
         grants.sort_by_key(|(token, grant)| {
             (
                 !grant.state.is_final(),

@@ -29,7 +29,8 @@ pub struct Change {
     pub gained: Vec<String>,
     /// Former roles and scopes.
     pub lost: Vec<String>,
-    /// The paths after the change, or before a loss.
+    /// The chains of nested groups that give the access, by name: after the change, or before a
+    /// loss.
     pub paths: Vec<Vec<String>>,
     /// The earliest known end of the access after the change, or before a loss.
     pub until: Time,
@@ -99,7 +100,8 @@ impl<V: StateView> Report<'_, V> {
     /// The changes of an account's access in the period, in order.
     pub fn changes(&self, account: &ObjectId) -> Result<Vec<Change>, V::Error> {
         let timeline = self.period.first.timeline;
-        let entries =
+        // Computes the access of the account at a moment.
+        let entries_at =
             |moment| Catalog::new(moment, self.scope, &self.services)?.assigned_entries(account);
         let mut previous_entries = self.catalog.assigned_entries(account)?;
         let mut changes = Vec::new();
@@ -111,22 +113,24 @@ impl<V: StateView> Report<'_, V> {
                 .expect("the index was made from this state");
             let stamp = record.stamp().clone();
             let before = timeline.at(Revision(revision.0 - 1), stamp.time);
-            let after = entries(Moment { revision, ..before })?;
+            let after_record = entries_at(Moment { revision, ..before })?;
             let differences = |before: &[Entry], cause: Option<&Cause>| {
-                let mut changes = compare(before, &after, cause);
+                let mut changes = compare(before, &after_record, cause);
                 if self.query.with_renewals {
-                    changes.extend(renewals(before, &after, cause));
+                    changes.extend(renewals(before, &after_record, cause));
                 }
                 changes
             };
             if !differences(&previous_entries, None).is_empty() {
                 // Report expiries and other effects of time since the previous record separately,
                 // so that they are not attributed to this record's author.
-                let before_record = entries(before)?;
+                let before_record = entries_at(before)?;
                 let by_time = Cause::Time(stamp.time);
                 changes.extend(compare(&previous_entries, &before_record, Some(&by_time)));
                 let record = record.into_object();
                 let mut stamp = stamp;
+                // The server applies the membership rule of a group. Attribute the change to
+                // whoever set the rule.
                 if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {
                     stamp.actor = self.rule_author(step)?.unwrap_or(stamp.actor);
                 }
@@ -144,11 +148,16 @@ impl<V: StateView> Report<'_, V> {
                 };
                 changes.extend(differences(&before_record, Some(&cause)));
             }
-            previous_entries = after;
+            previous_entries = after_record;
         }
+        // Add the effects of time between the last record and the end of the period.
         let last = self.period.last;
         let by_time = Cause::Time(last.time);
-        changes.extend(compare(&previous_entries, &entries(last)?, Some(&by_time)));
+        changes.extend(compare(
+            &previous_entries,
+            &entries_at(last)?,
+            Some(&by_time),
+        ));
         let concerns_role = |change: &Change| change.resource.kind == ResourceKind::Role;
         if self.query.only_privileged
             && !changes.iter().any(concerns_role)
@@ -160,7 +169,8 @@ impl<V: StateView> Report<'_, V> {
         Ok(changes)
     }
 
-    /// The author of the rule that the server has applied in this step, if the history has them.
+    /// Who last set the membership rule that the server applied in the record `step`. `None` if the
+    /// group's recent history does not show it.
     fn rule_author(&self, step: &ChangeRecord) -> Result<Option<ChangeAuthor>, V::Error> {
         let history = self.period.first.timeline.present;
         let mut next = step.previous;

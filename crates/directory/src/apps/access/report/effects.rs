@@ -1,4 +1,6 @@
 //! The gains and losses of access that a draft would cause.
+//!
+//! A *draft* is a view of the directory as it would be after some planned commands.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -36,7 +38,7 @@ pub fn effects<V: StateView>(
 ) -> Result<(), V::Error> {
     let changed = ChangedObjects::in_draft(draft)?;
     setup.services.extend(&changed.services);
-    // Without an index, every revision is the present.
+    // A timeline with an empty index undoes no changes, so any revision shows its view as it is.
     let revision = Revision(0);
     let present = Timeline::new(draft.base(), setup.clone(), revision, Index::default())?;
     let future = Timeline::new(draft, setup.clone(), revision, Index::default())?;
@@ -102,7 +104,7 @@ impl ChangedObjects {
         for service in &self.services {
             match period.open_to(service)? {
                 OpenTo::Everybody => return Ok(&moment.timeline.accounts()? | &self.accounts),
-                OpenTo::Groups(opening) => groups.extend(opening),
+                OpenTo::Groups(assigned) => groups.extend(assigned),
             }
         }
         Ok(&moment.timeline.accounts_within(groups, moment.revision)? | &self.accounts)

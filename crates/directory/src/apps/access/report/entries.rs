@@ -113,7 +113,8 @@ impl Resource {
     }
 }
 
-/// The services of a scope at one moment.
+/// The apps and APIs that a report needs, as of one moment, each with the accounts that it is open
+/// to. It computes the entries of any account at that moment.
 pub(super) struct Catalog<'a, V> {
     pub(super) moment: Moment<'a, V>,
     scope: Scope,
@@ -125,7 +126,8 @@ pub(super) struct Catalog<'a, V> {
 struct Call<'a> {
     client: &'a DirectoryObject,
     flow: Flow,
-    /// The access to the client itself. An exchange is limited by its scopes.
+    /// The account's access to the client itself. It limits the expiry of the client's tokens, and
+    /// their scopes in a token exchange.
     source: Admission,
 }
 
@@ -198,6 +200,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             .transpose()
     }
 
+    /// The entries for apps, followed by those for APIs.
     fn service_entries(
         &self,
         applicant: &Applicant,
@@ -206,6 +209,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
         let account = &applicant.account;
         let is_user = account.kind == ObjectKind::User;
         let mut entries = Vec::new();
+        // Collect the ways in which tokens for APIs can be requested: by the account itself as an
+        // M2M app, and by each app that the user can log in to.
         let mut calls = vec![Call {
             client: account,
             flow: Flow::ClientCredentials,
@@ -247,6 +252,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             let resource = Resource::new(ResourceKind::App, service);
             entries.push(self.entry(account, resource, decision)?);
         }
+        // An API without an entry is called by none of those clients.
         let mut api_entries = self.api_entries(applicant, calls)?;
         for api in apis {
             if let Some(entry) = api_entries.remove(&api.id) {
@@ -262,8 +268,9 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(entries)
     }
 
-    /// Follows the calls, and the exchanges of their tokens. An API gets one entry for all paths to
-    /// it.
+    /// Decides the access to each API that the clients in `calls` call, and then to each API for
+    /// which those APIs can exchange their tokens, and so on. All ways to one API are merged into
+    /// one entry.
     fn api_entries<'c>(
         &'c self,
         applicant: &Applicant,
@@ -292,6 +299,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 if let Ok(admission) = &mut decision {
                     admission.end_by(source.until);
                     admission.needs_factor |= source.needs_factor;
+                    // APIs may call each other in a cycle, so follow each distinct token once.
                     if seen_tokens.insert((
                         api.id,
                         admission.scopes.clone(),
@@ -353,8 +361,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
         admission.needs_factor =
             LoginRequirement::SecondFactor.applies_to(&self.moment, &account.id)?;
         let mut entry = self.entry(account, resource, Ok(admission))?;
-        if let Some(bar) = account.login_block(self.moment.time) {
-            entry.decision = Err(Refusal::Blocked(bar));
+        if let Some(block) = account.login_block(self.moment.time) {
+            entry.decision = Err(Refusal::Blocked(block));
         }
         Ok(Some(entry))
     }
@@ -425,7 +433,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
 }
 
 impl Entry {
-    /// Merges in another path to the same API.
+    /// Merges in another way to the same API. The result is the widest access that either gives.
     fn merge(&mut self, other: Self) {
         let Ok(own) = &mut self.decision else {
             *self = other;

@@ -1,8 +1,12 @@
 //! Memberships at earlier revisions.
 //!
-//! The next record about a membership gives its previous state. But the deletion of a group does
-//! not record its members, and no deletion records when memberships expire. Both are taken from
-//! earlier records, and from what a restore would add.
+//! The state of a membership is one `Time`: its expiry, [`Time::NEVER`] if it is permanent, or
+//! [`ABSENT`] if it does not exist.
+//!
+//! Normally, the first record about a membership after a revision tells its state at that revision.
+//! There are two gaps: the deletion of a group does not list its members as changes, and no
+//! deletion records when memberships expire. These are filled from earlier records, and from the
+//! memberships that restoring the deleted object would bring back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,9 +24,9 @@ pub(super) const ABSENT: Time = Time(0);
 /// The changes of memberships.
 #[derive(Default)]
 pub(super) struct Events {
-    /// By member, group and revision.
+    /// Sorted by member, group and revision, once `complete` has run.
     all: Vec<Event>,
-    /// Positions in `all`, by group.
+    /// Positions in `all`, sorted by group.
     by_group: Vec<u32>,
     /// The expiry before and after a change. Stored separately to keep events small, as most have
     /// no expiry.
@@ -42,7 +46,7 @@ struct Event {
 enum Step {
     Added,
     Removed,
-    /// Position in [`Events::ends`].
+    /// The change involves an expiry. The number is a position in [`Events::ends`].
     Timed(u32),
     /// The member was deleted.
     Deleted,
@@ -69,6 +73,9 @@ impl Events {
             steps.insert((change.member, record.id), untimed_step(change.added));
         }
         for change in &record.ends {
+            // A change with an expiry replaces the plain addition or removal of that member. A side
+            // without an expiry is absent or permanent, as the replaced step says; if there is
+            // none, it is permanent.
             let timed = Step::Timed(self.ends.len() as u32);
             let untimed = steps.insert((change.member, record.id), timed);
             let [before, after] = untimed
@@ -79,6 +86,7 @@ impl Events {
                 change.after.unwrap_or(after),
             ]);
         }
+        // The groups that the changed object itself joined or left.
         for change in &record.groups {
             self.note_kind(record.id, record.kind);
             let step = match record.change_kind {
@@ -110,17 +118,22 @@ impl Events {
         start: Revision,
         deletions: &mut BTreeMap<ObjectId, Deletion>,
     ) -> Result<(), V::Error> {
-        let mut earlier = BTreeSet::new();
+        // Collect the revisions of the records about each deleted object: those that mention it,
+        // and the chain of its own versions.
+        let mut related_revisions = BTreeSet::new();
         for (id, deletion) in deletions.iter_mut() {
-            earlier.extend(view.mentions(id, None, usize::MAX)?);
+            related_revisions.extend(view.mentions(id, None, usize::MAX)?);
             self.add_restorable(view, id)?;
             let mut next = deletion.revisions.first().copied();
             while let Some(revision) = next
                 && let Some(record) = view.change(revision)?
             {
-                earlier.insert(revision);
+                related_revisions.insert(revision);
                 next = record.previous_version(id);
             }
+            // If the object can no longer be restored, its members are known only from the list in
+            // its deletion record, or from its complete history. `next` is still set if the chain
+            // of versions broke off before its creation.
             let is_unrestorable = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
             let members = deletion.last_members.take();
             let members = if is_unrestorable { members } else { None };
@@ -132,7 +145,8 @@ impl Events {
                 self.add_at_deletion(last.member, last.kind, *id);
             }
         }
-        for &revision in earlier.range(..=start) {
+        // Records after `start` are in the index already. Add the earlier ones.
+        for &revision in related_revisions.range(..=start) {
             if let Some(record) = view.change(revision)? {
                 self.add(revision, &record, |member, group| {
                     deletions.contains_key(member) || deletions.contains_key(group)
@@ -147,6 +161,8 @@ impl Events {
         Ok(())
     }
 
+    /// Adds the memberships that restoring a deleted object would bring back. For a *suspended*
+    /// group, that includes the accounts that are still stored as its members.
     fn add_restorable<V: StateView>(
         &mut self,
         view: &V,
@@ -170,7 +186,8 @@ impl Events {
         }
     }
 
-    /// Adds a membership that existed when its member or its group was deleted.
+    /// Adds a membership that existed when its member or its group was deleted. It is modelled as a
+    /// restore at the highest revision, so that it sorts after all real events.
     fn add_at_deletion(&mut self, member: ObjectId, kind: ObjectKind, group: ObjectId) {
         self.note_kind(member, kind);
         self.all.push(Event {
@@ -233,6 +250,8 @@ impl<V: StateView> Timeline<'_, V> {
             revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
         });
         let recorded_expiry = match (earlier.last(), later.first()) {
+            // The deletion hides the state, so use the last earlier event, unless the member has
+            // silently left the group since.
             (Some(last), _)
                 if is_deleted_first && self.was_restored_without_group(last, revision)? =>
             {
@@ -240,6 +259,7 @@ impl<V: StateView> Timeline<'_, V> {
             }
             (Some(last), _) if is_deleted_first => after(last),
             (_, None) => return Ok(None),
+            // The next event brings the membership back, so it did not exist until then.
             (_, Some(next)) if !is_deleted_first && matches!(next.step, Step::Restored) => {
                 Some(ABSENT)
             }
@@ -257,6 +277,7 @@ impl<V: StateView> Timeline<'_, V> {
                 .filter(|end| *end != ABSENT)
                 .unwrap_or(Time::NEVER),
         };
+        // A restore does not bring back a membership that has expired meanwhile.
         if is_deleted_first
             && let Some(last) = earlier.last()
             && self.expired_while_deleted(last, end, revision)?
@@ -278,8 +299,8 @@ impl<V: StateView> Timeline<'_, V> {
             return Ok(false);
         }
         for id in [&last.member, &last.group] {
-            for (revision, restored) in self.versions_after(id, last.revision)? {
-                if revision <= until && restored >= Some(end) {
+            for (revision, restored_at) in self.versions_after(id, last.revision)? {
+                if revision <= until && restored_at >= Some(end) {
                     return Ok(true);
                 }
             }
@@ -293,8 +314,9 @@ impl<V: StateView> Timeline<'_, V> {
         if self.index.memberships.groups.contains(&last.member) {
             return Ok(false);
         }
-        for (revision, restored) in self.versions_after(&last.member, last.revision)? {
-            if restored.is_some()
+        for (revision, restored_at) in self.versions_after(&last.member, last.revision)? {
+            // The group existed then if its next version is not a restore.
+            if restored_at.is_some()
                 && revision <= until
                 && matches!(
                     self.versions_after(&last.group, revision)?.last(),
@@ -394,6 +416,8 @@ impl<V: StateView> Timeline<'_, V> {
             accounts.extend(direct_accounts(self.present, &group)?);
             let is_account = |event: &&Event| !index.groups.contains(&event.member);
             for event in index.for_group(&group).filter(is_account) {
+                // A member whose event comes after `end` counts only if it may have been in the
+                // group before.
                 if event.revision <= end
                     || self.deletions().contains_key(&group)
                     || self.former_end(&event.member, &group, self.start)? != Some(ABSENT)
@@ -406,7 +430,8 @@ impl<V: StateView> Timeline<'_, V> {
     }
 }
 
-/// The stored accounts of a group, and those of its committed change.
+/// The accounts that are direct members of a group. A large change of members is stored in steps,
+/// so the accounts of a committed but unfinished change are included.
 fn direct_accounts<V: StateView>(view: &V, group: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
     let mut accounts = Vec::new();
     for &kind in ObjectKind::ACCOUNTS {

@@ -51,7 +51,8 @@ impl<V> Copy for Moment<'_, V> {}
 /// Caches lookups, because a report reads the same groups for each of their members.
 #[derive(Default)]
 pub(super) struct Cache {
-    /// By id and the revision of the next change.
+    /// Keyed by the id and the revision of the next change, so that all moments between two changes
+    /// share one entry.
     objects: Memo<(ObjectId, Option<Revision>), Option<Rc<DirectoryObject>>>,
     present_groups: Memo<ObjectId, Groups>,
     groups: Memo<(ObjectId, Revision), Groups>,
@@ -59,6 +60,7 @@ pub(super) struct Cache {
     indexed: Memo<(SearchKey, Revision), Vec<ObjectId>>,
 }
 
+/// A cache of bounded size for the results of one lookup.
 struct Memo<K, T>(RefCell<BTreeMap<K, T>>);
 
 impl<K, T> Default for Memo<K, T> {
@@ -96,7 +98,8 @@ impl<V: StateView> Timeline<'_, V> {
 }
 
 impl<V: StateView> Moment<'_, V> {
-    /// Reconstructs an object that is needed once.
+    /// Reconstructs an object as of this moment, by undoing its later changes, the newest first.
+    /// The result is not cached.
     pub(in crate::apps::access) fn read(
         &self,
         id: &ObjectId,
@@ -110,6 +113,7 @@ impl<V: StateView> Moment<'_, V> {
                 .expect("the index was made from this state");
             object = object_before(id, object, &record);
         }
+        // A purged group has no name, so it gets a placeholder.
         if let Some(group) = &mut object
             && group.kind == ObjectKind::Group
         {
@@ -208,6 +212,8 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
     }
 
     fn level(&self) -> Result<FeatureLevel, V::Error> {
+        // The first later raise tells the level at this moment. Without one, the level is
+        // unchanged.
         let mut raises = self.timeline.index.levels.iter();
         match raises.find(|(revision, _)| *revision > self.revision) {
             Some((_, before)) => Ok(*before),
