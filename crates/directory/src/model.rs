@@ -8,8 +8,9 @@
 //! `disabled` or `redirect_uri`. A test sets, exports and imports each row
 //! (`crates/cli/tests/commands/attributes.rs`).
 //!
-//! **Invariant:** a built-in attribute with a number above 25 yields its name to a custom one. Code
-//! finds it by number, with `Schema::by_builtin_name` or, in a client, with `Names` of `plans`.
+//! **Invariant:** a built-in attribute with a number above 25 *yields its name*: if a custom
+//! attribute has the same name, the built-in one is renamed. So code finds it by number, with
+//! `Schema::by_builtin_name` or, in a client, with `Names` of `plans`.
 //!
 //! docs/decisions/objects.md has the reasons.
 
@@ -131,6 +132,7 @@ impl ClientAddress {
     }
 
     /// The address without its port and, for IPv6, without the 64 bits that a host chooses itself.
+    /// `None` unless the text is an IP address with a port, so also for the server's own commands.
     pub(crate) fn host(&self) -> Option<IpAddr> {
         let address: SocketAddr = self.0.parse().ok()?;
         Some(match address.ip().to_canonical() {

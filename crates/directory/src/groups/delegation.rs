@@ -1,15 +1,16 @@
 //! Delegated groups: their owners, requests for membership, and reviews.
 //!
+//! An *owner* is an account that may change the members of a group without having a role. The
+//! group's attributes `owned_by` and `owned_by_group` name its owners. Users can ask to join a
+//! group, and such a request is stored until a deadline removes it. In a group with a *review*, the
+//! memberships that owners grant expire, and a recurring deadline reminds the owners to renew them.
+//! Emails wait in a replicated queue, from which the leader sends them.
+//!
 //! **Invariant:** an owner cannot grant a role.
 //! [`Action::ChangeMembers`](crate::Action::ChangeMembers) is never granted to owners, so an
-//! operation is denied to them unless it calls `change_as_owner`.
-//!
-//! That function changes no privileged group. `tests/rules/promotion.rs` checks that only admins
-//! give roles.
-//!
-//! Owners are attributes of a group, and requests are rows that a deadline removes. A review
-//! consists of expiring memberships and a recurring deadline. Emails wait in a replicated queue,
-//! from which the leader sends them.
+//! operation is denied to them unless it calls `change_as_owner`. That function rejects changes of
+//! *privileged* groups: those whose members have a role or can get one. `tests/rules/promotion.rs`
+//! checks that only admins give roles.
 
 mod owners;
 mod requests;
@@ -86,10 +87,10 @@ pub enum Refusal {
     /// An owner would change a privileged group.
     #[error("this group is privileged, so only admins can change its members")]
     Privileged,
-    /// An owner names a group that is not a member.
+    /// An owner tried to add or remove a group that is not already a direct member.
     #[error("owners can add accounts, but not groups; ask a user manager")]
     OtherGroup,
-    /// An owner would let a membership skip its review.
+    /// An owner tried to grant a membership that lasts longer than the group's review period.
     #[error("the membership would outlast the group's review period; choose a shorter duration")]
     BeyondReview,
     /// The group does not exist or takes no requests, or the account cannot ask.

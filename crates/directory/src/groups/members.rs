@@ -216,12 +216,17 @@ pub(crate) struct GroupMemberChanges {
     /// Changes of members to record in the history. Added members that the group already had are
     /// left out, and so are removed members that it did not have.
     pub(crate) changes: Vec<GroupMemberChange>,
+    /// Changes of membership expiries to record in the history.
     pub(crate) ends: Vec<EndChange>,
     pub(crate) events: Vec<StateChangeEvent>,
 }
 
 /// Computes which members a group gets and loses. Adding an existing member or removing a missing
-/// one changes nothing, unless `ends` has a different expiry for it.
+/// one changes nothing, unless `ends` has a different expiry for it (`None` for a permanent
+/// membership).
+///
+/// A membership lasts while it has an [`Origin`], which says who added it. `writer` is the origin
+/// of this change. A source removes only its own origin, so a member that it removes may stay.
 pub(crate) fn change_members<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -238,42 +243,54 @@ pub(crate) fn change_members<V: StateView>(
     let current = CurrentGroupMembers::read(view, &group.id)?;
     let mut validator = MemberValidator::new(view, group.id);
     let rule = MemberRule::for_group(view.schema(), group);
-    for (membership, added) in requested_memberships(view, group.id, add, remove)? {
+    for (membership, is_addition) in requested_memberships(view, group.id, add, remove)? {
         let member = membership.member;
-        let is_member = current.contains(&membership)?;
-        let mut origins = Origins::read(view, membership, is_member)?;
+        let was_member = current.contains(&membership)?;
+        // The origins that remain decide whether the membership exists afterwards.
+        let mut origins = Origins::read(view, membership, was_member)?;
         let rule_applies = rule.is_some() && membership.kind == ObjectKind::User;
-        origins.follow(writer, added, rule_applies);
-        let added = origins.is_member();
-        let origins_changed = origins.into_event();
-        // Settle a staged member first, because origins belong to a stored membership.
-        if is_member != added || origins_changed.is_some() {
+        origins.follow(writer, is_addition, rule_applies);
+        let will_be_member = origins.is_member();
+        let origins_event = origins.into_event();
+        // If a large change has staged this member (see `staged.rs`), move it into the stored
+        // memberships first, because origins belong to a stored membership.
+        if was_member != will_be_member || origins_event.is_some() {
             current.settle(&membership, &mut changed.events)?;
         }
-        changed.events.extend(origins_changed);
-        let stored_end = view.membership_end(&group.id, &member)?;
-        let before = if is_member { stored_end } else { None };
-        let requested_end = ends.get(&member).copied().unwrap_or(before);
-        let after = if added { requested_end } else { None };
-        if is_member != added || before != after {
-            check_rule(view, rule.as_ref(), &membership, added, after.is_some())?;
+        changed.events.extend(origins_event);
+        let stored_expiry = view.membership_end(&group.id, &member)?;
+        let old_expiry = if was_member { stored_expiry } else { None };
+        let requested_expiry = ends.get(&member).copied().unwrap_or(old_expiry);
+        let new_expiry = if will_be_member {
+            requested_expiry
+        } else {
+            None
+        };
+        if was_member != will_be_member || old_expiry != new_expiry {
+            check_rule(
+                view,
+                rule.as_ref(),
+                &membership,
+                will_be_member,
+                new_expiry.is_some(),
+            )?;
         }
-        if before != after {
+        if old_expiry != new_expiry {
             changed.ends.push(EndChange {
                 member,
-                before,
-                after,
+                before: old_expiry,
+                after: new_expiry,
             });
             changed.events.push(StateChangeEvent::MembershipEndSet {
                 membership,
-                end: after,
+                end: new_expiry,
             });
         }
-        if is_member == added {
+        if was_member == will_be_member {
             continue;
         }
-        changed.changes.push(membership.change(added));
-        changed.events.push(if added {
+        changed.changes.push(membership.change(will_be_member));
+        changed.events.push(if will_be_member {
             validator.check_member(&membership)?;
             StateChangeEvent::MemberAdded(membership)
         } else {
@@ -320,9 +337,9 @@ pub(crate) struct EndedMemberships {
     pub(crate) groups: Vec<ChangedGroup>,
 }
 
-/// Rejects the deletion of a group with more than `groups_max` groups as direct members. Unlike the
-/// memberships of accounts, those of nested groups cannot be suspended: restoring them has to check
-/// for cycles.
+/// Rejects the deletion of a group with more than `groups_max` groups as direct members. The
+/// accounts of a large deleted group are *suspended*: they stay stored, but are hidden. That is not
+/// possible for nested groups, because restoring them has to check for cycles.
 pub(crate) fn check_nested_groups<V: StateView>(
     view: &V,
     deleted: &DirectoryObject,
@@ -341,8 +358,9 @@ pub(crate) fn check_nested_groups<V: StateView>(
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Determines which memberships end and which groups change when an object is deleted. With
-    /// `keeps_accounts`, the accounts in a deleted group stay its members. `unrecorded` are groups
-    /// that the object has left without a history record; they change too.
+    /// `keeps_accounts`, the accounts in a deleted group stay stored as its members. `unrecorded`
+    /// are the groups from which a staged change has removed the object, without a history record
+    /// so far; they get a new version too.
     pub(crate) fn memberships_of_deleted(
         &self,
         deleted: &DirectoryObject,
@@ -351,15 +369,17 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V, EndedMemberships> {
         let view = self.view;
         let mut ended = EndedMemberships::default();
-        let current = view.groups_of(&deleted.id)?;
-        let own = current.iter().map(|&group| deleted.membership_in(group));
-        ended.memberships.extend(own);
-        for group in current.into_iter().chain(unrecorded) {
+        let parents = view.groups_of(&deleted.id)?;
+        let in_parents = parents.iter().map(|&group| deleted.membership_in(group));
+        ended.memberships.extend(in_parents);
+        for group in parents.into_iter().chain(unrecorded) {
             if let Some(group) = view.object(&group)? {
                 let change = touch_group(group, self.revision, &self.stamp, &mut ended.events);
                 ended.groups.push(change);
             }
         }
+        // An account also leaves the large deleted groups that still store it. A group loses its
+        // own members.
         ended.memberships.extend(if deleted.kind.is_account() {
             suspended_memberships(view, deleted)?
         } else if keeps_accounts {
@@ -416,18 +436,18 @@ pub fn all_groups_of<E>(
 ) -> Result<Vec<ObjectId>, E> {
     let mut found = Vec::new();
     let mut visited = BTreeSet::new();
-    let mut next = vec![*member];
-    while !next.is_empty() {
+    let mut layer = vec![*member];
+    while !layer.is_empty() {
         // Sorting a list of groups once is faster than inserting them into a sorted set.
-        let mut outer = Vec::new();
-        for member in &next {
-            outer.append(&mut groups_of(member)?);
+        let mut parents = Vec::new();
+        for member in &layer {
+            parents.append(&mut groups_of(member)?);
         }
-        outer.sort_unstable();
-        outer.dedup();
-        outer.retain(|group| visited.insert(*group));
-        found.extend(&outer);
-        next = outer;
+        parents.sort_unstable();
+        parents.dedup();
+        parents.retain(|group| visited.insert(*group));
+        found.extend(&parents);
+        layer = parents;
     }
     Ok(found)
 }
@@ -435,7 +455,9 @@ pub fn all_groups_of<E>(
 /// All group memberships that one command adds.
 #[derive(Default)]
 pub(crate) struct AddedMemberships {
+    /// The groups that each member is added to.
     groups_of: BTreeMap<ObjectId, Vec<ObjectId>>,
+    /// The subgroups that each group gets.
     groups_within: BTreeMap<ObjectId, Vec<ObjectId>>,
     /// Cache of the groups that directly contain an object. The search for outer groups reaches an
     /// object on several paths.
@@ -454,7 +476,7 @@ impl AddedMemberships {
 
     /// The groups that directly contain an object, including those that the current command adds it
     /// to.
-    fn all_groups_of<V: StateView>(
+    fn direct_groups_of<V: StateView>(
         &self,
         view: &V,
         id: &ObjectId,
@@ -477,15 +499,23 @@ impl AddedMemberships {
 pub(crate) struct MemberValidator<'v, V> {
     view: &'v V,
     group: ObjectId,
-    /// All group memberships that the command adds, if it adds members to several groups; otherwise
-    /// `None`.
+    /// For the restore of a deleted object: all memberships that it regains, which the view does
+    /// not have yet. `None` for any other change.
     added_memberships: Option<&'v AddedMemberships>,
-    /// The group with all groups that contain it, and the depth of their nesting. Computed at the
-    /// first check that needs it.
-    outer: Option<(BTreeSet<ObjectId>, usize)>,
+    /// Computed at the first check, and reused for the other members.
+    ancestry: Option<Ancestry>,
+    /// Counts against [`DirectoryLimit::MembershipsLookedAt`].
     memberships_read: usize,
     /// Cache of the direct groups of the groups that new members are in.
     parent_cache: BTreeMap<ObjectId, Vec<ObjectId>>,
+}
+
+/// The groups that a new member of a group ends up in.
+struct Ancestry {
+    /// The group itself, and all groups that contain it.
+    groups: BTreeSet<ObjectId>,
+    /// Number of groups on the longest path from the group outwards, including the group.
+    depth: usize,
 }
 
 impl<'v, V: StateView> MemberValidator<'v, V> {
@@ -494,7 +524,7 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
             view,
             group,
             added_memberships: None,
-            outer: None,
+            ancestry: None,
             memberships_read: 0,
             parent_cache: BTreeMap::new(),
         }
@@ -519,23 +549,22 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
     ) -> Result<(), ExecutionError<V::Error>> {
         let group = self.group;
         let member = membership.member;
-        let (outer, height) = match self.outer.take() {
-            Some(outer) => outer,
-            None => self.outer_groups_and_depth(group)?,
+        let ancestry = match self.ancestry.take() {
+            Some(ancestry) => ancestry,
+            None => self.read_ancestry(group)?,
         };
         if membership.kind == ObjectKind::Group {
-            if outer.contains(&member) {
+            if ancestry.groups.contains(&member) {
                 return reject(Rejection::GroupCycle { group, member });
             }
-            check_limit(
-                DirectoryLimit::GroupDepth,
-                height + self.inner_depth(member)?,
-            )?;
+            let depth = ancestry.depth + self.inner_depth(member)?;
+            check_limit(DirectoryLimit::GroupDepth, depth)?;
         }
-        let groups = self.current_groups(member)?;
-        let others = groups.iter().filter(|group| !outer.contains(group)).count();
-        check_limit(DirectoryLimit::GroupsOfOne, outer.len() + others)?;
-        self.outer = Some((outer, height));
+        let mut other_groups = self.current_groups(member)?;
+        other_groups.retain(|group| !ancestry.groups.contains(group));
+        let group_count = ancestry.groups.len() + other_groups.len();
+        check_limit(DirectoryLimit::GroupsOfOne, group_count)?;
+        self.ancestry = Some(ancestry);
         Ok(())
     }
 
@@ -560,14 +589,12 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
         })
     }
 
-    /// The group with all groups that contain it, and the depth of their nesting.
-    fn outer_groups_and_depth(
-        &mut self,
-        group: ObjectId,
-    ) -> Result<(BTreeSet<ObjectId>, usize), ExecutionError<V::Error>> {
+    fn read_ancestry(&mut self, group: ObjectId) -> Result<Ancestry, ExecutionError<V::Error>> {
         let outer = all_groups_of(&group, |id| self.groups_of(id))?;
-        let height = nesting_depth(group, |id| self.groups_of(id))?;
-        Ok((outer.into_iter().chain([group]).collect(), height))
+        Ok(Ancestry {
+            groups: outer.into_iter().chain([group]).collect(),
+            depth: nesting_depth(group, |id| self.groups_of(id))?,
+        })
     }
 
     /// Nesting depth of the groups inside this group, including the group itself.
@@ -576,6 +603,8 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
             let remaining = DirectoryLimit::MembershipsLookedAt
                 .max()
                 .saturating_sub(self.memberships_read);
+            // Read one more than `remaining`, so that `count_reads` notices an excess. A restore
+            // has no limit.
             let limit = match self.added_memberships {
                 Some(_) => usize::MAX,
                 None => remaining + 1,
@@ -591,7 +620,7 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
 
     fn groups_of(&mut self, id: &ObjectId) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
         if let Some(added_memberships) = self.added_memberships {
-            return Ok(added_memberships.all_groups_of(self.view, id)?);
+            return Ok(added_memberships.direct_groups_of(self.view, id)?);
         }
         let groups = self.view.groups_of(id)?;
         self.count_reads(groups.len())?;
@@ -621,15 +650,15 @@ fn nesting_depth<E>(
     from: ObjectId,
     mut next: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, ExecutionError<E>>,
 ) -> Result<usize, ExecutionError<E>> {
-    let mut height = 0;
+    let mut depth = 0;
     let mut layer = BTreeSet::from([from]);
-    while !layer.is_empty() && height <= DirectoryLimit::GroupDepth.max() {
-        height += 1;
+    while !layer.is_empty() && depth <= DirectoryLimit::GroupDepth.max() {
+        depth += 1;
         let mut next_layer = BTreeSet::new();
         for id in &layer {
             next_layer.extend(next(id)?);
         }
         layer = next_layer;
     }
-    Ok(height)
+    Ok(depth)
 }

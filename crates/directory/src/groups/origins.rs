@@ -1,10 +1,11 @@
-//! Origins: the writers that have added a member to a group.
+//! Origins: the writers that have added a member to a group. A writer is a client, the group's
+//! rule, an identity provider, or a *source*: a sync, such as that of an HR file.
 //!
 //! **Invariant:** a membership lasts while it has an origin. A source removes only its own origin,
 //! and so does the undo of a rule. Any other removal ends the membership, whatever its origins.
 //!
-//! The manual origin is stored only together with other origins, so memberships from below feature
-//! level 15 count as manual. Origins survive the deletion of either side for as long as it can be
+//! A membership without stored origins is manual. That includes all memberships from below feature
+//! level 15. Origins survive the deletion of the group or the member for as long as it can be
 //! restored.
 
 use std::{collections::BTreeMap, fmt};
@@ -116,20 +117,24 @@ pub fn origins_of<V: StateView>(
     // Clearing a rule keeps the members that it added, which then count as manual.
     let has_cleared_rule = stored.contains(&Origin::Rule) && !has_rule;
     let is_manual = stored.is_empty() || stored.contains(&Origin::Manual) || has_cleared_rule;
-    let named = stored
+    let providers_and_sources = stored
         .into_iter()
         .filter(|origin| !matches!(origin, Origin::Manual | Origin::Rule));
-    let origins = has_rule.then_some(Origin::Rule).into_iter().chain(named);
+    let origins = has_rule
+        .then_some(Origin::Rule)
+        .into_iter()
+        .chain(providers_and_sources);
     Ok(origins.chain(is_manual.then_some(Origin::Manual)).collect())
 }
 
 /// The origins of one membership, while a command changes them.
 pub(crate) struct Origins {
     membership: GroupMembership,
+    /// The origins that the state has; empty for a membership that is only manual.
     stored: Vec<Origin>,
-    /// Empty if there is no membership.
+    /// The origins with the changes so far. Empty if there is no membership.
     current: Vec<Origin>,
-    is_recorded: bool,
+    level_stores_origins: bool,
 }
 
 impl Origins {
@@ -148,7 +153,7 @@ impl Origins {
             membership,
             stored,
             current,
-            is_recorded: view.level()? >= FeatureLevel::ORIGINS,
+            level_stores_origins: view.level()? >= FeatureLevel::ORIGINS,
         })
     }
 
@@ -177,6 +182,8 @@ impl Origins {
         }
     }
 
+    /// Adds an origin. The last of the `ORIGINS_MAX` places is kept for [`Origin::Manual`], which
+    /// stands in for the origins that do not fit.
     pub(crate) fn add(&mut self, origin: &Origin) {
         let is_full = self.current.len() >= ORIGINS_MAX - 1 && !self.current.contains(origin);
         let origin = if is_full { &Origin::Manual } else { origin };
@@ -191,13 +198,16 @@ impl Origins {
 
     /// The event that stores the origins, if they have changed.
     pub(crate) fn into_event(mut self) -> Option<StateChangeEvent> {
+        // A membership that is only manual stores no origins.
         if self.current == [Origin::Manual] {
             self.current.clear();
         }
-        (self.is_recorded && self.current != self.stored).then_some(StateChangeEvent::OriginsSet {
-            membership: self.membership,
-            origins: self.current,
-        })
+        (self.level_stores_origins && self.current != self.stored).then_some(
+            StateChangeEvent::OriginsSet {
+                membership: self.membership,
+                origins: self.current,
+            },
+        )
     }
 }
 
@@ -215,6 +225,7 @@ pub(crate) fn forget_origins<V: StateView>(
         is_member: bool,
         is_restorable: bool,
     }
+    // A later event overrides an earlier one, so first determine what is left of each membership.
     let mut final_states = BTreeMap::<_, FinalState>::new();
     for event in events {
         match *event {

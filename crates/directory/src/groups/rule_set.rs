@@ -1,5 +1,7 @@
 //! The parsed rules of all groups. They are evaluated for each new user, so a view may cache them
 //! between commands.
+//!
+//! A *rule* is a filter on users' attributes that decides which users are members of a group.
 
 use std::{
     cell::OnceCell,
@@ -20,17 +22,18 @@ pub struct RuleSet(Arc<Rules>);
 struct Rules {
     /// In the order of the groups' ids.
     entries: Vec<Entry>,
-    /// Indexes of the rules that require a value, by its attribute and its text in lower case.
+    /// Positions in `entries` of the rules that match only users with a certain value, such as
+    /// `department=Sales`. The keys are the value's attribute and its text in lower case.
     by_value: BTreeMap<AttributeNumber, BTreeMap<String, Vec<usize>>>,
-    /// Indexes of all other rules.
-    others: Vec<usize>,
+    /// Positions in `entries` of all other rules. They are evaluated for every user.
+    unindexed: Vec<usize>,
 }
 
 impl Rules {
     fn push(&mut self, entry: Entry) {
         let index = self.entries.len();
         match entry.rule.required_values() {
-            None => self.others.push(index),
+            None => self.unindexed.push(index),
             Some(values) => {
                 for (attribute, text) in values {
                     let by_text = self.by_value.entry(attribute).or_default();
@@ -48,9 +51,10 @@ impl Rules {
 #[derive(Debug)]
 struct Entry {
     group: ObjectId,
+    /// The rule as the group stores it, to notice when it changes.
     text: String,
     rule: MemberRule,
-    /// All groups that contain this one. They are read when the first user joins.
+    /// All groups that contain `group`. They are read on first use, by `RuleSet::outer_groups`.
     outer: OnceLock<Vec<ObjectId>>,
 }
 
@@ -81,9 +85,9 @@ impl RuleSet {
     fn is_outdated_by(&self, event: &StateChangeEvent) -> bool {
         match event {
             StateChangeEvent::ObjectStored(object) => {
-                self.text(&object.id) != object.texts(MEMBER_RULE).next()
+                self.rule_text(&object.id) != object.texts(MEMBER_RULE).next()
             }
-            StateChangeEvent::ObjectRemoved { id } => self.text(id).is_some(),
+            StateChangeEvent::ObjectRemoved { id } => self.rule_text(id).is_some(),
             StateChangeEvent::MemberAdded(membership)
             | StateChangeEvent::MemberRemoved(membership) => membership.kind == ObjectKind::Group,
             StateChangeEvent::AttributeDefined(_)
@@ -101,9 +105,9 @@ impl RuleSet {
         let Rules {
             entries,
             by_value,
-            others,
+            unindexed,
         } = &*self.0;
-        let mut indexes = others.clone();
+        let mut indexes = unindexed.clone();
         for user in users {
             for (attribute, by_text) in by_value {
                 for text in user.texts(*attribute) {
@@ -138,7 +142,7 @@ impl RuleSet {
         Ok(outer)
     }
 
-    fn text(&self, group: &ObjectId) -> Option<&str> {
+    fn rule_text(&self, group: &ObjectId) -> Option<&str> {
         Some(&self.entry(group)?.text)
     }
 
@@ -162,7 +166,8 @@ impl LazyRules {
         Self(known.map(OnceCell::from).unwrap_or_default())
     }
 
-    /// The rules of `view`, whose events have all been passed to [`follow`](Self::follow).
+    /// The rules of `view`, from the cache if possible. Every event that was applied to `view` must
+    /// have been passed to [`follow`](Self::follow).
     pub fn get_or_read<V: ObjectView>(&self, view: &V) -> Result<RuleSet, V::Error> {
         if let Some(rules) = self.0.get() {
             return Ok(rules.clone());
@@ -171,7 +176,7 @@ impl LazyRules {
         Ok(self.0.get_or_init(|| rules).clone())
     }
 
-    /// Invalidates the cache if this event changes them.
+    /// Clears the cache if this event makes the cached rules outdated.
     pub fn follow(&mut self, event: &StateChangeEvent) {
         if let Some(rules) = self.0.get()
             && rules.is_outdated_by(event)

@@ -5,7 +5,7 @@
 //! [`RulePass`].
 //!
 //! **Invariant:** a rule adds a user to a privileged group only when an admin changes the user or
-//! the rule.
+//! the rule. A group is *privileged* if its members have a role or can get one.
 //!
 //! The user's history record lists the groups joined and left. The user's attribute values select
 //! the candidate rules, which are cached in parsed form (`rule_set.rs`).
@@ -55,7 +55,8 @@ pub struct RulePass {
 /// The cause of a [`RulePass`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RulePassKind {
-    /// The pass adds nobody to a privileged group.
+    /// The rule was set by someone other than an admin, or has to be applied again. The pass adds
+    /// nobody to a privileged group.
     Ordinary,
     /// An admin has set the rule, so the pass may add members to a privileged group.
     Promoting,
@@ -113,31 +114,36 @@ fn follow_group<V: StateView>(
         };
         StateChangeEvent::DeadlineStored(DueTask::ApplyRule(pass).at(record.stamp.time))
     };
-    let change = record.attributes.get(&MEMBER_RULE);
+    let rule_change = record.attributes.get(&MEMBER_RULE);
     let Some(text) = group.texts(MEMBER_RULE).next() else {
-        let is_undone =
-            change.is_some() && record.reverts.is_some() && view.level()? >= FeatureLevel::ORIGINS;
+        // The group has no rule. If this change reverted the setting of one, the members that only
+        // the rule added are removed. If the rule was simply cleared, they stay.
+        let is_undone = rule_change.is_some()
+            && record.reverts.is_some()
+            && view.level()? >= FeatureLevel::ORIGINS;
         return Ok(is_undone.then(|| begin_pass(RulePassKind::Withdrawing)));
     };
-    let mut sources = [FOLLOWS_CLAIM, MAY_JOIN, REVIEW_PERIOD].into_iter();
-    if sources.any(|source| group.has(source)) || group.is_set(TAKES_REQUESTS) {
+    // A rule excludes the other ways by which users join or leave a group on their own.
+    let mut conflicting = [FOLLOWS_CLAIM, MAY_JOIN, REVIEW_PERIOD].into_iter();
+    if conflicting.any(|attribute| group.has(attribute)) || group.is_set(TAKES_REQUESTS) {
         return reject_for_rule(view, SchemaViolation::RuleAndOtherSource);
     }
-    // Members may have been staged before the group got its rule.
-    if change.is_none() && !matches!(operation, Operation::CommitStaged(_)) {
+    // An unchanged rule needs no pass, except after the commit of a large change of members
+    // (`staged.rs`): its members may have been checked before the group got its rule.
+    if rule_change.is_none() && !matches!(operation, Operation::CommitStaged(_)) {
         return Ok(None);
     }
     if MemberRule::parse(view.schema(), text).is_err() {
         return reject_for_rule(view, SchemaViolation::InvalidRule);
     }
-    if change.is_some_and(|change| change.before.is_empty()) {
+    if rule_change.is_some_and(|change| change.before.is_empty()) {
         let rules = view.indexed(&MemberRule::index_key())?.len();
         check_limit(DirectoryLimit::Rules, rules + 1)?;
     }
     // A restore does not count as setting the rule: while the group was deleted, a user manager
     // could have edited a user to match it.
-    let is_rule_set = change.is_some() && record.change_kind != ObjectChangeKind::Restored;
-    let kind = if is_rule_set && is_admin(view, principal)? {
+    let sets_rule = rule_change.is_some() && record.change_kind != ObjectChangeKind::Restored;
+    let kind = if sets_rule && is_admin(view, principal)? {
         RulePassKind::Promoting
     } else {
         RulePassKind::Ordinary
@@ -154,18 +160,19 @@ fn follow_user<V: StateView>(
     events: &mut Vec<StateChangeEvent>,
 ) -> RuleResult<V, ()> {
     let schema = view.schema();
+    // A new or restored user has no earlier version, and so has matched no rule before.
     let mut before = None;
     if record.change_kind == ObjectChangeKind::Changed {
-        let mut changed = record
+        let mut changed_attributes = record
             .attributes
             .keys()
             .filter_map(|number| schema.by_number(*number));
-        if !changed.any(MemberRule::may_name) {
+        if !changed_attributes.any(MemberRule::may_name) {
             return Ok(());
         }
         before = view.object(&user.id)?;
     }
-    for (id, rule) in view.rules()?.candidates(before.iter().chain([user])) {
+    for (group_id, rule) in view.rules()?.candidates(before.iter().chain([user])) {
         let matches = rule.matches(&user.attributes);
         let matched_before = before
             .as_ref()
@@ -173,22 +180,23 @@ fn follow_user<V: StateView>(
         if matches == matched_before {
             continue;
         }
-        let Some(group) = view.object(&id)? else {
+        let Some(group) = view.object(&group_id)? else {
             continue;
         };
-        let membership = user.membership_in(id);
-        if matches && !is_admin(view, principal)? && is_privileged(view, &id)? {
+        let membership = user.membership_in(group_id);
+        if matches && !is_admin(view, principal)? && is_privileged(view, &group_id)? {
             return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
         if record.change_kind != ObjectChangeKind::Created {
-            let current = CurrentGroupMembers::read(view, &id)?;
+            let current = CurrentGroupMembers::read(view, &group_id)?;
             if matches == current.contains(&membership)? {
                 continue;
             }
+            // A staged change of this membership must be stored before the rule changes it.
             current.settle(&membership, events)?;
         }
-        push_member(view, membership, matches, events)?;
-        if !matches && view.membership_end(&id, &user.id)?.is_some() {
+        push_member_events(view, membership, matches, events)?;
+        if !matches && view.membership_end(&group_id, &user.id)?.is_some() {
             events.push(membership.clear_end());
         }
         let mut change = touch_group(group, user.version, &record.stamp, events);
@@ -229,9 +237,9 @@ pub(crate) fn check_rule<V: StateView>(
     let (Some(rule), ObjectKind::User) = (rule, membership.kind) else {
         return Ok(());
     };
-    // An expiry that was set before the rule must still take effect, or it would block all later
-    // deadlines.
     let GroupMembership { group, member, .. } = membership;
+    // A member with an expiry from before the rule can always be removed. Otherwise the removal at
+    // its expiry would be rejected, and would block all later deadlines.
     if !is_added && view.membership_end(group, member)?.is_some() {
         return Ok(());
     }
@@ -245,7 +253,8 @@ pub(crate) fn check_rule<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Does one step of a pass. It is never rejected: a user who is in too many groups is skipped.
+    /// Applies a group's rule to the next batch of objects, and adds the result to `events`. It is
+    /// never rejected: a user who would be in too many groups is skipped.
     pub(crate) fn apply_rule(
         self,
         pass: RulePass,
@@ -261,6 +270,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let batch_size = self.retention.settled_members_max;
         let objects = view.objects_after(&pass.after, batch_size)?;
+        // After a full batch, more objects may follow. A deadline that is due at once continues the
+        // pass.
         if objects.len() == batch_size
             && let Some(last) = objects.last()
         {
@@ -285,9 +296,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         {
             let membership = user.membership_in(group.id);
             let is_member = current.contains(&membership)?;
-            let matches = if let Some(rule) = &rule {
+            let should_be_member = if let Some(rule) = &rule {
                 rule.matches(&user.attributes)
             } else {
+                // The rule was undone. A member that someone else has also added stays, and only
+                // loses the rule as an origin.
                 let mut origins = Origins::read(view, membership, is_member)?;
                 origins.remove(&Origin::Rule);
                 if !is_member {
@@ -299,9 +312,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 false
             };
-            if matches && !may_add {
+            if should_be_member && !may_add {
                 continue;
             }
+            // The rule alone decides how long a user is a member, so any expiry is removed.
             if is_member && let Some(end) = view.membership_end(&group.id, &user.id)? {
                 record.ends.push(EndChange {
                     member: user.id,
@@ -310,18 +324,18 @@ impl<V: StateView> OperationExecution<'_, V> {
                 });
                 events.push(membership.clear_end());
             }
-            if matches == is_member {
+            if should_be_member == is_member {
                 continue;
             }
-            if matches {
+            if should_be_member {
                 match validator.check_member(&membership) {
                     Err(ExecutionError::Rejected(_)) => continue,
                     checked => checked?,
                 }
             }
             current.settle(&membership, &mut events)?;
-            push_member(view, membership, matches, &mut events)?;
-            record.members.push(membership.change(matches));
+            push_member_events(view, membership, should_be_member, &mut events)?;
+            record.members.push(membership.change(should_be_member));
         }
         if record.members.is_empty() && record.ends.is_empty() {
             return Ok(self.without_record(events));
@@ -337,7 +351,7 @@ fn is_admin<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V::Er
 }
 
 /// Adds the events by which a rule adds or removes a member.
-fn push_member<V: StateView>(
+fn push_member_events<V: StateView>(
     view: &V,
     membership: GroupMembership,
     is_added: bool,

@@ -178,7 +178,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 });
             }
             if current.contains(&membership)? == added {
-                // A later step overrides an earlier one.
+                // The membership is already as requested. If an earlier step has staged the
+                // opposite, this step overrides it.
                 let staged = view.staged_member(change, kind, &member)?;
                 if let Some(member) = staged {
                     events.push(StateChangeEvent::StagedMemberRemoved { change, member });
@@ -200,13 +201,15 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn commit_staged(self, commit: &StagedChangeCommit) -> RuleResult<V> {
         let view = self.view;
         let StagedChangeStep { change, group, .. } = commit.step;
+        // Create or change the group as an ordinary operation, which also checks the client's
+        // permissions. Nothing is stored if one of the checks below rejects the commit.
         let executed = OperationExecution {
             stamp: self.stamp.clone(),
             ..self
         }
         .execute(&commit.operation())?;
         check_open(&view.staged_changes()?, &commit.step)?;
-        CurrentGroupMembers::read(view, &group)?.check_settled()?;
+        CurrentGroupMembers::read(view, &group)?.check_no_committed_change()?;
         let committed = StagedChange {
             id: change,
             group,
@@ -216,8 +219,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let (settled, has_more) = self.remove_next_members(&committed)?;
         // Readers already see the members that are still staged, so the group needs a new version
         // for them too.
-        let is_changed = has_more || !settled.changes.is_empty();
-        Ok(self.with_settled(executed, settled, is_changed))
+        let needs_new_version = has_more || !settled.changes.is_empty();
+        Ok(self.with_settled(executed, settled, needs_new_version))
     }
 
     /// Processes the next members of a staged change. If it is committed, they move into the stored
@@ -239,12 +242,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             time: self.stamp.time,
             ..change.stamp
         };
-        let is_changed = !settled.changes.is_empty();
-        Ok(self.with_settled(Execution::unchanged(group), settled, is_changed))
+        let needs_new_version = !settled.changes.is_empty();
+        Ok(self.with_settled(Execution::unchanged(group), settled, needs_new_version))
     }
 
-    /// Removes one step of staged members, and settles them if the change is committed. Stores the
-    /// change if members are left, and removes it otherwise. Also returns whether members are left.
+    /// Takes the next batch of members out of a staged change, and settles them if the change is
+    /// committed. The change itself is removed with its last member. Returns the resulting changes,
+    /// and whether staged members are left.
     fn remove_next_members(
         &self,
         change: &StagedChange,
@@ -256,11 +260,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         for member in members.into_iter().take(batch_size) {
             let has_effect = remove_staged_member(self.view, change, member, &mut removed.events)?;
             removed.changes.extend(has_effect.then_some(member));
-            let before = self.view.membership_end(&change.group, &member.member)?;
-            if has_effect && !member.added && before.is_some() {
+            let expiry = self.view.membership_end(&change.group, &member.member)?;
+            if has_effect && !member.added && expiry.is_some() {
                 removed.ends.push(EndChange {
                     member: member.member,
-                    before,
+                    before: expiry,
                     after: None,
                 });
             }
@@ -273,15 +277,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok((removed, has_more))
     }
 
-    /// Adds settled members to the result of an operation on their group. With `is_changed`, the
-    /// group gets a new version and a history record even if the operation itself changed nothing.
+    /// Adds settled members to the result of an operation on their group. With `needs_new_version`,
+    /// the group gets a new version and a history record even if the operation itself changed
+    /// nothing.
     fn with_settled(
         self,
         mut executed: Execution,
         settled: GroupMemberChanges,
-        is_changed: bool,
+        needs_new_version: bool,
     ) -> Execution {
-        if is_changed
+        if needs_new_version
             && executed.record.is_none()
             && let Some((_, before)) = &executed.object
         {
@@ -357,7 +362,7 @@ pub(crate) fn prepare_deletion<V: StateView>(
 ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
     let mut groups_left = Vec::new();
     if !object.kind.is_account() {
-        CurrentGroupMembers::read(view, &object.id)?.check_settled()?;
+        CurrentGroupMembers::read(view, &object.id)?.check_no_committed_change()?;
         return Ok(groups_left);
     }
     for change in view.staged_changes()? {
@@ -402,7 +407,7 @@ impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
     }
 
     pub(crate) fn contains(&self, membership: &GroupMembership) -> Result<bool, V::Error> {
-        match self.staged(membership)? {
+        match self.committed_entry(membership)? {
             Some((_, member)) => Ok(member.added),
             None => self.view.is_member(membership),
         }
@@ -415,13 +420,14 @@ impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
         membership: &GroupMembership,
         events: &mut Vec<StateChangeEvent>,
     ) -> Result<(), V::Error> {
-        if let Some((change, member)) = self.staged(membership)? {
+        if let Some((change, member)) = self.committed_entry(membership)? {
             remove_staged_member(self.view, change, member, events)?;
         }
         Ok(())
     }
 
-    fn staged(
+    /// The group's committed change and its entry for this member, if it has one.
+    fn committed_entry(
         &self,
         membership: &GroupMembership,
     ) -> Result<Option<(&StagedChange, GroupMemberChange)>, V::Error> {
@@ -434,7 +440,8 @@ impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
         Ok(member.map(|member| (change, member)))
     }
 
-    fn check_settled(&self) -> Result<(), ExecutionError<V::Error>> {
+    /// Rejects the command while the members of a committed change are still being settled.
+    fn check_no_committed_change(&self) -> Result<(), ExecutionError<V::Error>> {
         match &self.committed {
             Some(StagedChange { id, group, .. }) => reject(Rejection::MembersNotSettled {
                 group: *group,

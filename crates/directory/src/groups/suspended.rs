@@ -46,8 +46,10 @@ pub(crate) fn suspended_memberships<V: StateView>(
 }
 
 /// The events that give a restored account a suspended membership in a group that is still deleted.
-/// `None` if the group is small: it has no suspended memberships, and fewer than `former_max`
-/// former ones.
+///
+/// A small deleted group keeps its members as *former memberships* instead. If it has fewer than
+/// `former_max` of them, the result is `None`, and the caller stores one more. Otherwise the group
+/// now counts as large, and is marked.
 pub(crate) fn rejoin_large_group<V: StateView>(
     view: &V,
     membership: GroupMembership,
@@ -61,8 +63,8 @@ pub(crate) fn rejoin_large_group<V: StateView>(
     if view.suspended_groups()?.contains(&group) {
         return Ok(Some(vec![added]));
     }
-    let has_grown = view.former_memberships(&group)?.len() >= former_max;
-    Ok(has_grown.then(|| vec![StateChangeEvent::MembershipsSuspended { group }, added]))
+    let has_become_large = view.former_memberships(&group)?.len() >= former_max;
+    Ok(has_become_large.then(|| vec![StateChangeEvent::MembershipsSuspended { group }, added]))
 }
 
 /// Adds events that remove some suspended memberships of a group that can no longer be restored,
@@ -84,6 +86,7 @@ pub(crate) fn remove_unrestorable<V: StateView>(
             }
         }
         events.extend(is_last_batch.then_some(StateChangeEvent::SuspensionEnded { group }));
+        // One command works on one group only.
         break;
     }
     Ok(())

@@ -3,6 +3,8 @@
 //! **Invariant:** only [`TimedMembers`] without a duration makes an expiring membership permanent.
 //! Adding the member again keeps the expiry. So does deleting the group or the member: once it has
 //! expired, a restore no longer brings the membership back.
+//!
+//! In names, the *end* of a membership is the time at which it expires.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,6 +101,7 @@ pub(crate) struct ReachedGroup {
     pub(crate) group: ObjectId,
     /// The direct member of the group on that path: the object, or another group.
     pub(crate) member: ObjectId,
+    /// The earliest expiry on that path; [`Time::NEVER`] if all its memberships are permanent.
     pub(crate) until: Time,
 }
 
@@ -110,8 +113,10 @@ pub(crate) fn reached_groups<V: Memberships>(
     now: Time,
 ) -> Result<Vec<ReachedGroup>, V::Error> {
     let has_ends = view.has_ends()?;
+    // First collect every unexpired direct membership on the paths from the object outwards, each
+    // with its own expiry.
     let mut memberships = Vec::new();
-    let order = all_groups_of(object, |&member| {
+    let nearest_first = all_groups_of(object, |&member| {
         let mut groups = Vec::new();
         for group in view.groups_of(&member)? {
             let end = if has_ends {
@@ -131,24 +136,29 @@ pub(crate) fn reached_groups<V: Memberships>(
         }
         Ok(groups)
     })?;
-    // A member comes before its groups, but a longer-lasting path to it may be found later.
-    let mut best = BTreeMap::<ObjectId, ReachedGroup>::new();
-    let mut is_improved = true;
-    while is_improved {
-        is_improved = false;
-        for mut reach in memberships.iter().copied() {
-            if let Some(inner) = best.get(&reach.member) {
-                reach.until = reach.until.min(inner.until);
+    // Then find the longest-lasting path to each group. `memberships` lists a path to a member
+    // before that member's groups, so one round finds a path to every group. But a longer-lasting
+    // path to a member may come later, so repeat until no round replaces a path.
+    let mut best_paths = BTreeMap::<ObjectId, ReachedGroup>::new();
+    let mut has_replaced_path = true;
+    while has_replaced_path {
+        has_replaced_path = false;
+        for mut path in memberships.iter().copied() {
+            if let Some(path_to_member) = best_paths.get(&path.member) {
+                path.until = path.until.min(path_to_member.until);
             }
-            if best
-                .get(&reach.group)
-                .is_none_or(|known| known.until < reach.until)
+            if best_paths
+                .get(&path.group)
+                .is_none_or(|known| known.until < path.until)
             {
-                is_improved |= best.insert(reach.group, reach).is_some();
+                has_replaced_path |= best_paths.insert(path.group, path).is_some();
             }
         }
     }
-    Ok(order.iter().map(|group| best[group]).collect())
+    Ok(nearest_first
+        .iter()
+        .map(|group| best_paths[group])
+        .collect())
 }
 
 /// The latest expiry of a membership that a user may give themselves now; `None` if they may not
@@ -161,16 +171,17 @@ pub fn latest_end<V: StateView>(
 ) -> Result<Option<Time>, V::Error> {
     let eligible: Vec<_> = group.referenced_ids(MAY_JOIN).collect();
     let mut groups = reached_groups(view, user, now)?;
-    groups.retain(|reach| eligible.contains(&reach.group));
-    let until = groups.iter().map(|reach| reach.until).max();
+    groups.retain(|path| eligible.contains(&path.group));
+    let eligible_until = groups.iter().map(|path| path.until).max();
     let longest_ms =
         token_lifetime_ms(group.text(LONGEST_MEMBERSHIP)).unwrap_or(DEFAULT_LONGEST_MS);
-    Ok(until
-        .filter(|until| *until > now)
-        .map(|until| until.min(now.after(longest_ms))))
+    Ok(eligible_until
+        .filter(|eligible_until| *eligible_until > now)
+        .map(|eligible_until| eligible_until.min(now.after(longest_ms))))
 }
 
-/// Whether a login has used a second factor, and still counts as fresh.
+/// Whether a login at the time `logged_in` has used MFA, and is recent enough to need no
+/// re-authentication.
 pub fn has_fresh_factor<O: ObjectView>(
     objects: &O,
     (logged_in, method): (Time, LoginMethod),
@@ -204,8 +215,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.change_timed(group, &members, &ends, &timed.reason)
     }
 
-    /// Adds the client to a group. A permanent membership stays permanent, and a longer one keeps
-    /// its expiry.
+    /// Adds the client to a group for a limited time, or with a duration of 0 removes it. A
+    /// permanent membership stays permanent, and a longer one keeps its expiry. The client needs a
+    /// session, and to join also a recent login with MFA.
     pub(crate) fn join(self, joining: &TemporaryJoin) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
@@ -213,7 +225,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::OutOfScope { needed: None });
         };
         let selector = ObjectSelector::AccountId(*account);
-        // Every valid session has this permission on its own account.
+        // No token is revoked here. Every valid session has this permission on its own account, so
+        // the check only ensures that the session is valid.
         self.check_permissions(Action::RevokeTokens(&find(view, &selector)?))?;
         let Some(session) = view
             .token(id)?
@@ -222,10 +235,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::OutOfScope { needed: None });
         };
         let group = view.object(&joining.group)?;
-        let latest = group
+        let latest_expiry = group
             .as_ref()
             .map(|group| latest_end(view, group, account, now));
-        let (Some(latest), Some(group)) = (latest.transpose()?.flatten(), group) else {
+        // A missing group and one that the user may not join get the same error.
+        let (Some(latest_expiry), Some(group)) = (latest_expiry.transpose()?.flatten(), group)
+        else {
             return Err(role_needed(Role::UserManager));
         };
         let current_expiry = view.membership_end(&group.id, account)?;
@@ -240,7 +255,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             && has_confirmed_factor(&view.tokens_at(account, None)?)
         {
             members.add.push(selector);
-            let requested_expiry = latest.min(now.after(joining.duration_ms));
+            let requested_expiry = latest_expiry.min(now.after(joining.duration_ms));
             ends.insert(*account, current_expiry.max(Some(requested_expiry)));
         } else {
             return reject(Rejection::SecondFactorNeeded { account: *account });
@@ -262,6 +277,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         for &membership in expired {
             let GroupMembership { kind, member, .. } = membership;
             events.push(membership.clear_end());
+            // Where the membership is stored depends on which side is deleted. If both exist, it is
+            // an ordinary one. Otherwise a deleted side keeps it as a *former membership*, which a
+            // restore would bring back.
             if existing.is_some() && view.object(&member)?.is_some() {
                 members.remove.push(ObjectSelector::from_id(kind, member));
             } else if former_of_group.contains(&membership) {
@@ -275,7 +293,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                     membership,
                 });
             } else if view.is_member(&membership)? {
-                // The membership is suspended.
+                // The group is deleted but large, so its memberships are still stored
+                // (`suspended.rs`).
                 events.push(StateChangeEvent::MemberRemoved(membership));
             }
         }
@@ -289,6 +308,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(executed)
     }
 
+    /// Changes members, sets the expiries in `ends` (`None` for permanent), and puts `reason` into
+    /// the history record. The caller must have checked the client's permissions.
     pub(crate) fn change_timed(
         self,
         group: DirectoryObject,

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The attributes of a group that control access.
-const PERMISSIONS: [AttributeNumber; 8] = [
+const ACCESS_ATTRIBUTES: [AttributeNumber; 8] = [
     OPENS_APP,
     GRANTS,
     ROLE,
@@ -59,8 +59,8 @@ pub struct ChangeRecord {
     pub members: Vec<GroupMemberChange>,
     /// Members of the group whose membership expiry was set, changed or removed.
     pub ends: Vec<EndChange>,
-    /// The author's reason for a membership, or the deadline that caused the change. Usually it is
-    /// empty.
+    /// The reason that the author gave for a membership, or the server's reason for a change that
+    /// it made on its own. Usually it is empty.
     pub reason: String,
     /// Groups that this object left or joined: by its deletion, its restoration, or their rules.
     pub groups: Vec<ChangedGroup>,
@@ -132,7 +132,8 @@ pub struct ChangedGroup {
     pub joined_by_rule: bool,
 }
 
-/// A service that got `open_to=groups`, and a new version, because a group changed.
+/// A service that a change of a group has *closed*: it got `open_to=groups`, which limits access to
+/// the members of its assigned groups, and a new version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClosedApp {
     /// Id of the service.
@@ -185,7 +186,7 @@ impl ChangeRecord {
     /// new object.
     pub(crate) fn between(before: Option<&DirectoryObject>, after: &DirectoryObject) -> Self {
         let password_before = before.and_then(|object| object.password_version);
-        let done = match before {
+        let change_kind = match before {
             Some(_) => ObjectChangeKind::Changed,
             None => ObjectChangeKind::Created,
         };
@@ -199,7 +200,7 @@ impl ChangeRecord {
                 (_, _) => PasswordEffect::Kept,
             },
             was_vouched: before.and_then(|object| object.is_vouched),
-            ..Self::bare(after.changed.clone(), done, after)
+            ..Self::bare(after.changed.clone(), change_kind, after)
         }
     }
 
@@ -296,6 +297,7 @@ impl ChangeRecord {
     /// Approximate size of the history record on disk, in bytes. All servers must compute the same
     /// number, because the size limit of the history depends on it.
     pub fn bytes(&self) -> u64 {
+        // The constants are estimates. Changing one would change which records the history keeps.
         let value_bytes = |value: &AttributeValue| match value {
             AttributeValue::Text(text) => 4 + text.len(),
             AttributeValue::Number(_) => 8,
@@ -304,15 +306,16 @@ impl ChangeRecord {
             let values = change.before.iter().chain(&change.after);
             values.map(value_bytes).chain([8])
         });
-        let members = 24 * (self.members.len() * 2 + self.groups.len() + self.closed_apps.len());
+        let last_members = self.last_members.as_ref().map_or(0, Vec::len);
+        let entries =
+            self.members.len() * 2 + self.groups.len() + self.closed_apps.len() + last_members;
         let origin = self.origin.as_ref().map_or(0, |_| 96);
         let tokens = self
             .tokens
             .iter()
             .map(|token| 16 + token.label.as_str().len());
-        let timed = 40 * self.ends.len() + self.reason.len();
-        let members = members + 24 * self.last_members.as_ref().map_or(0, Vec::len);
-        let other_bytes = members + tokens.sum::<usize>() + origin + timed;
+        let ends_and_reason = 40 * self.ends.len() + self.reason.len();
+        let other_bytes = 24 * entries + tokens.sum::<usize>() + origin + ends_and_reason;
         let bytes = 96 + self.name.len() + attributes.sum::<usize>() + other_bytes;
         bytes as u64
     }
@@ -327,7 +330,7 @@ impl ChangeRecord {
     pub fn redacted(&self, keeps_permissions: bool) -> Self {
         let keeps_permissions = keeps_permissions && self.kind == ObjectKind::Group;
         let mut attributes = self.attributes.clone();
-        attributes.retain(|number, _| keeps_permissions && PERMISSIONS.contains(number));
+        attributes.retain(|number, _| keeps_permissions && ACCESS_ATTRIBUTES.contains(number));
         let mut stamp = self.stamp.clone();
         if stamp.actor == ChangeAuthor::Account(self.id) {
             stamp.client = ClientAddress::unknown();

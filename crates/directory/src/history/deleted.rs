@@ -6,6 +6,9 @@
 //! an account gives up also stays reserved for that account for a limited time, so that a new owner
 //! is not mistaken for the former one. Both periods are measured by the timestamps of commands, and
 //! later commands remove expired tombstones and reservations.
+//!
+//! To *purge* a deleted object is to erase it. Its *former memberships* are those that ended with
+//! its deletion; they are stored so that a restore can bring them back.
 
 use crate::{
     apps::client,
@@ -125,7 +128,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 pub(crate) fn free_unique_values<V: StateView>(
     view: &V,
     now: Time,
-    deleted: Time,
+    deleted_at: Time,
     object: &DirectoryObject,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let schema = view.schema();
@@ -134,7 +137,7 @@ pub(crate) fn free_unique_values<V: StateView>(
         if key.is_never_reused(schema) {
             continue;
         }
-        let reserved_until = reserved_until(view, &key, deleted)?.filter(|until| *until > now);
+        let reserved_until = reserved_until(view, &key, deleted_at)?.filter(|until| *until > now);
         events.push(match reserved_until {
             Some(until) => StateChangeEvent::NameReserved {
                 reservation: UsernameReservation {
@@ -194,14 +197,17 @@ impl<V: StateView> OperationExecution<'_, V> {
         let id = object.id;
         object.set_version(self.revision, self.stamp.clone());
         let mut verifier = tombstone.verifier;
-        // A tombstone written below feature level 16 has no MFA methods. Lock the account out, so
-        // that it cannot log in without MFA.
+        // A tombstone written below feature level 16 has no MFA methods. If the account had some,
+        // remove the attribute that lists them, and replace the password with a hash that matches
+        // none, so that the account cannot log in without MFA.
         if tombstone.factors.is_empty()
             && object.attributes.remove(&SECOND_FACTORS).is_some()
             && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
         {
             verifier = Some(unmatched_hash(self.revision));
             object.password_version = Some(self.revision);
+            // An identity provider or an LDAP source would let the user in without that password,
+            // so also disable the account until an admin enables it.
             if has_link(&object) || object.has(PASSWORD_SOURCE) {
                 object.hold_manually();
             }
@@ -236,6 +242,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let events = erase_tombstone(view, &tombstone.object)?;
                 (tombstone.object, tombstone.revision, events)
             }
+            // The object has no tombstone, but the history may still have its names and values.
             Err(Rejection::NotDeleted { .. }) if view.level()? >= FeatureLevel::SAFE_DEFAULTS => {
                 let (object, deletion) = find_in_history(view, target)?;
                 (object, deletion, Vec::new())
@@ -255,11 +262,12 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Ends the reservation of a username, so that any account can have it.
     pub(crate) fn free_name(self, name: &Username) -> RuleResult<V> {
         let key = UniqueValueKey::username(name);
-        let exact = self.view.unique_value_owner(&key)?;
-        let exact = exact.map(|owner| (name.to_string(), owner));
+        let exact_spelling = self.view.unique_value_owner(&key)?;
+        let exact_spelling = exact_spelling.map(|owner| (name.to_string(), owner));
         let mut change = None;
         let mut events = Vec::new();
-        for (text, owner) in exact.into_iter().chain(aliases(self.view, &key)?) {
+        // The name may be reserved in the given spelling or in an equivalent one (`aliases`).
+        for (text, owner) in exact_spelling.into_iter().chain(aliases(self.view, &key)?) {
             let key = key.with(&text);
             let reserved = UsernameReservation { owner, key };
             if self.view.reserved_until(&reserved)?.is_some() {
@@ -356,6 +364,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                     groups.push(touch_group(other, self.revision, &self.stamp, events));
                 }
             } else if view.tombstone(&other)?.is_some() {
+                // The other side is deleted too. If it is a large group, it gets a suspended
+                // membership (`groups/suspended.rs`); otherwise it gets a former one.
                 let suspended = if membership.group == other {
                     rejoin_large_group(view, membership, self.retention.ended_memberships_max)?
                 } else {
@@ -369,6 +379,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }));
             }
         }
+        // Check cycles and limits only now, when `added` has all memberships that return.
         for memberships in restored.chunk_by(|a, b| a.group == b.group) {
             let mut validator = MemberValidator::for_restore(view, memberships[0].group, &added);
             for membership in memberships {
@@ -400,10 +411,12 @@ pub(crate) fn remove_expired<V: StateView>(
     if view.next_expirations(1)?.iter().all(|due| due.time > now) {
         return Ok(());
     }
-    let can_be_delayed = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
+    // Below this level, a tombstone outlives a command that gives its object a membership.
+    let membership_delays_expiry = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
     for due in view.next_expirations(EXPIRED_MAX)? {
         let should_skip = |event| {
-            removes_item(event, &due.item) || (can_be_delayed && adds_membership(event, &due.item))
+            removes_item(event, &due.item)
+                || (membership_delays_expiry && adds_membership(event, &due.item))
         };
         if due.time > now || events.iter().any(should_skip) {
             continue;
@@ -414,14 +427,17 @@ pub(crate) fn remove_expired<V: StateView>(
                 let Some(tombstone) = view.tombstone(&id)? else {
                     continue;
                 };
-                // A suspended membership that the command adds is removed later, with the others of
-                // its group.
+                // The object can no longer be restored, so drop the former memberships that this
+                // command would give it. A suspended membership that the command adds is removed
+                // later, with the others of its group.
                 events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
-                // The command itself may have marked a checklist item as done.
+                // The object's offboarding checklist goes too, even if this command has just
+                // updated it.
                 events.retain(|event| !sets_checklist(event, &id));
                 events.extend(crate::provisioning::forget_checklist(view, id)?);
-                // The command itself may already have removed expired memberships.
+                // This command may already remove some former memberships because they expired.
+                // Drop those events, so that none is removed twice.
                 events.retain(|event| !removes_former_membership(event, &id));
                 for membership in view.former_memberships(&id)? {
                     let deleted_id = id;
@@ -430,8 +446,13 @@ pub(crate) fn remove_expired<V: StateView>(
                         membership,
                     });
                 }
-                let deleted = tombstone.deletion.time;
-                events.extend(free_unique_values(view, now, deleted, &tombstone.object)?);
+                let deleted_at = tombstone.deletion.time;
+                events.extend(free_unique_values(
+                    view,
+                    now,
+                    deleted_at,
+                    &tombstone.object,
+                )?);
             }
         }
     }
@@ -530,6 +551,8 @@ pub(crate) fn find_owner<V: StateView>(
             key: key.clone(),
         }])
     };
+    // The index names another owner. It may have the value now, have it in its tombstone, or have
+    // it reserved.
     let existing = view.object(&id)?;
     if let Some(holder) = existing.as_ref().filter(|holder| has_key(holder)) {
         return Ok(owned_by_other(holder.kind, OwnershipReason::Current));
@@ -552,6 +575,8 @@ pub(crate) fn find_owner<V: StateView>(
             owned_by_other(kind, OwnershipReason::Reserved(until))
         }
         Some(_) => Ownership::Ended(end_reservation(reserved).to_vec()),
+        // The index keeps a released POSIX number only so that it is not assigned automatically
+        // again.
         None if key.is_never_reused(schema) => free(),
         None => owned_by_other(object.kind, OwnershipReason::Current),
     })

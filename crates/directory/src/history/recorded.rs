@@ -28,7 +28,7 @@ pub enum HistoryRecord {
 pub struct DirectoryRecord {
     /// Time, author and client address of the change.
     pub stamp: ChangeMetadata,
-    /// The change of settings, schema, feature level, reserved names or revoked certificates.
+    /// What has changed.
     pub change: DirectoryWideChange,
 }
 
@@ -54,7 +54,7 @@ pub enum DirectoryWideChange {
     },
     /// Certificates were revoked.
     Revoked(HolderRevocation),
-    /// Single sign-on was set up, or its signing keys changed.
+    /// Single sign-on was set up, its signing keys changed, or the site's settings changed.
     SsoConfigured {
         /// OpenID Connect issuer URL: the address under which browsers and apps reach the cluster.
         issuer: String,

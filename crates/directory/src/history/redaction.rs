@@ -1,4 +1,5 @@
-//! Redaction: removes the names and values of a purged object from its history records.
+//! Redaction: removes the names and values of a purged object from its history records. A *purge*
+//! erases a deleted object for good.
 //!
 //! Redacting a long history in one command would take too long. So the purge rewrites only its
 //! newest records, and marks the object. Readers get all records of a marked object in redacted
@@ -69,6 +70,8 @@ fn redact<V: StateView>(
         };
         bytes += record.bytes();
         next = record.previous_version(&object);
+        // The chain also has records of other objects that gave this one a new version, such as the
+        // deletion of a member. Those are not redacted.
         if record.id == object && !record.is_redacted() {
             events.push(StateChangeEvent::ChangeRedacted {
                 revision,

@@ -20,7 +20,8 @@ pub struct Restore {
 }
 
 impl Restore {
-    /// Whether lost changes may have affected the period from `start` to `end`.
+    /// Whether the period from `start` to `end` overlaps the one whose changes the restore lost,
+    /// from `lost_since` to `time`.
     pub fn overlaps(&self, start: Time, end: Time) -> bool {
         self.lost_since < self.time && start < self.time && end > self.lost_since
     }

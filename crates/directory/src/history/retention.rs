@@ -1,4 +1,9 @@
 //! Limits on how long outcomes of requests and the history are kept.
+//!
+//! The *outcome* of a request is stored so that a retry gets the same answer, instead of being
+//! executed again. A request id begins with the highest revision that its client had seen. Old
+//! clients send *timed* ids (UUID version 7), which begin with a time instead. A request whose
+//! outcome may have been removed is rejected as expired.
 
 use crate::{
     engine::{
@@ -18,8 +23,8 @@ use crate::{
 /// replicated state, so all servers of a cluster need the same limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {
-    /// Number of revisions for which the outcome of a request is kept. It is counted from the
-    /// revision at the beginning of the request id.
+    /// Number of revisions for which the outcome of a request is kept, counted from the revision in
+    /// the request's id.
     pub window: u64,
     /// How far a leader's clock may be behind the directory's clock, in ms. Within this limit, the
     /// directory's clock stops until the leader's clock has caught up. Beyond the limit, the
@@ -40,14 +45,15 @@ pub struct Retention {
     /// it.
     pub history_bytes: u64,
     /// Maximum number of accounts whose memberships end with the deletion of their group. Those of
-    /// a larger group are suspended.
+    /// a larger group are *suspended*: hidden at once, and removed by later commands.
     pub ended_memberships_max: usize,
     /// Size of the history records after which a purge leaves the rest of an object's history to
     /// later commands, in bytes.
     pub redacted_bytes_max: u64,
     /// Maximum number of groups that a group may have as direct members when it is deleted.
     pub deleted_subgroups_max: usize,
-    /// Maximum number of staged members that one command settles or discards.
+    /// Maximum number of members of a large (*staged*) change that one command stores or discards.
+    /// It is also the number of objects to which one command applies a group's rule.
     pub settled_members_max: usize,
 }
 
@@ -70,7 +76,7 @@ impl Retention {
 
     /// Lowest revision with which the id of an acceptable request can begin. Outcomes of older
     /// requests may have been removed.
-    fn oldest(&self, revision: Revision) -> Revision {
+    fn oldest_accepted(&self, revision: Revision) -> Revision {
         Revision(revision.0.saturating_sub(self.window))
     }
 
@@ -78,7 +84,7 @@ impl Retention {
     /// `seen` is the revision at the beginning of the request id: the highest one that the client
     /// had seen.
     pub fn check_revision(&self, seen: Revision, revision: Revision) -> Result<(), Rejection> {
-        let oldest = self.oldest(revision);
+        let oldest = self.oldest_accepted(revision);
         if seen < oldest {
             return Err(Rejection::RequestExpired { seen, oldest });
         }
@@ -110,7 +116,7 @@ pub(crate) fn forget_outcomes<V: StateView>(
     revision: Revision,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
-    let oldest_kept = retention.oldest(revision);
+    let oldest_kept = retention.oldest_accepted(revision);
     let is_expired = |request: &RequestId| match request.made_at() {
         RequestEpoch::Revision(seen) => seen < oldest_kept,
         RequestEpoch::Time(_) => false,
@@ -133,21 +139,22 @@ pub(crate) fn forget_timed_outcomes<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
+    // The 1 is the outcome of the current request, which is not stored yet.
     let surplus = (view.outcome_count()? + 1).saturating_sub(retention.outcomes_max);
     if surplus == 0 {
         return Ok(());
     }
     let surplus = usize::try_from(surplus).unwrap_or(usize::MAX);
     let floor = view.timed_requests_floor()?;
-    let mut latest = floor;
+    let mut new_floor = floor;
     for request in view.oldest_timed_outcomes(surplus.min(retention.forgotten_max))? {
         if let RequestEpoch::Time(time) = request.made_at() {
-            latest = latest.max(time);
+            new_floor = new_floor.max(time);
         }
         events.push(StateChangeEvent::OutcomeForgotten { request });
     }
-    if latest > floor {
-        events.push(StateChangeEvent::TimedRequestsFloorRaised { floor: latest });
+    if new_floor > floor {
+        events.push(StateChangeEvent::TimedRequestsFloorRaised { floor: new_floor });
     }
     Ok(())
 }

@@ -42,7 +42,8 @@ pub enum Irreversible {
     Directory,
     /// The change created or revoked a token, and only digests of tokens are stored.
     Token,
-    /// The change was caused by time, or changed the expiry of a membership.
+    /// The server made the change at a deadline, or it changed the expiry of a membership, or the
+    /// memberships that it removed would have expired by now.
     Timed,
 }
 
@@ -77,6 +78,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 return reject(Rejection::NoChange { revision: target });
             }
         };
+        // A deletion is reverted by a restore, as long as its tombstone exists.
         if record.change_kind == ObjectChangeKind::Deleted
             && let Some(tombstone) = view.tombstone(&record.id)?
             && tombstone.revision == target
@@ -112,11 +114,14 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .map(|end| (end.member, end.before))
                     .collect();
                 let now = self.stamp.time;
-                let has_expired = |id| matches!(ends.get(&id), Some(Some(end)) if *end <= now);
+                let would_have_expired =
+                    |id| matches!(ends.get(&id), Some(Some(end)) if *end <= now);
                 let mut members_to_revert = record.members.clone();
-                members_to_revert.retain(|change| !has_expired(change.member));
+                members_to_revert.retain(|change| !would_have_expired(change.member));
                 let members =
                     (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
+                // Attributes and members need different permissions. A change of members alone
+                // skips the checks for attributes.
                 if members.is_none() || !edits.is_empty() {
                     self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
                     if let Some(why) = record.irreversible_reason() {
@@ -141,6 +146,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             ObjectChangeKind::Deleted => {
                 self.check_permissions(Action::Delete(&object))?;
+                // The object exists, so it has been restored since this deletion.
                 let later = Some(object.version);
                 return Err(changed_since(target, &record, None, later));
             }
@@ -182,8 +188,12 @@ impl ChangeRecord {
         if !self.tokens.is_empty() {
             return Some(Irreversible::Token);
         }
+        // Changes of expiries have `ends`, and changes at a deadline have a `reason`. They can be
+        // reverted only if they added or removed a member, or changed `disabled`.
         let is_timed = !self.ends.is_empty() || !self.reason.is_empty();
-        if is_timed && self.members.is_empty() && !self.attributes.contains_key(&DISABLED) {
+        let has_effect_to_undo =
+            !self.members.is_empty() || self.attributes.contains_key(&DISABLED);
+        if is_timed && !has_effect_to_undo {
             return Some(Irreversible::Timed);
         }
         (self.password != PasswordEffect::Kept).then_some(Irreversible::Password)
@@ -234,14 +244,18 @@ fn check_untouched<V: StateView>(
     object: &DirectoryObject,
     record: &ChangeRecord,
 ) -> Result<(), ExecutionError<V::Error>> {
-    let later = match object.version {
-        version if version != target => Some(version),
-        _ => view.mentions(&object.id, None, 1)?.pop(),
+    let newest = if object.version == target {
+        // Joining or leaving a group gives the object no new version, but its history mentions it.
+        view.mentions(&object.id, None, 1)?.pop()
+    } else {
+        Some(object.version)
     };
-    match later.filter(|later| *later > target) {
-        None if !is_unsettled_member(view, object)? => Ok(()),
-        later => Err(changed_since(target, record, None, later)),
+    let later = newest.filter(|newest| *newest > target);
+    // A large change of a group's members takes effect before the history mentions each member.
+    if later.is_some() || is_unsettled_member(view, object)? {
+        return Err(changed_since(target, record, None, later));
     }
+    Ok(())
 }
 
 /// Checks that the object's attributes still have the values that the change to revert gave them.
@@ -251,17 +265,17 @@ fn check_attributes<V: StateView>(
     object: &DirectoryObject,
     record: &ChangeRecord,
 ) -> Result<(), ExecutionError<V::Error>> {
-    // `disabled` and the holds form one value: reverting either must not override a later change of
-    // the other.
+    // `holds` lists the reasons why an account is `disabled`, so the two form one value: reverting
+    // either must not override a later change of the other.
     let changed = |number| record.attributes.contains_key(&number);
-    let coupled_attribute = match (changed(DISABLED), changed(HOLDS)) {
+    let coupled_conflict = match (changed(DISABLED), changed(HOLDS)) {
         (true, false) if object.has(HOLDS) => Some(&HOLDS),
         (false, true) if !object.is_set(DISABLED) => Some(&DISABLED),
         _ => None,
     };
     let mut attributes = record.attributes.iter();
     let conflict = attributes.find(|(number, change)| change.after != object.values(**number));
-    let Some(number) = conflict.map(|(number, _)| number).or(coupled_attribute) else {
+    let Some(number) = conflict.map(|(number, _)| number).or(coupled_conflict) else {
         return Ok(());
     };
     let affects_attribute = |record: &ChangeRecord| record.attributes.contains_key(number);

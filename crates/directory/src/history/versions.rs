@@ -91,11 +91,11 @@ pub fn object_at_version<H: DirectoryHistoryReader>(
         let Some(previous) = record.previous_version(&object.id) else {
             return Ok(None);
         };
-        let Some(before) = history.change(previous)? else {
+        let Some(previous_record) = history.change(previous)? else {
             return Ok(None);
         };
         undo(&mut object, &record);
-        object.set_version(previous, before.stamp);
+        object.set_version(previous, previous_record.stamp);
     }
     Ok(None)
 }
@@ -117,7 +117,8 @@ pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
 }
 
 /// The attributes and the password version that the object with this id had before a change; `None`
-/// if it did not exist. An object that was purged has no attributes.
+/// if it did not exist. `after` is the object after that change. An object that was purged has no
+/// attributes.
 pub(crate) fn object_before(
     id: &ObjectId,
     after: Option<DirectoryObject>,
@@ -136,7 +137,8 @@ pub(crate) fn object_before(
 /// Resets the attributes and the password version of an object to those before the recorded change.
 fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
     if record.id != object.id {
-        // A group that only lost or regained a member has kept its attributes.
+        // The record is of another object. It has changed this object's attributes only if this is
+        // an app whose `open_to` it set; a group that lost or regained a member has kept them.
         if let Some(closed) = record.closed_app(&object.id) {
             object.set_values(OPEN_TO, closed.before.clone());
         }

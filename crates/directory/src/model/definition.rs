@@ -16,6 +16,7 @@ use crate::{
 /// the number when it applies the command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Definition {
+    /// The attribute's row in the schema. Its number is 0 until `numbered` sets it.
     row: SchemaAttribute,
 }
 

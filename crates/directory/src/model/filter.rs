@@ -130,7 +130,7 @@ impl TextDerivation {
             Self::Unchanged => text.into(),
             Self::LastWord => text.split_whitespace().last().unwrap_or_default().into(),
             Self::WithoutLastWord => text.rsplit_once(' ').unwrap_or_default().0.into(),
-            Self::WithPrefix(first) => format!("{first}{text}").into(),
+            Self::WithPrefix(prefix) => format!("{prefix}{text}").into(),
         }
     }
 }
@@ -141,7 +141,7 @@ impl SearchFilter {
         let text = value.to_string();
         Self::Equal {
             attribute,
-            folded: lower(&plain_form(attribute, &text).unwrap_or(text)).collect(),
+            folded: lower(&full_name_nfkc(attribute, &text).unwrap_or(text)).collect(),
             value,
         }
     }
@@ -186,16 +186,17 @@ impl SearchFilter {
                 attribute, folded, ..
             } => any_value(object, *attribute, |text| lower(text).eq(folded.chars())),
             Self::Like { attribute, like } => {
-                // Try other spellings only without a prefix: a prefix search may use an index,
-                // which has only the stored spelling.
+                // Some values have other spellings, such as an email domain in Unicode or Punycode.
+                // Try them only without a prefix: a prefix search may use an index, which has only
+                // the stored spelling.
                 let row = if like.prefix.is_empty() {
                     objects.schema().by_number(*attribute)
                 } else {
                     None
                 };
                 any_value(object, *attribute, |text| {
-                    let mut others = row.iter().flat_map(|row| row.syntax.respell(text));
-                    like.matches(text) || others.any(|other| like.matches(&other))
+                    let mut spellings = row.iter().flat_map(|row| row.syntax.respell(text));
+                    like.matches(text) || spellings.any(|spelling| like.matches(&spelling))
                 })
             }
             Self::Between {
@@ -203,8 +204,8 @@ impl SearchFilter {
                 from,
                 to,
             } => object.values(*attribute).iter().any(|value| {
-                let is_above_min = from.as_ref().is_none_or(|from| !is_before(value, from));
-                is_above_min && to.as_ref().is_none_or(|to| !is_before(to, value))
+                let is_at_least_min = from.as_ref().is_none_or(|from| !is_before(value, from));
+                is_at_least_min && to.as_ref().is_none_or(|to| !is_before(to, value))
             }),
             Self::Present { attribute } => !object.values(*attribute).is_empty(),
             Self::Kinds(kinds) => kinds.contains(&object.kind),
@@ -228,9 +229,10 @@ impl SearchFilter {
         }))
     }
 
-    /// Replaces usernames in references by account ids, and conditions on the members of groups by
-    /// the ids of the matching groups. After that, the evaluation of an object compares ids only.
-    /// Adds other spellings of values.
+    /// Prepares the filter for evaluation. Usernames in references become account ids, and
+    /// `HasMember` becomes the ids of the matching groups, so that no look-up is repeated for each
+    /// object. Equalities also get the other spellings of their value, such as an email domain in
+    /// Punycode.
     pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
         let resolve_all = |filters: Vec<Self>| {
             let filters = filters.into_iter().map(|filter| filter.resolved(objects));
@@ -334,8 +336,8 @@ impl SearchFilter {
     }
 
     /// An indexed value that every object must have to match this filter. Only ASCII values use the
-    /// index: for others, the index cannot find the values that differ only in case. An object may
-    /// have a [variant](key_variants) instead.
+    /// index: for others, the index cannot find the values that differ only in case. The index
+    /// misses values that equal this one only by LDAP's rules; [`key_variants`] lists those.
     pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
         self.find_required(&|filter| {
             if let Self::Like { attribute, like } = filter {
@@ -377,18 +379,19 @@ impl SearchFilter {
 
     /// An attribute with an index, and the prefix that one of its keys must have in every object
     /// that matches this condition. `None` unless the condition is a pattern that begins with ASCII
-    /// text. An object may have a [variant](key_variants) instead.
+    /// text. The index misses values that match only by LDAP's rules; [`key_variants`] lists those.
     pub fn index_prefix(&self, schema: &Schema) -> Option<(AttributeNumber, &str)> {
         let Self::Like { attribute, like } = self else {
             return None;
         };
         let row = schema.by_number(*attribute)?;
-        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an
-        // `i`, so a final `i` is dropped from the prefix.
+        // Keys have only their ASCII letters in lower case. A final `i` of the prefix may come from
+        // the lower case of `İ`, which a key keeps as `İ`, so it is dropped.
         let ascii = ascii_prefix(like.indexed(&like.prefix));
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
-        let is_stored = like.derivation == TextDerivation::Unchanged;
-        (has_text_keys(row) && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
+        let compares_stored_text = like.derivation == TextDerivation::Unchanged;
+        (has_text_keys(row) && compares_stored_text && !prefix.is_empty())
+            .then_some((*attribute, prefix))
     }
 
     /// The set of object ids to which this filter limits the result; `None` if it does not limit
@@ -436,6 +439,8 @@ fn groups<O: ObjectView>(
     }
 }
 
+/// Whether the text of one of the attribute's values meets the predicate. A full name is also tried
+/// in Unicode form KC.
 fn any_value(
     object: &DirectoryObject,
     attribute: AttributeNumber,
@@ -443,15 +448,15 @@ fn any_value(
 ) -> bool {
     object.values(attribute).iter().any(|value| match value {
         AttributeValue::Text(text) => {
-            predicate(text) || plain_form(attribute, text).is_some_and(|form| predicate(&form))
+            predicate(text) || full_name_nfkc(attribute, text).is_some_and(|form| predicate(&form))
         }
         AttributeValue::Number(number) => predicate(&number.to_string()),
     })
 }
 
 /// A full name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored full names in that
-/// form.
-fn plain_form(attribute: AttributeNumber, text: &str) -> Option<String> {
+/// form, so searches compare it too. `None` for other attributes, and for ASCII text.
+fn full_name_nfkc(attribute: AttributeNumber, text: &str) -> Option<String> {
     (attribute == REAL_NAME && !text.is_ascii()).then(|| text.nfkc().collect())
 }
 
@@ -468,6 +473,7 @@ fn lower(text: &str) -> impl Iterator<Item = char> {
     text.chars().flat_map(char::to_lowercase)
 }
 
+/// Replaces the Greek final sigma by the ordinary one, so that both compare as equal.
 fn merge_sigmas(text: &str) -> String {
     text.replace('ς', "σ")
 }

@@ -94,6 +94,8 @@ impl RequestId {
     pub fn new(seen: Revision, random: u64) -> Self {
         let Revision(seen) = seen;
         assert!(seen >> 60 == 0, "no log has {seen} entries");
+        // The first 64 bits are: the upper 48 bits of `seen`, 4 bits for the UUID version, and the
+        // lower 12 bits of `seen`. The builder sets the version and the variant.
         let high_bits = ((seen >> 12) << 16) | (seen & 0xfff);
         let bits = (u128::from(high_bits) << 64) | u128::from(random);
         Self(
@@ -134,7 +136,10 @@ impl RequestId {
     pub const fn made_at(&self) -> RequestEpoch {
         let [a, b, c, d, e, f, g, h, ..] = self.0;
         let high_bits = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
-        let (before_version, version) = (high_bits >> 16, (high_bits >> 12) & 0xf);
+        // The 48 bits before the version field are a time, or the upper bits of a revision whose
+        // lower 12 bits follow that field.
+        let before_version = high_bits >> 16;
+        let version = (high_bits >> 12) & 0xf;
         if version == 7 {
             return RequestEpoch::Time(Time(before_version));
         }

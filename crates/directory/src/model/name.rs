@@ -44,7 +44,8 @@ impl Username {
         Ok(Self(text))
     }
 
-    /// The spelling with a plain `i` for each `İ`, which all spellings of the name share.
+    /// The form that all spellings of this name share: the lower case of the Turkish `İ` (an `i`
+    /// with a combining dot) is replaced by a plain `i`.
     #[must_use]
     pub fn folded(&self) -> Self {
         Self(AttributeSyntax::LoginName.fold(&self.0))

@@ -54,8 +54,9 @@ pub(crate) fn next_number<V: StateView>(
 }
 
 /// The event that advances the counter of POSIX numbers after an object got a number; `None` if the
-/// counter stays. A number that an admin chose slightly above the counter advances it too, so
-/// that later searches for a free number need not skip many used ones.
+/// counter stays. `assigned` is the number that [`next_number`] chose, if any. A number that an
+/// admin chose slightly above the counter advances it too, so that later searches for a free number
+/// need not skip many used ones.
 pub(crate) fn advance_counter<V: StateView>(
     view: &V,
     object: &DirectoryObject,
@@ -67,7 +68,8 @@ pub(crate) fn advance_counter<V: StateView>(
     };
     let counter = view.next_number()?.max(NUMBERS_FROM);
     let is_near = (counter..counter.saturating_add(COUNTER_JUMP_MAX)).contains(number);
-    let advances = is_near || (value == assigned && *number >= counter);
+    let was_assigned = value == assigned;
+    let advances = is_near || (was_assigned && *number >= counter);
     Ok(advances.then_some(StateChangeEvent::NumberCounterAdvanced { next: number + 1 }))
 }
 

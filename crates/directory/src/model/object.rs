@@ -86,8 +86,9 @@ pub struct DirectoryObject {
     pub version: Revision,
     /// Revision that set the account's password; `None` if the object has no password.
     pub password_version: Option<Revision>,
-    /// `Some(false)` if a stranger has created the account or set its password, and `Some(true)`
-    /// once a manager has replaced that password. `None` if neither is recorded.
+    /// Whether the account is known to belong to its user. `Some(false)` if a *stranger*, that is,
+    /// an unauthenticated client, has created the account or set its password. `Some(true)` once a
+    /// manager has replaced that password. `None` if neither is recorded.
     pub is_vouched: Option<bool>,
     /// The object's values by attribute, in the order in which they were added. Attributes that
     /// this program version does not know are kept unchanged.
@@ -313,6 +314,7 @@ impl LoginBlock {
     /// Returns the reason why an account cannot log in, if any. `text` returns the value of an
     /// attribute, or an empty string if it has none.
     pub fn evaluate<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
+        // A time that cannot be parsed gives `None`, which blocks the login in both checks below.
         let time_or = |attribute, default| match text(attribute) {
             "" => Some(default),
             text => unix_ms(text),
@@ -455,8 +457,8 @@ impl DirectoryObject {
         after: &Self,
         edits: &[AttributeEdit],
     ) -> Option<AttributeEdit> {
-        let has_default = self.has(POSIX_NUMBER) && !self.has(HOME);
-        let must_keep = has_default
+        let uses_default_home = self.has(POSIX_NUMBER) && !self.has(HOME);
+        let must_keep = uses_default_home
             && self.username() != after.username()
             && edits.iter().all(|edit| edit.attribute != HOME);
         let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.username()));
@@ -484,7 +486,8 @@ impl DirectoryObject {
     }
 
     /// The object's values of indexed attributes. Unique attributes are not included, because they
-    /// have their own index. All groups with a rule share one more key.
+    /// have their own index. A group with a member rule also has the key under which all such
+    /// groups are listed.
     pub fn index_keys(&self, schema: &Schema) -> BTreeSet<SearchKey> {
         let indexed = self.attributes.iter().filter(|(number, _)| {
             let row = schema.by_number(**number);
@@ -591,6 +594,8 @@ impl DirectoryObject {
             let attribute = self
                 .check_editable(schema, edit)
                 .map_err(|violation| (edit.attribute, violation))?;
+            // `holds` lists the reasons why an account is `disabled`. After an edit of either
+            // attribute, `settle_holds` makes the two agree again.
             let holds_before = [DISABLED, HOLDS]
                 .contains(&edit.attribute)
                 .then(|| self.holds());
@@ -622,6 +627,7 @@ impl DirectoryObject {
         if !attribute.kinds.contains(&self.kind) {
             return Err(SchemaViolation::Kind);
         }
+        // Only POSIX numbers can be assigned, and only their attribute is `never_reused`.
         if edit.action == EditAction::Assign && !attribute.never_reused {
             return Err(SchemaViolation::Value);
         }
@@ -670,6 +676,7 @@ fn apply(
     }
 }
 
+/// Parses an RFC 3339 time to Unix milliseconds.
 pub(crate) fn unix_ms(text: &str) -> Option<u64> {
     let time = humantime::parse_rfc3339(text).ok()?;
     let since_epoch = time.duration_since(std::time::UNIX_EPOCH).ok()?;

@@ -43,26 +43,26 @@ pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
     within_input_bounds(KIND, text)?;
     // The guest marker has a reserved character, so a placeholder stands for it while the rest is
     // checked.
-    let guest = replace_before_domain(text, GUEST_MARKER, GUEST_PLACEHOLDER);
-    let text = guest.as_deref().unwrap_or(text);
-    let mut normal = match ascii_username(text) {
-        Some(normal) => normal,
+    let guest_name = replace_before_domain(text, GUEST_MARKER, GUEST_PLACEHOLDER);
+    let text = guest_name.as_deref().unwrap_or(text);
+    let mut normalized = match ascii_username(text) {
+        Some(normalized) => normalized,
         None => until_stable(text, enforce_username)?
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
-    if guest.is_some() {
-        normal = replace_before_domain(&normal, GUEST_PLACEHOLDER, GUEST_MARKER)
+    if guest_name.is_some() {
+        normalized = replace_before_domain(&normalized, GUEST_PLACEHOLDER, GUEST_MARKER)
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?;
     }
-    within_bounds(KIND, &normal)?;
-    if Uuid::try_parse(&normal).is_ok() {
+    within_bounds(KIND, &normalized)?;
+    if Uuid::try_parse(&normalized).is_ok() {
         return Err(InvalidNameReason::ObjectId);
     }
-    Ok(normal)
+    Ok(normalized)
 }
 
-/// Replaces the text directly before the last `@` of a name. `None` if that is not `old`, in any
-/// case, or if the name begins with it.
+/// Replaces `old` by `new` directly before the last `@` of a name. `None` if `old` is not there (in
+/// upper or lower case), or if nothing precedes it.
 fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
     let (local, domain) = name.rsplit_once('@')?;
     let (stem, end) = local.split_at_checked(local.len().checked_sub(old.len())?)?;
@@ -73,21 +73,21 @@ fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
 pub(crate) fn full_name(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Real;
     within_input_bounds(KIND, text)?;
-    let normal = match ascii_full_name(text) {
-        Some(normal) => normal,
+    let normalized = match ascii_full_name(text) {
+        Some(normalized) => normalized,
         None => until_stable(text, enforce_full_name)?
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
-    within_bounds(KIND, &normal)?;
-    Ok(normal)
+    within_bounds(KIND, &normalized)?;
+    Ok(normalized)
 }
 
 /// Checks the length of a normalised name.
-pub(crate) fn within_bounds(kind: NameKind, normal: &str) -> Result<(), InvalidNameReason> {
-    if normal.is_empty() {
+pub(crate) fn within_bounds(kind: NameKind, normalized: &str) -> Result<(), InvalidNameReason> {
+    if normalized.is_empty() {
         return Err(InvalidNameReason::Empty { kind });
     }
-    let chars = normal.chars().count();
+    let chars = normalized.chars().count();
     if chars > kind.chars_max() {
         return Err(InvalidNameReason::TooLong { kind, chars });
     }
@@ -145,13 +145,17 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
     let class = IdentifierClass::default();
 
     let composed = compose_hangul(text);
-    let wide = profile
+    let width_mapped = profile
         .width_mapping_rule(composed.as_ref())
         .map_err(|error| to_name_error(KIND, &composed, error))?;
-    if wide.is_empty() {
+    if width_mapped.is_empty() {
         return Err(InvalidNameReason::Empty { kind: KIND });
     }
-    if let Some((index, reserved)) = wide.chars().enumerate().find(|(_, c)| is_reserved(*c)) {
+    if let Some((index, reserved)) = width_mapped
+        .chars()
+        .enumerate()
+        .find(|(_, c)| is_reserved(*c))
+    {
         return Err(InvalidNameReason::Character {
             kind: KIND,
             code_point: reserved.into(),
@@ -159,22 +163,22 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
             fault: CharacterError::Reserved,
         });
     }
-    let lower = lower_case(&wide);
+    let lower = lower_case(&width_mapped);
     if let Err(error) = class.allows(&lower) {
         // If the name is invalid before the case mapping too, the error names the original
         // character, not its lower case.
         class
-            .allows(&wide)
-            .map_err(|error| to_name_error(KIND, &wide, error))?;
+            .allows(&width_mapped)
+            .map_err(|error| to_name_error(KIND, &width_mapped, error))?;
         return Err(to_name_error(KIND, &lower, error));
     }
-    let normal = profile
+    let normalized = profile
         .normalization_rule(lower.as_str())
         .map_err(|error| to_name_error(KIND, &lower, error))?;
-    if !satisfies_bidi_rule(&profile, &normal) {
+    if !satisfies_bidi_rule(&profile, &normalized) {
         return Err(InvalidNameReason::Direction { kind: KIND });
     }
-    Ok(normal.into_owned())
+    Ok(normalized.into_owned())
 }
 
 fn enforce_full_name(text: &str) -> Result<String, InvalidNameReason> {
@@ -207,6 +211,8 @@ fn lower_case(text: &str) -> String {
     for character in text.chars() {
         if matches!(character, 'Σ' | 'σ' | 'ς') {
             has_sigma = true;
+            // Keep a capital for now: its lower case depends on its place, which `place_sigmas`
+            // finds.
             lower.push('Σ');
         } else if matches!(character, '\u{13A0}'..='\u{13FD}' | '\u{AB70}'..='\u{ABBF}') {
             lower.extend(character.to_uppercase());
@@ -223,6 +229,8 @@ fn lower_case(text: &str) -> String {
 
 /// Replaces each capital sigma in a name by ς at the end of a word, and by σ elsewhere.
 fn place_sigmas(text: &str) -> String {
+    // `str::to_lowercase` chooses the right sigma, but would also undo the Cherokee capitals. So
+    // only the sigmas are taken from its result.
     let placed = text.to_lowercase();
     let mut sigmas = placed.chars().filter(|c| matches!(c, 'σ' | 'ς'));
     text.chars()

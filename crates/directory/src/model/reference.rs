@@ -1,6 +1,6 @@
-//! References between objects: attributes whose values are accounts, such as `manager`. Requests
-//! name the account by username or id; objects store the id. Therefore, renaming or deleting an
-//! account does not change the objects that refer to it.
+//! References between objects: attributes whose values are accounts or groups, such as `manager`.
+//! Requests give a name or an id; objects store the id. Therefore, renaming or deleting an object
+//! does not change those that refer to it.
 
 use std::borrow::Cow;
 
@@ -20,9 +20,9 @@ use crate::{
     },
 };
 
-/// Replaces usernames in the edits of reference attributes by account ids. A reference that the
-/// object already has is accepted even if its account was deleted, so that edits can keep or remove
-/// it.
+/// Replaces usernames and group names in the edits of reference attributes by ids. A reference that
+/// the object already has is accepted even if its target was deleted, so that edits can keep or
+/// remove it.
 pub(crate) fn resolve<'e, V: StateView>(
     view: &V,
     object: &DirectoryObject,

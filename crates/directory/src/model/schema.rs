@@ -1,4 +1,6 @@
 //! The schema of the directory: one row for each attribute that accounts and groups can have.
+//!
+//! A *site* is one installation. Its admins can add custom attributes to the built-in ones.
 
 mod builtin;
 mod fields;
@@ -33,8 +35,9 @@ impl AttributeNumber {
         self >= Self::FIRST_CUSTOM
     }
 
-    /// Whether this is a built-in attribute that gives up its name to a custom one. All do, except
-    /// those of version 0.1.0, whose names were never available for custom attributes.
+    /// Whether this is a built-in attribute that is renamed if a custom one takes its name. All
+    /// are, except those of version 0.1.0 (up to `locked_until`), whose names were never available
+    /// for custom attributes.
     pub fn yields_name(self) -> bool {
         self > LOCKED_UNTIL && !self.is_custom()
     }
@@ -165,6 +168,8 @@ impl Schema {
             while is_taken(&row.name) {
                 row.name = format!("quorid_{}", row.name).into();
             }
+            // If a custom attribute has one of the standard LDAP names, the built-in attribute
+            // gives them up, and LDAP uses its `name` instead.
             let mut ldap_names = row.ldap.iter();
             if ldap_names.any(|name| is_taken(&name.replace('-', "_"))) {
                 row.ldap = &[];
@@ -247,9 +252,12 @@ impl SchemaAttribute {
 
     /// LDAP names of the attribute, the preferred one first.
     pub fn ldap_names(&self) -> impl Iterator<Item = Cow<'static, str>> {
-        let own = || Cow::Owned(self.name.replace('_', "-"));
-        let own = self.ldap.is_empty().then(own);
-        self.ldap.iter().map(|name| Cow::Borrowed(*name)).chain(own)
+        let hyphenated = || Cow::Owned(self.name.replace('_', "-"));
+        let hyphenated = self.ldap.is_empty().then(hyphenated);
+        self.ldap
+            .iter()
+            .map(|name| Cow::Borrowed(*name))
+            .chain(hyphenated)
     }
 
     /// Whether one of [`ldap_names`](Self::ldap_names) is this one, in any case. It does not
@@ -261,14 +269,14 @@ impl SchemaAttribute {
                 .iter()
                 .any(|ldap_name| ldap_name.eq_ignore_ascii_case(name));
         }
-        let own = self
+        let hyphenated = self
             .name
             .bytes()
             .map(|byte| if byte == b'_' { b'-' } else { byte });
         self.name.len() == name.len()
-            && own
+            && hyphenated
                 .zip(name.bytes())
-                .all(|(own, other)| own.eq_ignore_ascii_case(&other))
+                .all(|(byte, other)| byte.eq_ignore_ascii_case(&other))
     }
 
     /// Whether only the servers change the attribute. Exports leave such an attribute out, and
@@ -305,16 +313,21 @@ impl SchemaAttribute {
 }
 
 /// The clients that can change an attribute.
+///
+/// The `strum` names are stored, so they must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
 pub enum WriteAccess {
     /// The account itself, user managers and admins can change the attribute.
+    #[strum(serialize = "owner")]
     Owner,
     /// User managers and admins can change the attribute.
+    #[strum(serialize = "manager")]
     Manager,
     /// Only admins can change the attribute.
+    #[strum(serialize = "operator")]
     Operator,
     /// No client can change the attribute. The servers derive it from other data.
+    #[strum(serialize = "server")]
     Server,
 }
 
@@ -350,18 +363,21 @@ impl ReadAccess {
 
 /// The clients that can read an attribute if the servers have `access = "closed"`. With
 /// `access = "open"`, every client can read every attribute.
+///
+/// The `strum` names are stored, so they must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
 pub enum ReadAccess {
     /// Every client that can read the directory can read the attribute.
+    #[strum(serialize = "everyone")]
     Everyone,
     /// The account itself, every account with a role, and admins can read the attribute.
+    #[strum(serialize = "staff")]
     Staff,
 }
 
 /// Error for an attribute name that the schema does not have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no attribute `{}`; valid attributes: {}", name.escape_debug(), names(*of_site))]
+#[error("there is no attribute `{}`; valid attributes: {}", name.escape_debug(), valid_names(*of_site))]
 pub struct UnknownAttributeError {
     /// The unknown attribute name, truncated if it is long.
     pub name: String,
@@ -374,13 +390,13 @@ impl UnknownAttributeError {
     const SHOWN_CHARS: usize = 64;
 }
 
-fn names(of_site: usize) -> String {
+fn valid_names(custom_count: usize) -> String {
     let rows = Schema::builtin().rows().iter();
     let names: Vec<&str> = rows.map(|row| &*row.name).collect();
     let names = names.join(", ");
-    match of_site {
+    match custom_count {
         0 => names,
-        _ => format!("{names}, and {of_site} custom"),
+        _ => format!("{names}, and {custom_count} custom"),
     }
 }
 

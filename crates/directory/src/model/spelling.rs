@@ -24,6 +24,7 @@ use crate::{
 const DOT_ABOVE: char = '\u{307}';
 /// The lower case of `İ`. It looks like `i`.
 const DOTTED_I: &str = "i\u{307}";
+/// Begins a domain label that is encoded in Punycode.
 const ACE_PREFIX: &str = "xn--";
 
 /// Maximum number of other spellings that a look-up follows at once. It bounds the rows that a
@@ -35,8 +36,8 @@ impl AttributeSyntax {
     /// with a Unicode domain.
     pub fn fold(self, text: &str) -> String {
         let parts = parts(self, text);
-        let is_email = self == Self::Mail;
-        parts.iter().map(|part| part.spelled(!is_email)).collect()
+        let in_ascii = self != Self::Mail;
+        parts.iter().map(|part| part.spelled(in_ascii)).collect()
     }
 
     /// Like [`key`](Self::key), but equal for all spellings of a value.
@@ -70,12 +71,12 @@ pub fn aliases<V: StateView>(
     key: &UniqueValueKey,
 ) -> Result<Vec<(String, ObjectId)>, V::Error> {
     let mut others = stored_spellings(view, key)?;
-    let Some(&(_, first)) = others.first() else {
+    let Some(&(_, first_owner)) = others.first() else {
         return Ok(others);
     };
     match view.unique_value_owner(key)? {
-        Some(exact) => others.retain(|(_, owner)| *owner == exact),
-        None if others.iter().any(|(_, owner)| *owner != first) => others.clear(),
+        Some(exact_owner) => others.retain(|(_, owner)| *owner == exact_owner),
+        None if others.iter().any(|(_, owner)| *owner != first_owner) => others.clear(),
         None => {}
     }
     Ok(others)
@@ -94,8 +95,9 @@ pub(crate) fn stored_spellings<V: StateView>(
     if parts.iter().all(|part| part.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
         return Ok(Vec::new());
     }
-    // Each part doubles the possible spellings, so follow only prefixes that exist in the index.
-    // The first branch is `key` itself.
+    // Each part doubles the possible spellings, so build them part by part, and follow only the
+    // prefixes (`branches`) that exist in the index. The first branch is the spelling of `key`
+    // itself, and is left out of the result.
     let mut branches = vec![String::new()];
     for part in &parts {
         for index in 0..branches.len() {
@@ -157,6 +159,7 @@ impl<'a> Part<'a> {
         Self { text, other: None }
     }
 
+    /// The ASCII or the non-ASCII spelling of this part. A part with one spelling returns that.
     fn spelled(&self, in_ascii: bool) -> &str {
         let other = self.other.as_deref();
         other
@@ -175,6 +178,7 @@ fn parts(syntax: AttributeSyntax, text: &str) -> Vec<Part<'_>> {
     }
 }
 
+/// Splits a username so that each `i`, with any combining dots after it, is a part of its own.
 fn name_parts(mut name: &str) -> Vec<Part<'_>> {
     let mut parts = Vec::new();
     while let Some(at) = name.find('i') {
@@ -192,6 +196,7 @@ fn name_parts(mut name: &str) -> Vec<Part<'_>> {
     parts
 }
 
+/// Splits an email address so that each label of its domain is a part of its own.
 fn address_parts(address: &str) -> Vec<Part<'_>> {
     // Punycode takes quadratic time, and searches can contain texts of any length.
     if address.len() > AttributeSyntax::Mail.bytes_max() {
@@ -206,6 +211,7 @@ fn address_parts(address: &str) -> Vec<Part<'_>> {
         let other = other_label(text).map(Cow::Owned);
         parts.extend([Part { text, other }, Part::fixed(".")]);
     }
+    // Remove the dot after the last label.
     parts.pop();
     parts
 }

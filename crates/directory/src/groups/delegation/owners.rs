@@ -38,8 +38,9 @@ pub enum Authority {
 pub(crate) enum Term {
     /// The review period, if the group has one. Existing members keep their expiry.
     Default,
-    /// This time in ms.
+    /// The memberships expire this many ms after the command.
     Milliseconds(u64),
+    /// The memberships never expire.
     Permanent,
 }
 
@@ -51,7 +52,8 @@ pub fn authority<O: ObjectView>(
     group: &DirectoryObject,
 ) -> Result<Result<Authority, Rejection>, O::Error> {
     let by_role = authorize(view, now, principal, Action::ChangeMembers(group))?;
-    // Roles are checked last, so the client's login and the scope of its token are valid.
+    // `authorize` checks roles last. So `NotPermitted` means that the client's login and the scope
+    // of its token are valid, and that only a role is missing.
     if matches!(by_role, Err(Rejection::NotPermitted { .. }))
         && let Some(account) = principal.account()
         && is_owner(view, &account, group)?
@@ -61,23 +63,25 @@ pub fn authority<O: ObjectView>(
     Ok(by_role.map(|()| Authority::Role))
 }
 
-/// Whether an account owns a group, by name or as a member of an owning group.
+/// Whether an account owns a group: it is listed in `owned_by`, or it is a member of a group in
+/// `owned_by_group`.
 pub fn is_owner<O: ObjectView>(
     view: &O,
     account: &ObjectId,
     group: &DirectoryObject,
 ) -> Result<bool, O::Error> {
-    let is_named = group.referenced_ids(OWNED_BY).any(|id| id == *account)
+    let is_listed = group.referenced_ids(OWNED_BY).any(|id| id == *account)
         || is_member_of_any(
             view,
             account,
             group.referenced_ids(OWNED_BY_GROUP).collect(),
         )?;
-    Ok(is_named && can_own(view, account)?)
+    Ok(is_listed && can_own(view, account)?)
 }
 
-/// In an open directory, a stranger can claim an owner's account if it has no password. Such an
-/// account does not count as an owner.
+/// Whether an account may act as an owner. With `access = "open"`, an unauthenticated client can
+/// create an account, or claim one that has no password. Such an account (`is_vouched` is
+/// `Some(false)`) does not count as an owner.
 fn can_own<O: ObjectView>(view: &O, account: &ObjectId) -> Result<bool, O::Error> {
     Ok(view
         .object(account)?
@@ -112,16 +116,21 @@ pub fn owners<V: StateView>(
     let mut pending: Vec<_> = group.referenced_ids(OWNED_BY_GROUP).collect();
     let mut visited = BTreeSet::new();
     while accounts.len() < limit
-        && let Some(owning) = pending.pop()
+        && let Some(owning_group) = pending.pop()
     {
-        if visited.insert(owning) {
-            accounts.extend(view.members(&owning, ObjectKind::User, limit - accounts.len())?);
-            pending.extend(view.nested_groups(&owning)?);
+        if visited.insert(owning_group) {
+            accounts.extend(view.members(
+                &owning_group,
+                ObjectKind::User,
+                limit - accounts.len(),
+            )?);
+            pending.extend(view.nested_groups(&owning_group)?);
         }
     }
     let mut owners = Vec::new();
     for id in accounts {
-        // The stored members include suspended ones.
+        // `view.members` also lists the accounts of a large group that was deleted. They are no
+        // longer owners, so check each account.
         if is_owner(view, &id, group)? {
             owners.extend(view.object(&id)?.filter(|account| account.may_log_in(now)));
         }
@@ -149,8 +158,8 @@ pub(crate) fn check_cycle<O: ObjectView>(
             continue;
         }
         let deleted = view.tombstone(&id)?.map(|tombstone| tombstone.object);
-        if let Some(owning) = view.object(&id)?.or(deleted) {
-            pending.extend(owning.referenced_ids(OWNED_BY_GROUP));
+        if let Some(owning_group) = view.object(&id)?.or(deleted) {
+            pending.extend(owning_group.referenced_ids(OWNED_BY_GROUP));
         }
     }
     Ok(())
@@ -165,7 +174,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 == Ok(Authority::Owner))
     }
 
-    /// Changes members within the limits of an owner.
+    /// Changes members on behalf of an owner. The group must not be privileged, no membership may
+    /// outlast the review period, and owners can add neither new subgroups nor themselves. The
+    /// caller must have checked that the client owns the group.
     pub(crate) fn change_as_owner(
         self,
         group: DirectoryObject,
@@ -178,31 +189,39 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let now = self.stamp.time;
         let latest_expiry = Review::for_group(&group).map(|review| now.after(review.period_ms));
-        let end = match term {
+        let expiry = match term {
             Term::Default => latest_expiry,
             Term::Milliseconds(ms) => Some(now.after(ms)),
             Term::Permanent => None,
         };
-        if latest_expiry.is_some_and(|latest_expiry| end.is_none_or(|end| end > latest_expiry)) {
+        if latest_expiry
+            .is_some_and(|latest_expiry| expiry.is_none_or(|expiry| expiry > latest_expiry))
+        {
             return refuse(Refusal::BeyondReview);
         }
+        // Removed members are looked up only to reject groups that are not members.
         for selector in &members.remove {
             self.find_for_owner(&group, selector)?;
         }
-        let mut ends = BTreeMap::new();
+        let mut expiries = BTreeMap::new();
         for selector in &members.add {
             let (member, is_member) = self.find_for_owner(&group, selector)?;
+            // An existing member keeps its expiry, unless the owner has chosen a term.
             if !is_member || !matches!(term, Term::Default) {
-                ends.insert(member, end);
+                expiries.insert(member, expiry);
             }
         }
+        // Owners cannot add or renew themselves, either directly or through a group that they are
+        // in.
         if let Some(owner) = self.principal.account() {
             let own_groups = all_groups_of(&owner, |member| self.view.groups_of(member))?;
-            if ends.contains_key(&owner) || own_groups.iter().any(|id| ends.contains_key(id)) {
+            if expiries.contains_key(&owner)
+                || own_groups.iter().any(|id| expiries.contains_key(id))
+            {
                 return refuse(Refusal::OwnMembership);
             }
         }
-        self.change_timed(group, members, &ends, reason)
+        self.change_timed(group, members, &expiries, reason)
     }
 
     /// The id of an object that an owner names, and whether it is a direct member. Unknown groups

@@ -29,7 +29,7 @@ use crate::{
     permissions::{Action, PasswordAction, is_held_by_stranger},
 };
 
-/// Time after its last step for which a request is kept.
+/// Time for which a request is kept after it was made or closed.
 const LIFETIME_MS: u64 = 14 * DAY_MS;
 /// Maximum number of one user's requests that [count](Request::counts_toward_limit).
 const REQUESTS_PER_USER_MAX: usize = 10;
@@ -97,6 +97,7 @@ impl Request {
         DueTask::ExpireRequest(self.key).at(self.expires())
     }
 
+    /// The events that store the request, schedule its removal, and queue the email about it.
     fn store(self) -> Vec<StateChangeEvent> {
         let notice = match self.state {
             RequestState::Open => Some(Notice::Asked(self.key)),
@@ -111,6 +112,7 @@ impl Request {
         events
     }
 
+    /// The events that remove the request, its deadline and its unsent emails.
     fn remove(&self) -> Vec<StateChangeEvent> {
         vec![
             StateChangeEvent::DeadlineRemoved(self.deadline()),
@@ -146,7 +148,8 @@ pub fn requestable_groups<O: ObjectView>(view: &O) -> Result<Vec<ObjectId>, O::E
 
 /// The active apps that a request for this group gives access to.
 ///
-/// The apps of outer groups are left out, because users may not see those groups.
+/// Apps of the groups that contain this one are left out, because users may not see those groups.
+/// Apps that are open to everybody are left out too.
 pub fn offered_apps<O: ObjectView>(
     view: &O,
     now: Time,
@@ -165,7 +168,9 @@ pub fn offered_apps<O: ObjectView>(
     Ok(apps)
 }
 
-/// Whether an account can request memberships and have its requests approved.
+/// Whether an account can request memberships and have its requests approved. It must be a user who
+/// can log in, and must not be *held by a stranger*: created or claimed by an unauthenticated
+/// client, without a manager replacing its password since.
 pub fn may_request<V: StateView>(
     view: &V,
     now: Time,
@@ -198,6 +203,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if earlier.as_ref().is_some_and(counts) {
             return refuse(Refusal::AlreadyAsked);
         }
+        // For a group, `membership_requests` returns only the open requests.
         if own_requests.iter().filter(counts).count() >= REQUESTS_PER_USER_MAX
             || view.membership_requests(&key.group)?.len() >= REQUESTS_PER_GROUP_MAX
         {
@@ -255,7 +261,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if view.groups_of(&user.id)?.contains(&group.id) {
             return Ok(self.without_record(request.close(RequestState::Approved, now)));
         }
-        // `follow` closes the request.
+        // Adding the member also closes the request: see `follow` below.
         let members = GroupMemberEdits {
             add: vec![account.clone()],
             remove: Vec::new(),
@@ -272,7 +278,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
     }
 
-    /// Checks that the client may ask for this group.
+    /// The key of the client's request for this group, if the client may ask for it. A missing
+    /// group and one that takes no requests get the same error, so that users cannot learn which
+    /// groups exist.
     fn own_request_key(
         &self,
         group: &ObjectSelector,
@@ -282,6 +290,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return refuse(Refusal::NotRequestable);
         };
         let user = find_account(view, account)?;
+        // A request needs the same permission as an edit of the own account.
         self.check_permissions(Action::Change(&user, &[], PasswordAction::Keep))?;
         match group.find_in(view, |id| view.object(id))? {
             Ok(group) if takes_requests(&group) && may_request(view, self.stamp.time, &user)? => {

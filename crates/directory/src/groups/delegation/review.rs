@@ -31,6 +31,7 @@ impl Review {
         end <= now.after(2 * self.interval_ms())
     }
 
+    /// Time between two reminders to the owners.
     fn interval_ms(self) -> u64 {
         (self.period_ms / 4).clamp(HOUR_MS, WEEK_MS)
     }
@@ -41,16 +42,19 @@ impl Review {
         let interval_ms = self.interval_ms();
         let (_, low_bits) = group.uuid().as_u64_pair();
         let offset_ms = low_bits % interval_ms;
-        let passed_ms = (now.0 % interval_ms + offset_ms) % interval_ms;
+        // The time since the previous reminder was due.
+        let since_reminder_ms = (now.0 % interval_ms + offset_ms) % interval_ms;
         StateChangeEvent::DeadlineStored(
-            DueTask::RemindOwners(group).at(now.after(interval_ms - passed_ms)),
+            DueTask::RemindOwners(group).at(now.after(interval_ms - since_reminder_ms)),
         )
     }
 }
 
 /// Begins the reminders of a group that gets a review period, or is restored with one.
 pub(super) fn follow(record: &ChangeRecord, group: &DirectoryObject) -> Option<StateChangeEvent> {
-    record.attributes.get(&REVIEW_PERIOD)?;
+    if !record.attributes.contains_key(&REVIEW_PERIOD) {
+        return None;
+    }
     Some(Review::for_group(group)?.next_reminder(group.id, record.stamp.time))
 }
 

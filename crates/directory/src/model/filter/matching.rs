@@ -16,7 +16,7 @@ pub fn normalize_text(text: &str) -> String {
 ///
 /// No character is prohibited, so that a damaged value can still be found and corrected.
 pub(super) fn prepare(text: &str) -> String {
-    if is_plain(text) {
+    if is_single_spaced_ascii(text) {
         return text.to_ascii_lowercase();
     }
     single_spaced(&case_folded(text))
@@ -25,7 +25,7 @@ pub(super) fn prepare(text: &str) -> String {
 /// Whether [`prepare`] would return `prepared` for this text. Allocates nothing for the usual ASCII
 /// text.
 pub(super) fn prepares_to(text: &str, prepared: &str) -> bool {
-    if is_plain(text) {
+    if is_single_spaced_ascii(text) {
         return text.eq_ignore_ascii_case(prepared);
     }
     prepare(text) == prepared
@@ -33,7 +33,7 @@ pub(super) fn prepares_to(text: &str, prepared: &str) -> bool {
 
 /// Prepares a value for a substring match. A space at each end marks the word boundary there.
 pub(super) fn padded(text: &str) -> String {
-    if !is_plain(text) {
+    if !is_single_spaced_ascii(text) {
         return [" ", &prepare(text), " "].concat();
     }
     let mut padded = [" ", text, " "].concat();
@@ -91,8 +91,10 @@ pub(super) fn without_punctuation(text: &str) -> String {
     single_spaced(&text.replace(|character: char| !character.is_alphanumeric(), " "))
 }
 
-/// Whether preparing a text changes only the case of ASCII letters.
-fn is_plain(text: &str) -> bool {
+/// Whether a text consists of words of visible ASCII with single spaces between them. Preparing
+/// such a text changes only the case of its letters.
+fn is_single_spaced_ascii(text: &str) -> bool {
+    // Starting with a space rejects a leading space, and an empty text.
     let mut previous = b' ';
     for byte in text.bytes() {
         let is_single_space = byte == b' ' && previous != b' ';

@@ -23,7 +23,8 @@ pub struct WildcardTextPattern {
 pub(super) enum Comparison {
     /// Upper and lower case.
     Case,
-    /// Case, and `ς` counts as `σ`. Only searches use this: claims must keep their results.
+    /// Case, and `ς` counts as `σ`. Only searches use this: the patterns that select groups for
+    /// token claims use `Case`, so that their results do not change.
     CaseAndSigma,
     /// Case, Unicode forms and insignificant spaces (RFC 4518).
     Ldap,
@@ -68,6 +69,7 @@ impl WildcardTextPattern {
         let mut pattern = Self::new("", &[], "");
         pattern.comparison = Comparison::Ldap;
         if !prefix.is_empty() {
+            // The value is compared with a space at each end, so the prefix and suffix get one too.
             pattern.prefix = matching::prepare_part(&format!(" {prefix}"));
         }
         pattern.middle = middle.iter().copied().map(matching::prepare_part).collect();
@@ -159,7 +161,8 @@ impl WildcardTextPattern {
         }
     }
 
-    /// A part without the spaces that mark LDAP's word boundaries, which no index has.
+    /// A part of this pattern in the form that an index has: without the spaces that an LDAP
+    /// pattern adds to mark word boundaries.
     pub(super) fn indexed<'p>(&self, part: &'p str) -> &'p str {
         if self.comparison == Comparison::Ldap {
             part.trim()

@@ -1,8 +1,9 @@
 //! The rule of a group: a filter that every server evaluates identically, because it uses no
 //! Unicode tables.
 //!
-//! **Invariant:** a rule names no attribute that can yield its name. Its grammar is part of the
-//! stored format.
+//! **Invariant:** rules are stored as text, so their grammar is part of the stored format. A rule
+//! names no built-in attribute that *yields its name*, that is, is renamed when a custom attribute
+//! takes the name.
 
 use std::collections::BTreeMap;
 
@@ -75,8 +76,9 @@ impl MemberRule {
         Self::parse(schema, group.texts(MEMBER_RULE).next()?).ok()
     }
 
-    /// Whether rules may name an attribute. One that can yield its name may not, or a stored rule
-    /// could change its meaning.
+    /// Whether rules may name an attribute. Only managers and admins must be able to change it, or
+    /// users could add themselves to groups. It must not yield its name, or a stored rule could
+    /// change its meaning.
     pub fn may_name(row: &SchemaAttribute) -> bool {
         matches!(row.changed_by, WriteAccess::Manager | WriteAccess::Operator)
             && row.kinds.contains(&ObjectKind::User)
@@ -110,7 +112,7 @@ impl MemberRule {
         reason = "a text has only one other condition"
     )]
     fn from_filter(schema: &Schema, filter: SearchFilter) -> Result<Self, InvalidRule> {
-        let all = |filters: Vec<SearchFilter>| -> Result<Vec<Self>, InvalidRule> {
+        let convert_all = |filters: Vec<SearchFilter>| -> Result<Vec<Self>, InvalidRule> {
             filters
                 .into_iter()
                 .map(|filter| Self::from_filter(schema, filter))
@@ -121,8 +123,8 @@ impl MemberRule {
             row.ok_or_else(|| InvalidRule::Attribute(schema.name(number).name.into_owned()))
         };
         Ok(match filter {
-            SearchFilter::And(filters) => Self::And(all(filters)?),
-            SearchFilter::Or(filters) => Self::Or(all(filters)?),
+            SearchFilter::And(filters) => Self::And(convert_all(filters)?),
+            SearchFilter::Or(filters) => Self::Or(convert_all(filters)?),
             SearchFilter::Not(filter) => Self::Not(Box::new(Self::from_filter(schema, *filter)?)),
             SearchFilter::Present { attribute } => {
                 Self::Begins(allowed_row(attribute)?.number, String::new())
@@ -144,6 +146,7 @@ impl MemberRule {
                 }
                 Self::Equal(attribute, text)
             }
+            // The only other condition that the parser produces is `last_login>=`.
             _ => return Err(InvalidRule::Attribute("last_login".to_owned())),
         })
     }

@@ -7,29 +7,29 @@ impl SearchFilter {
     /// The filter's structure in the syntax of LDAP, such as `(&(kind)(title=*?*))`. Each value is
     /// a `?`.
     pub fn shape(&self, schema: &Schema) -> String {
-        let all = |filters: &[Self]| {
+        let shapes = |filters: &[Self]| {
             filters
                 .iter()
                 .map(|filter| filter.shape(schema))
                 .collect::<String>()
         };
         let inner = match self {
-            Self::And(filters) => format!("&{}", all(filters)),
-            Self::Or(filters) => format!("|{}", all(filters)),
+            Self::And(filters) => format!("&{}", shapes(filters)),
+            Self::Or(filters) => format!("|{}", shapes(filters)),
             Self::Not(filter) => format!("!{}", filter.shape(schema)),
             Self::Equal { attribute, .. } => format!("{}=?", schema.name(*attribute)),
             Self::Like { attribute, like } => {
-                let part = |text: &str| if text.is_empty() { "" } else { "?" };
-                let middle = if like.is_whole {
+                let mask = |text: &str| if text.is_empty() { "" } else { "?" };
+                let wildcards = if like.is_whole {
                     String::new()
                 } else {
                     format!("*{}", "?*".repeat(like.middle.len()))
                 };
                 let name = schema.name(*attribute);
                 format!(
-                    "{name}={}{middle}{}",
-                    part(&like.prefix),
-                    part(&like.suffix)
+                    "{name}={}{wildcards}{}",
+                    mask(&like.prefix),
+                    mask(&like.suffix)
                 )
             }
             Self::Between { attribute, .. } => format!("{} in range", schema.name(*attribute)),

@@ -1,5 +1,9 @@
 //! The terms that a search index can look for in place of a condition on text.
 //!
+//! Indexes only propose candidates, and the filter then decides. The *stored indexes* have each
+//! value as a key, with only its ASCII letters in lower case. LDAP considers more texts equal, so
+//! the in-memory search index also lists *key variants*: the values that such a key would miss.
+//!
 //! **Invariant:** if a condition matches an object, each of its [`Term`]s is in one of the object's
 //! [`searchable_texts`]. So an index of those texts misses no match.
 //!
@@ -7,8 +11,8 @@
 //! the object's [`key_variants`] matches the condition's [`KeyTerm`].
 
 use super::{
-    Comparison, SearchFilter, TextDerivation, ascii_prefix, has_text_keys, lower, matching,
-    merge_sigmas, plain_form,
+    Comparison, SearchFilter, TextDerivation, ascii_prefix, full_name_nfkc, has_text_keys, lower,
+    matching, merge_sigmas,
 };
 use crate::model::{
     object::DirectoryObject,
@@ -84,6 +88,8 @@ impl SearchFilter {
         {
             (attribute, vec![term(folded.as_str(), TermPosition::Whole)])
         } else if let Self::Like { attribute, like } = self {
+            // The pattern compares a derived text, but the index has the stored one. This is where
+            // the pattern's prefix must be in the stored text.
             let position = match like.derivation {
                 TextDerivation::Unchanged if like.is_whole => TermPosition::Whole,
                 TextDerivation::Unchanged | TextDerivation::WithoutLastWord => TermPosition::Start,
@@ -132,7 +138,10 @@ pub fn searchable_texts(
     };
     for value in object.values(attribute) {
         let stored = value.to_string();
-        for form in plain_form(attribute, &stored).into_iter().chain([stored]) {
+        for form in full_name_nfkc(attribute, &stored)
+            .into_iter()
+            .chain([stored])
+        {
             for respelled in row.iter().flat_map(|row| row.syntax.respell(&form)) {
                 add(&respelled);
             }
@@ -150,12 +159,14 @@ pub fn key_variants(schema: &Schema, object: &DirectoryObject) -> Vec<(Attribute
         for text in object.texts(row.number) {
             let key = text.to_ascii_lowercase();
             let prepared = matching::prepare(text);
-            let is_found = if prepared.is_ascii() {
+            // The stored index is searched for a whole ASCII value, or for the ASCII start of a
+            // text.
+            let index_finds_it = if prepared.is_ascii() {
                 key == prepared
             } else {
                 key.starts_with(ascii_prefix(&prepared))
             };
-            if !is_found {
+            if !index_finds_it {
                 variants.push((row.number, prepared));
             }
         }

@@ -41,7 +41,7 @@ impl SearchFilter {
             schema,
             text,
             cursor: 0,
-            terms: 0,
+            condition_count: 0,
             is_verbatim,
         };
         let filter = parser.parse_or(0)?;
@@ -108,7 +108,9 @@ struct Parser<'t> {
     text: &'t str,
     /// Byte offset of the parser in the filter text.
     cursor: usize,
-    terms: usize,
+    condition_count: usize,
+    /// Whether values and prefixes stay as written. The rules of groups need this, because
+    /// normalizing text depends on Unicode tables, which may differ between servers.
     is_verbatim: bool,
 }
 
@@ -122,7 +124,7 @@ enum Operand {
 impl<'t> Parser<'t> {
     fn parse_or(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
         let mut filters = vec![self.parse_and(depth)?];
-        while self.word("or") {
+        while self.consume_keyword("or") {
             filters.push(self.parse_and(depth)?);
         }
         Ok(combine(filters, SearchFilter::Or))
@@ -130,7 +132,7 @@ impl<'t> Parser<'t> {
 
     fn parse_and(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
         let mut filters = vec![self.parse_unary(depth)?];
-        while self.word("and") {
+        while self.consume_keyword("and") {
             filters.push(self.parse_unary(depth)?);
         }
         Ok(combine(filters, SearchFilter::And))
@@ -141,7 +143,7 @@ impl<'t> Parser<'t> {
             let position = self.cursor + 1;
             return Err(InvalidSearchFilter::TooDeep { position });
         }
-        if self.word("not") {
+        if self.consume_keyword("not") {
             return Ok(SearchFilter::Not(Box::new(self.parse_unary(depth + 1)?)));
         }
         if self.peek() != Some('(') {
@@ -159,11 +161,11 @@ impl<'t> Parser<'t> {
     }
 
     fn condition(&mut self) -> Result<SearchFilter, InvalidSearchFilter> {
-        self.terms += 1;
-        if self.terms > SearchFilter::TERMS_MAX {
+        self.condition_count += 1;
+        if self.condition_count > SearchFilter::TERMS_MAX {
             return Err(InvalidSearchFilter::TooMany);
         }
-        self.peek();
+        self.skip_whitespace();
         let rest = self.rest();
         let length = rest
             .find(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
@@ -186,24 +188,25 @@ impl<'t> Parser<'t> {
         } else {
             self.schema.by_name_or_alias(name)?
         };
-        let pattern = self.pattern()?;
+        let operand = self.operand()?;
         let number = attribute.number;
-        Ok(match pattern {
+        Ok(match operand {
             Operand::Any => SearchFilter::Present { attribute: number },
-            Operand::Prefix(prefix) => {
-                let mut like = WildcardTextPattern::new(&prefix, &[], "");
-                if self.is_verbatim {
-                    like.prefix = prefix;
-                }
-                SearchFilter::Like {
-                    attribute: number,
-                    like,
-                }
-            }
+            Operand::Prefix(prefix) if self.is_verbatim => SearchFilter::Like {
+                attribute: number,
+                like: WildcardTextPattern {
+                    prefix,
+                    ..WildcardTextPattern::new("", &[], "")
+                },
+            },
+            Operand::Prefix(prefix) => SearchFilter::Like {
+                attribute: number,
+                like: WildcardTextPattern::new(&prefix, &[], ""),
+            },
             Operand::Equal(text) if self.is_verbatim => {
                 SearchFilter::equal(number, AttributeValue::Text(text))
             }
-            Operand::Equal(text) => SearchFilter::equal(number, value(attribute, &text)?),
+            Operand::Equal(text) => SearchFilter::equal(number, parse_value(attribute, &text)?),
         })
     }
 
@@ -220,14 +223,14 @@ impl<'t> Parser<'t> {
         Ok(SearchFilter::LoggedInSince(Time(day)))
     }
 
-    fn pattern(&mut self) -> Result<Operand, InvalidSearchFilter> {
+    fn operand(&mut self) -> Result<Operand, InvalidSearchFilter> {
         if self.peek() == Some('"') {
             return self.quoted().map(Operand::Equal);
         }
         let rest = self.rest();
         let is_delimiter = |c: char| c.is_whitespace() || "()\"".contains(c);
         let word = &rest[..rest.find(is_delimiter).unwrap_or(rest.len())];
-        let pattern = match word.strip_suffix('*') {
+        let operand = match word.strip_suffix('*') {
             _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted string")),
             Some("") => Operand::Any,
             Some(prefix) if !prefix.contains('*') => Operand::Prefix(prefix.to_owned()),
@@ -237,7 +240,7 @@ impl<'t> Parser<'t> {
             }
         };
         self.cursor += word.len();
-        Ok(pattern)
+        Ok(operand)
     }
 
     fn quoted(&mut self) -> Result<String, InvalidSearchFilter> {
@@ -265,8 +268,8 @@ impl<'t> Parser<'t> {
 
     /// Consumes this keyword if the filter text continues with it, in upper or lower case. Returns
     /// whether it did.
-    fn word(&mut self, word: &str) -> bool {
-        self.peek();
+    fn consume_keyword(&mut self, word: &str) -> bool {
+        self.skip_whitespace();
         let rest = self.rest();
         let matches = rest
             .get(..word.len())
@@ -282,10 +285,13 @@ impl<'t> Parser<'t> {
 
     /// Skips white space in the filter text and returns the next character without consuming it.
     fn peek(&mut self) -> Option<char> {
+        self.skip_whitespace();
+        self.rest().chars().next()
+    }
+
+    fn skip_whitespace(&mut self) {
         let rest = self.rest();
-        let trimmed = rest.trim_start();
-        self.cursor += rest.len() - trimmed.len();
-        trimmed.chars().next()
+        self.cursor += rest.len() - rest.trim_start().len();
     }
 
     fn rest(&self) -> &'t str {
@@ -308,7 +314,10 @@ fn combine(
     }
 }
 
-fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, InvalidSearchFilter> {
+fn parse_value(
+    attribute: &SchemaAttribute,
+    text: &str,
+) -> Result<AttributeValue, InvalidSearchFilter> {
     attribute
         .syntax
         .parse(text)

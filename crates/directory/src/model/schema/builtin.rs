@@ -28,7 +28,10 @@ use crate::{
 };
 
 /// The built-in attributes, in the order of their numbers. Each row starts from one of the
-/// constructors below. `owners`, `managers` and `admins` say who may change the attribute.
+/// constructors below, which take the number and the name. `owners` (the account itself),
+/// `managers` and `admins` say who may change the attribute. The other constructors add defaults
+/// for one feature, such as its feature level. *Staff* are admins and accounts with a role; an
+/// account can also read its own `staff_only` attributes.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
     vec![
         owners(1, "login_name", AttributeSyntax::LoginName)

@@ -86,6 +86,7 @@ impl SchemaAttribute {
 
     /// The attribute's section, and its rank within it. `None` if the attribute is internal.
     pub fn form_position(&self) -> Option<(Section, usize)> {
+        // Custom attributes come last.
         let Some(name) = self.builtin_name() else {
             return Some((Section::Other, usize::MAX));
         };

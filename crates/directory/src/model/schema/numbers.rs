@@ -1,4 +1,7 @@
 //! The numbers of the built-in attributes to which other code gives a meaning.
+//!
+//! A *provider* is an upstream identity provider, and a *source* is an HR file or an LDAP server
+//! that users are synced from.
 
 use super::AttributeNumber;
 
@@ -94,7 +97,8 @@ pub const GRANTS: AttributeNumber = AttributeNumber(42);
 pub const CLAIM: AttributeNumber = AttributeNumber(43);
 /// Number of the attribute like [`CLAIM`] that may also copy attributes which only staff read.
 pub const STAFF_CLAIM: AttributeNumber = AttributeNumber(44);
-/// Number of the attribute for the patterns of the group names that an app or an API learns.
+/// Number of the attribute for the patterns of the group names that appear in the tokens of an app
+/// or an API.
 pub const GROUP_FILTER: AttributeNumber = AttributeNumber(45);
 /// Number of the attribute that chooses the claim `sub` for an app or an API.
 pub const SUBJECT: AttributeNumber = AttributeNumber(46);
@@ -120,9 +124,9 @@ pub const MAY_JOIN: AttributeNumber = AttributeNumber(54);
 pub(crate) const LONGEST_MEMBERSHIP: AttributeNumber = AttributeNumber(55);
 /// Number of the attribute for the entity id of an app that uses SAML instead of OpenID Connect.
 pub const SAML_ENTITY: AttributeNumber = AttributeNumber(56);
-/// Number of the attribute for the names and values of the attributes that such an app gets.
+/// Number of the attribute for the names and values of the attributes that a SAML app gets.
 pub const SAML_ATTRIBUTE: AttributeNumber = AttributeNumber(57);
-/// Number of the attribute for the id of the key that signs for such an app.
+/// Number of the attribute for the id of the key that signs for a SAML app.
 pub const SAML_KEY: AttributeNumber = AttributeNumber(58);
 /// Number of the attribute for the issuer of a provider. A service account with one is a provider.
 pub const PROVIDER_ISSUER: AttributeNumber = AttributeNumber(59);
@@ -146,7 +150,8 @@ pub const PROVIDER_TRUSTED_AMR: AttributeNumber = AttributeNumber(66);
 pub const PROVIDER_KEYS: AttributeNumber = AttributeNumber(67);
 /// Number of the attribute for a user's links to accounts at providers.
 pub const PROVIDER_LINK: AttributeNumber = AttributeNumber(68);
-/// Number of the group attribute for the claims of providers that its members follow.
+/// Number of the group attribute for the providers' claims by which users join and leave the group
+/// when they log in.
 pub const FOLLOWS_CLAIM: AttributeNumber = AttributeNumber(69);
 /// Number of the attribute for the subjects at providers whose tokens replace a service's client
 /// secret.
@@ -183,9 +188,9 @@ pub const SCIM_BRAKES_CREATION: AttributeNumber = AttributeNumber(84);
 /// Number of the attribute for the URL at which provisioning gets access tokens for an app's SCIM
 /// server.
 pub const SCIM_TOKEN_ADDRESS: AttributeNumber = AttributeNumber(85);
-/// Number of the attribute for the client id at that URL.
+/// Number of the attribute for the client id to use at [`SCIM_TOKEN_ADDRESS`].
 pub const SCIM_CLIENT_ID: AttributeNumber = AttributeNumber(86);
-/// Number of the attribute for the scopes of those tokens.
+/// Number of the attribute for the scopes to request at [`SCIM_TOKEN_ADDRESS`].
 pub const SCIM_SCOPE: AttributeNumber = AttributeNumber(87);
 /// Number of the attribute that rejects a SAML app's requests if they cannot be satisfied.
 pub const SAML_STRICT: AttributeNumber = AttributeNumber(88);
@@ -216,7 +221,7 @@ pub const NEEDS_DPOP: AttributeNumber = AttributeNumber(99);
 pub const NEEDS_PUSHED_REQUESTS: AttributeNumber = AttributeNumber(100);
 /// Number of the attribute that gives a client the access tokens of another identity server.
 pub const TOKEN_FORMAT: AttributeNumber = AttributeNumber(101);
-/// Number of the attribute for the shared roles that a client learns.
+/// Number of the attribute for the shared roles ([`SHARED_ROLE`]) that appear in a client's tokens.
 pub const ROLE_FILTER: AttributeNumber = AttributeNumber(102);
 /// Number of the attribute for the shared roles that everybody has at a client.
 pub const FIXED_ROLE: AttributeNumber = AttributeNumber(103);
@@ -242,7 +247,7 @@ pub const PKCE_OPTIONAL: AttributeNumber = AttributeNumber(111);
 pub const OFFLINE_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(112);
 /// Number of the attribute for the `sub` that an M2M app had at an earlier identity server.
 pub const MACHINE_SUBJECT: AttributeNumber = AttributeNumber(113);
-/// Number of the group attribute for a role that any client can learn.
+/// Number of the group attribute for a role of its members that can appear in any client's tokens.
 pub const SHARED_ROLE: AttributeNumber = AttributeNumber(114);
 /// Number of the group attribute for its path at an earlier identity server.
 pub const GROUP_PATH: AttributeNumber = AttributeNumber(115);
