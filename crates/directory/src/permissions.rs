@@ -39,8 +39,8 @@
 //! Only admins give a first password or a token to an account that is
 //! [bound](crate::providers::bound_to) to a provider.
 //!
-//! In the first and the last column, an account is a user: user managers create services, and
-//! unauthenticated clients cannot change them.
+//! In the column "anyone", an account is always a user: unauthenticated clients can neither create
+//! nor change services.
 //!
 //! Only admins change the username of a privileged account, although its owner can change other
 //! attributes of that kind. A directory is open if the server's configuration has
@@ -122,7 +122,8 @@ impl Role {
         Self::Operator,
     ];
 
-    /// Whether this role has all permissions of another.
+    /// Whether this role has all permissions of another. The variants are in ascending order of
+    /// permissions, except that the help desk cannot read all that an auditor can.
     pub fn includes(self, other: Self) -> bool {
         self >= other && (self, other) != (Self::HelpDesk, Self::Auditor)
     }
@@ -306,11 +307,12 @@ fn groups_within_limit<O: ObjectView>(
     })
 }
 
+/// Like [`roles_of`], but searches down from the groups with roles.
 fn roles_top_down<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
-    let direct: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
+    let self_and_groups: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
     let mut roles = BTreeSet::new();
     for role in Role::ALL {
-        if contain_any_of(objects, groups_with_role(objects, role)?, &direct)? {
+        if contain_any_of(objects, groups_with_role(objects, role)?, &self_and_groups)? {
             roles.insert(role);
         }
     }
@@ -345,6 +347,7 @@ fn contain_any_of<O: ObjectView>(
     Ok(false)
 }
 
+/// The roles that a group grants itself, without those of the groups that contain it.
 pub(crate) fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
     group.texts(ROLE).filter_map(Role::parse)
 }
@@ -360,6 +363,8 @@ pub(crate) fn check_permissions<O: ObjectView>(
     check_new_credential(objects, principal, action)
 }
 
+/// Checks the restrictions of the client's token, if it has one, and then the table at the top of
+/// this module.
 fn check_roles<O: ObjectView>(
     objects: &O,
     now: Time,
@@ -370,7 +375,7 @@ fn check_roles<O: ObjectView>(
         check_token(objects, now, id, account, action)?;
     }
     let caller = Caller::resolve(objects, now, principal)?;
-    let level = |target| caller.level(objects, target);
+    let level_on = |target| caller.level(objects, target);
     let schema = objects.schema();
     match action {
         Action::Create(_, edits) if caller.has(Role::UserManager) => {
@@ -383,6 +388,8 @@ fn check_roles<O: ObjectView>(
         }
         Action::Create(..) => Err(role_needed(Role::UserManager)),
         Action::Change(target, edits, password) => {
+            // A SCIM client may add or lift its own hold, which disables a user that it
+            // provisioned, even if the user is privileged.
             if password == PasswordAction::Keep
                 && caller.has(Role::UserManager)
                 && let Some(client) = principal.account()
@@ -390,7 +397,7 @@ fn check_roles<O: ObjectView>(
             {
                 return Ok(());
             }
-            let level = level(target)?;
+            let level = level_on(target)?;
             let required_level = match password {
                 PasswordAction::Set => AccessLevel::Password,
                 // The lowest access level is enough here, because `check_edits` checks the right to
@@ -402,6 +409,7 @@ fn check_roles<O: ObjectView>(
                 return Err(denial(objects, &caller, target, Role::UserManager)?);
             }
             let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
+            // Only admins rename a privileged account.
             if level == AccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
                 return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
@@ -421,13 +429,15 @@ fn check_roles<O: ObjectView>(
             Err(role_needed(Role::UserManager))
         }
         Action::Delete(target) | Action::ChangeMembers(target) => {
-            if level(target)? >= AccessLevel::Owner {
+            if level_on(target)? >= AccessLevel::Owner {
                 return Ok(());
             }
             Err(denial(objects, &caller, target, Role::UserManager)?)
         }
+        // `TokenPurpose::Program` is an API token, and `TokenPurpose::Grant` a login to an app.
         Action::CreateToken(target, purpose) => {
             let is_own_account = principal.account() == Some(target.id);
+            // What it takes to create an API token for another account.
             let (required_level, role) = match target.kind {
                 ObjectKind::Service => (AccessLevel::Manager, Role::UserManager),
                 ObjectKind::User | ObjectKind::Group => (AccessLevel::Admin, Role::Operator),
@@ -472,19 +482,21 @@ fn check_roles<O: ObjectView>(
                 | TokenPurpose::ProviderSecret => {
                     reject(Rejection::PasswordNeeded { account: target.id })
                 }
-                TokenPurpose::Program if level(target)? >= required_level => Ok(()),
+                TokenPurpose::Program if level_on(target)? >= required_level => Ok(()),
                 TokenPurpose::Program => Err(denial(objects, &caller, target, role)?),
             }
         }
         Action::RevokeTokens(target) | Action::ChangeFactors(target) => {
-            if caller != Caller::Anyone && level(target)? >= AccessLevel::Password {
+            // `Anyone` has the owner's level on a user without credentials, which must not extend
+            // to tokens and second factors.
+            if caller != Caller::Anyone && level_on(target)? >= AccessLevel::Password {
                 return Ok(());
             }
             Err(denial(objects, &caller, target, Role::HelpDesk)?)
         }
         Action::Restore(deleted) => {
             let privileged = was_privileged(objects, deleted)?;
-            let Ok(level) = caller.level_of(deleted, || Ok::<_, Infallible>(privileged));
+            let Ok(level) = caller.level_with(deleted, || Ok::<_, Infallible>(privileged));
             if level >= AccessLevel::Owner {
                 Ok(())
             } else if privileged && caller.may_learn_roles(objects)? {
@@ -530,6 +542,7 @@ pub(crate) fn may_set_password<O: ObjectView>(
 /// The client of a request, with the roles that it has in the current state.
 #[derive(Debug, PartialEq, Eq)]
 enum Caller {
+    /// An unauthenticated client.
     Anyone,
     /// A client with an admin's certificate, or an account with the role `operator`.
     Admin,
@@ -615,12 +628,13 @@ impl Caller {
         }
     }
 
+    /// The access level that the client has on an existing object.
     fn level<O: ObjectView>(
         &self,
         objects: &O,
         target: &DirectoryObject,
     ) -> Result<AccessLevel, O::Error> {
-        self.level_of(target, || is_privileged(objects, &target.id))
+        self.level_with(target, || is_privileged(objects, &target.id))
     }
 
     /// Whether a rejection may reveal that its target has a role, and so is in a group that the
@@ -635,7 +649,9 @@ impl Caller {
         })
     }
 
-    fn level_of<E>(
+    /// Like [`Self::level`], with a given test for whether `target` is privileged, because a
+    /// deleted object needs another one. The test is a search, so it runs only if it matters.
+    fn level_with<E>(
         &self,
         target: &DirectoryObject,
         is_privileged: impl FnOnce() -> Result<bool, E>,
@@ -656,6 +672,8 @@ impl Caller {
             Self::Account(..) if is_account && self.has(Role::HelpDesk) => AccessLevel::Password,
             Self::Anyone | Self::Account(..) => AccessLevel::Nothing,
         };
+        // Admins and the account itself have returned above. Nobody else has access to a privileged
+        // object.
         if by_role > AccessLevel::Nothing && is_privileged()? {
             return Ok(AccessLevel::Nothing);
         }
@@ -663,7 +681,8 @@ impl Caller {
     }
 }
 
-/// Whether a service is an identity provider or has a provisioning target.
+/// Whether only admins manage an object: a service that is an identity provider or has a
+/// provisioning target.
 fn is_admin_only(object: &DirectoryObject) -> bool {
     is_provider(object) || has_provisioning_target(object)
 }
@@ -695,6 +714,7 @@ fn was_privileged<O: ObjectView>(objects: &O, deleted: &DirectoryObject) -> Resu
     Ok(false)
 }
 
+/// Checks that `level` suffices to change each of the edited attributes.
 fn check_edits<E>(
     schema: &Schema,
     level: AccessLevel,
@@ -720,8 +740,8 @@ fn check_edits<E>(
 }
 
 /// The rejection for a client without permissions on an object. An unauthenticated client is asked
-/// for the password, if the account has one. For any other client, the rejection names the missing
-/// role.
+/// for the password, if the account has one. Otherwise the rejection names the missing role:
+/// `role`, or the admin role if only admins can change `target` and the client may learn that.
 fn denial<O: ObjectView>(
     objects: &O,
     caller: &Caller,

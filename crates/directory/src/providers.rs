@@ -54,9 +54,9 @@ pub enum Step {
         /// The secret, encrypted with the cluster secret.
         secret: Vec<u8>,
     },
-    /// A user links their own account, in a fresh session or by a password link.
+    /// A user links their own account, shortly after a login or with a password reset link.
     Link(Link),
-    /// A provider links the account that a SCIM client has created.
+    /// A provider links a user that a SCIM client has created, and finds it by its external id.
     Adopt {
         /// The new link.
         link: Link,
@@ -72,13 +72,14 @@ pub enum Step {
         /// Names and email address.
         edits: Vec<AttributeEdit>,
     },
-    /// A provider adds a user to a group that follows its claims, or removes them.
+    /// A provider adds a user to a group that follows its claims, or removes them. A group
+    /// *follows* the claims in its `follows_claim`: the users who have one of them become members.
     Follow {
         /// The user's link.
         link: Link,
         /// The group.
         group: ObjectId,
-        /// Whether the user has a claim of the group.
+        /// Whether the user has one of the claims that the group follows.
         is_member: bool,
     },
     /// A provider begins a session without a second factor of this directory.
@@ -89,7 +90,7 @@ pub enum Step {
         account: ObjectId,
         /// The new session.
         session: NewTokenSpec,
-        /// The provider's report.
+        /// What the provider has reported about the login, such as whether it used MFA.
         login: ProviderLogin,
     },
     /// A user or the help desk removes a link, which ends the user's other sessions.
@@ -111,7 +112,8 @@ pub enum Permission {
     LocalLogins,
     /// It admits the guests of its tenant of Entra ID.
     Guests,
-    /// The usernames of its new accounts are confirmed.
+    /// The usernames of the accounts that it creates count as confirmed, although the users may
+    /// have chosen them.
     Names,
 }
 
@@ -186,7 +188,8 @@ pub fn is_provider(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && object.has(PROVIDER_ISSUER)
 }
 
-/// The claims of a provider that a group follows, each with its value.
+/// The claims of a provider that make a user a member of `group`, as pairs of name and value. They
+/// are stored as `provider:claim=value`.
 pub fn followed_claims<'a>(
     group: &'a DirectoryObject,
     provider: &'a DirectoryObject,

@@ -14,6 +14,9 @@
 //! **Invariant:** a user counts as deprovisioned only if the target has confirmed that after their
 //! departure and after the last restore. [`Deprovisioning`] has the conditions. The status follows
 //! from the copies and the user's checklist alone, so every server can compute it.
+//!
+//! A *comparison* checks all objects against their copies, not only those of recent changes. The
+//! *threshold* makes mass deactivations and creations wait for an admin's approval.
 
 mod checklist;
 mod consequences;
@@ -46,12 +49,15 @@ pub(crate) use rules::follow_addresses;
 pub use scim::{DesiredState, Plan, ScimUser, Scope, Step};
 
 /// The protocol over which an app gets changes.
+///
+/// The `strum` names are part of stored keys, so they must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display, IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
 pub enum Protocol {
     /// The present state of the users and groups with access to the app (RFC 7644).
+    #[strum(serialize = "scim")]
     Scim,
     /// Every change of the directory, in order (Standard Webhooks).
+    #[strum(serialize = "webhook")]
     Webhook,
 }
 
@@ -107,12 +113,12 @@ pub struct ProvisioningTarget {
     pub admin_revision: Revision,
     /// Revision of the last change of any kind.
     pub revision: Revision,
-    /// Reason why nothing is sent.
+    /// Reason why nothing is sent; `None` unless the target is paused.
     pub pause: Option<Pause>,
-    /// The bearer token or signing key, and the one that it has replaced, both encrypted with the
-    /// cluster secret.
+    /// The bearer token or signing key, encrypted with the cluster secret. The current one comes
+    /// first. For a webhook, the one that it has replaced may follow.
     pub secrets: Vec<Vec<u8>>,
-    /// Time at which the first secret was set.
+    /// Time at which the current secret was set.
     pub secret_time: Time,
     /// The progress that the leader has reported.
     pub progress: Progress,
@@ -182,7 +188,8 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Moves the cursor of webhooks over changes that are not sent.
+    /// Moves the cursor of webhooks over changes that are not sent, and adds them to the skipped
+    /// range. If nothing was skipped before, the range starts at the old cursor.
     pub fn skip_to(&mut self, revision: Revision) {
         if self.lost_until <= self.lost_after {
             self.lost_after = self.cursor;
@@ -278,7 +285,8 @@ pub enum CopyState {
 }
 
 impl CopyState {
-    /// The target's lists show the item with a content that was not sent.
+    /// The target's lists show the item with a content that was not sent. No real digest is 0, so
+    /// this never equals the desired state.
     pub const DIFFERENT: Self = Self::Active(0);
 }
 

@@ -1,8 +1,8 @@
 //! Settings that apply to all servers: email, scheduled backups, certificates, and the site's own
 //! texts.
 //!
-//! All but the certificates are stored with single sign-on, whose cluster secret encrypts their
-//! secrets.
+//! The *site* is this installation as a whole. All its settings but the certificates are stored in
+//! the configuration of single sign-on, and the cluster secret encrypts the secrets among them.
 //!
 //! A server tests new settings before it stores them, and reads the current ones at each use.
 //! docs/decisions/backups.md has the reasons.
@@ -29,7 +29,7 @@ pub struct Site {
     pub backups: BackupSchedule,
     /// A backup of an earlier revision is outdated, regardless of its age.
     pub backup_due: Option<Revision>,
-    /// The hosts that the issuer had, the oldest first. At most
+    /// The earlier host names of the OIDC issuer URL, the oldest first. At most
     /// [`FORMER_HOSTS_MAX`](Self::FORMER_HOSTS_MAX).
     pub former_hosts: Vec<FormerHost>,
 }
@@ -43,7 +43,7 @@ pub struct SiteEmail {
     pub from: String,
     /// `starttls`, `implicit` or `none`.
     pub tls: String,
-    /// Empty without a login.
+    /// Username at the SMTP server; empty if it needs no login.
     pub user: String,
     /// Token endpoint for a login by XOAUTH2; empty for a login by password.
     pub token_address: String,
@@ -51,7 +51,7 @@ pub struct SiteEmail {
     pub client_id: String,
     /// Scopes to ask the token endpoint for.
     pub scope: String,
-    /// 0 for the default.
+    /// Rate limit for invitation emails; 0 for the default.
     pub invitations_per_minute: u32,
     /// Password or client secret, encrypted with the cluster secret.
     pub secret: Vec<u8>,
@@ -60,9 +60,9 @@ pub struct SiteEmail {
 /// When backups are made, for whom, and in which bucket. Directories are settings of each server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BackupSchedule {
-    /// Public keys of age.
+    /// The `age` public keys to which backups are encrypted.
     pub recipients: Vec<String>,
-    /// 0 for the default.
+    /// Interval between backups; 0 for the default.
     pub every_minutes: u32,
     /// Number of backups that each destination keeps; 0 for the default.
     pub keep: u32,
@@ -133,7 +133,8 @@ impl Site {
             .map(|former| former.host.as_str())
     }
 
-    /// The time at which the issuer first had its current `host`.
+    /// The time at which the issuer first had its current `host`, even if it had others in between;
+    /// `Time(0)` if no earlier host is known.
     pub fn host_start(&self, host: &str) -> Time {
         let hosts = self.former_hosts.iter();
         let earlier = hosts.take_while(|former| former.host != host).last();

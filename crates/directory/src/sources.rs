@@ -3,6 +3,9 @@
 //! **Invariant:** while a user's `password_source` names a stored LDAP source, only that source
 //! checks the password. Nobody can set one here, and the stored hash is not used. Linking a user
 //! replaces the hash with one that matches nothing, and so does a new password at the source.
+//!
+//! A user is *linked* to an entry at a source if their `password_source` is `SOURCE:ID`, with the
+//! name of the source and the immutable ID of the entry.
 
 use crate::{
     engine::{
@@ -88,7 +91,8 @@ pub struct SyncRequest {
     pub revision: Revision,
     /// Whether nothing is changed.
     pub is_dry_run: bool,
-    /// Number of users who may lose access, beyond the deletion threshold.
+    /// Number of users whose loss of access the admin has approved. It matters only if the sync
+    /// exceeds the deletion threshold, which stops mass changes.
     pub approved: u32,
     /// Whether existing accounts that can log in may be adopted.
     pub adopts: bool,
@@ -107,8 +111,8 @@ pub struct SourceRun {
     pub error: String,
     /// One line with the numbers of created, updated and unchanged objects.
     pub summary: String,
-    /// Number of users who lose access or regain a role, which `approved` must reach above the
-    /// threshold.
+    /// Number of users who lose access or regain a role. If it exceeds the deletion threshold,
+    /// [`SyncRequest::approved`] must be at least this number.
     pub losses: u32,
     /// Number of rejected records.
     pub rejected: u32,
@@ -199,7 +203,7 @@ impl SourceRun {
 impl SyncSource {
     /// Whether the leader should sync now.
     pub fn is_due(&self, now: Time) -> bool {
-        // A clock that was set back must not stop the schedule.
+        // `abs_diff`, because a clock that was set back must not stop the schedule.
         let has_waited = |run: &SourceRun| now.0.abs_diff(run.ended.0) >= self.interval_ms();
         let is_scheduled =
             !self.settings.is_paused && self.last_run.as_ref().is_none_or(has_waited);
@@ -235,6 +239,7 @@ impl SyncSource {
         self.settings = settings.clone();
     }
 
+    /// Stores the result of a sync, and clears the request that it answers.
     fn record(&mut self, run: SourceRun) {
         self.request
             .take_if(|request| run.request == Some(request.revision));
@@ -320,6 +325,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         if before.is_none() {
             check_limit(DirectoryLimit::Sources, self.view.sources()?.len() + 1)?;
         }
+        // Only a change of settings gets a history record, as a change of the single sign-on
+        // settings.
         let sso = match step {
             SourceStep::Set(_) | SourceStep::Remove(_) => self.view.sso_configuration()?,
             SourceStep::Request { .. } | SourceStep::Record { .. } => None,
@@ -375,8 +382,8 @@ pub(crate) fn check_local_password<V: StateView>(
     )
 }
 
-/// The hash for a user whom this change links to an entry at a source, or whose password has
-/// changed there; `None` for other changes.
+/// A hash that matches no password, if this change links the user to an entry at a source, or shows
+/// that the password has changed there; `None` for other changes.
 pub(crate) fn hash_for_link(
     before: Option<&DirectoryObject>,
     after: &DirectoryObject,
@@ -384,7 +391,8 @@ pub(crate) fn hash_for_link(
 ) -> Option<StoredHash> {
     let link = after.text(PASSWORD_SOURCE);
     let keeps_password = |before: &DirectoryObject| {
-        // The first sync only records the time.
+        // The time of the last password change at the source. If none was stored, this sync only
+        // records it, and the password counts as unchanged.
         let time = before.text(SOURCE_PASSWORD_TIME);
         before.text(PASSWORD_SOURCE) == link
             && (time.is_empty() || time == after.text(SOURCE_PASSWORD_TIME))

@@ -205,8 +205,8 @@ impl RelyingParty {
         let passkey = StoredPasskey {
             user_handle: owner.to_vec(),
             is_backup_eligible: Some(data.is_backup_eligible()),
-            // Anyone who finds a security key without a PIN can set one, so later user verification
-            // proves nothing.
+            // A security key without a PIN stays a second factor: anyone who finds it can set a
+            // PIN, so later user verification proves nothing.
             needs_password: !data.is_backup_eligible() && !data.is_user_verified(),
             id: response.id,
             transports: response.transports,
@@ -274,8 +274,8 @@ impl RelyingParty {
             return Err(PasskeyError::WrongPasskey);
         }
         // A security key without storage returns no user handle. It can only be a second factor.
-        let needs_owner = is_passwordless || !assertion.user_handle.is_empty();
-        if needs_owner && assertion.user_handle != passkey.user_handle {
+        let must_match_owner = is_passwordless || !assertion.user_handle.is_empty();
+        if must_match_owner && assertion.user_handle != passkey.user_handle {
             return Err(PasskeyError::WrongOwner);
         }
         self.check_client_data(&assertion.client_data, "webauthn.get", &state)?;

@@ -24,6 +24,7 @@ impl QrCodeImage {
         for y in 0..code.size() {
             let mut x = 0;
             while x < code.size() {
+                // Each horizontal run of dark modules becomes one rectangle.
                 let run = (x..code.size()).take_while(|x| code.get_module(*x, y));
                 let width = run.count() as i32;
                 if width > 0 {
@@ -31,6 +32,7 @@ impl QrCodeImage {
                     write!(path, "M{left} {top}h{width}v1h-{width}z")
                         .expect("a string accepts every write");
                 }
+                // The module after the run is light, so skip it too.
                 x += width + 1;
             }
         }

@@ -6,7 +6,6 @@ use quorid_api::{Attribute, proto::ImportedCredentials};
 use quorid_directory::{AttributeSyntax, LOGIN_NAME, REAL_NAME, Schema, SchemaAttribute, is_true};
 use quorid_factors::TotpSeed;
 use quorid_passwords::{is_bare_digest, is_hash};
-use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::{
@@ -33,13 +32,9 @@ pub fn is_automatic_number(attribute: &Attribute) -> bool {
 }
 
 /// Account that was parsed from a line of an import file.
-///
-/// The `serde` form is only for the temporary blocks of an LDIF import, which store the skipped
-/// fields separately.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParsedAccount {
     /// Id of an existing account that the import updates.
-    #[serde(skip)]
     pub id: Option<Uuid>,
     /// Username of the account. Empty if the line of the import file has none.
     pub login_name: String,
@@ -52,7 +47,6 @@ pub struct ParsedAccount {
     /// state the kind of account.
     pub service: Option<bool>,
     /// Attributes of the account other than the username and the full name.
-    #[serde(skip)]
     pub attributes: Vec<Attribute>,
     /// Whether the server assigns the next free POSIX number, if the account has none.
     pub assign_posix_number: bool,
@@ -62,11 +56,11 @@ pub struct ParsedAccount {
     pub password_hash: Option<String>,
     /// Whether the import replaces the password of an account that already has one.
     pub replaces_password: bool,
-    /// Second factors and links. `None` leaves those of an existing account as they are.
-    #[serde(skip)]
+    /// Second factors and links to identity providers. `None` leaves those of an existing account
+    /// as they are.
     pub credentials: Option<Credentials>,
-    /// Whether the line is a record of another identity server. Its `former_subject` then selects
-    /// the account.
+    /// Whether the line is a record of another identity server. The account is then found by
+    /// `former_subject`, the user's id at that server.
     pub is_foreign: bool,
     /// Whether the user had an MFA method in the source system that cannot be imported.
     pub has_lost_factor: bool,
@@ -80,7 +74,8 @@ pub struct ParsedAccount {
     pub groups: Vec<String>,
     /// For each invalid value that the account is imported without, a message that names it.
     pub left_out: Vec<String>,
-    /// Names of the attributes with such a value, in a line of CSV or JSON.
+    /// Names of the attributes with an invalid value, in a line of CSV or JSON. It includes
+    /// `password` after [`Self::drop_password`].
     pub invalid_attributes: Vec<String>,
     /// Message about an unreadable date, for which the import rejects the row. The other values are
     /// valid, so a sync can still apply a termination.
@@ -165,6 +160,7 @@ impl ParsedAccount {
             {
                 self.limit_logins(&attribute.name, single(values)?);
             }
+            // The manager's employee number takes precedence over the `manager` column.
             AccountField::Attribute(attribute)
                 if attribute.name == "manager" && self.has_manager_number() => {}
             AccountField::Attribute(attribute) => {
@@ -280,8 +276,9 @@ impl ParsedAccount {
             .is_some_and(|manager| manager.starts_with(BY_EMPLOYEE_NUMBER))
     }
 
-    /// Normalizes the values of an attribute. Invalid values of a descriptive attribute are left
-    /// out. Those of other attributes are kept, so that the server rejects the account.
+    /// Normalizes the values of an attribute. Invalid values are left out if the attribute is
+    /// descriptive, which means that it neither identifies an account nor limits its logins. Those
+    /// of other attributes are kept, so that the server rejects the account.
     fn usable_values(&mut self, attribute: &SchemaAttribute, texts: Vec<String>) -> Vec<String> {
         let mut usable = Vec::new();
         for text in texts.iter().map(|text| values::normalize(attribute, text)) {
@@ -309,9 +306,9 @@ impl ParsedAccount {
             let value = row.syntax.parse(text).ok()?.to_string();
             Some((!is_true(&value), value))
         };
-        let is_as_strict = |other: &String| leniency(other) <= leniency(&value);
+        let is_at_least_as_strict = |other: &String| leniency(other) <= leniency(&value);
         match self.attributes.iter_mut().find(|other| other.name == name) {
-            Some(existing) if existing.values.iter().all(is_as_strict) => {}
+            Some(existing) if existing.values.iter().all(is_at_least_as_strict) => {}
             Some(existing) => existing.values = vec![value],
             None => self.attributes.push(Attribute {
                 name: name.to_owned(),
@@ -382,8 +379,8 @@ impl ParsedAccount {
             .unwrap_or_else(|| self.login_name.clone())
     }
 
-    /// Full name in the line of the file. If it has none, the given name and family name are
-    /// joined.
+    /// Full name in the line of the file. If it has none, a service gets an empty one, and a user
+    /// the given name and family name.
     pub fn stated_full_name(&self) -> Option<String> {
         if self.is_new_service() {
             return self.real_name.clone().or(Some(String::new()));

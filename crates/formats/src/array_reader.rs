@@ -11,7 +11,8 @@ const CUT_OFF: &str = "the file ends before the array is closed: is it cut off?"
 
 /// Arrangement of the objects in a JSON file.
 pub(super) enum JsonFileShape {
-    /// The objects are the elements of the array whose `[` is at this offset.
+    /// The objects are the elements of the array whose `[` is at `offset`. With `is_in_object`, the
+    /// array is wrapped, as in `{"users": [...]}`.
     Array { offset: usize, is_in_object: bool },
     /// The objects follow each other.
     Lines,
@@ -27,9 +28,10 @@ impl JsonFileShape {
         };
         let mut rest = text.trim_ascii_start();
         if rest.starts_with(b"[") {
-            return Some(array_at(rest, false));
+            return Some(array_at(rest, /* is_in_object */ false));
         }
-        // Each iteration begins at the `{` or `,` before a member.
+        // The first object is either a record or a wrapper of the array, so look at its members.
+        // Each iteration begins at the `{` or `,` before a member. `get(1..)` skips the `:`.
         while matches!(rest.first()?, b'{' | b',') {
             let (key, value) = match split_value::<String>(&rest[1..]) {
                 Ok((key, rest)) => (
@@ -38,6 +40,7 @@ impl JsonFileShape {
                 ),
                 Err(error) => return (!error.is_eof()).then_some(Self::Lines),
             };
+            // An object with a username is a record, whatever arrays it has.
             if key == "login_name" {
                 break;
             }
@@ -45,7 +48,7 @@ impl JsonFileShape {
                 && let Some(elements) = value.strip_prefix(b"[")
                 && *elements.trim_ascii_start().first()? == b'{'
             {
-                return Some(array_at(value, true));
+                return Some(array_at(value, /* is_in_object */ true));
             }
             rest = match split_value::<IgnoredAny>(value) {
                 Ok((_, rest)) => rest.trim_ascii_start(),
@@ -73,6 +76,7 @@ pub(super) fn next_element(
     is_in_object: bool,
     bytes_max: usize,
 ) -> Result<Option<(u64, Vec<u8>)>, ImportReadError> {
+    // The length of the element is unknown, so the look-ahead doubles until it parses.
     let mut peek_bytes = 1;
     loop {
         let line = input.line();
@@ -89,12 +93,15 @@ pub(super) fn next_element(
             Some(_) => {}
         }
         let why = match split_value::<IgnoredAny>(text) {
+            // An object is complete at its `}`. Another value that fills the look-ahead, such as a
+            // number, may continue after it.
             Ok((_, rest)) if !rest.is_empty() || text.starts_with(b"{") => {
                 let element = text[..text.len() - rest.len()].to_vec();
                 input.consume(element.len());
                 return Ok(Some((line, element)));
             }
             Err(error) if !error.is_eof() => json::bad_line(&error, line).message,
+            // The element is incomplete. `peek` returns less than requested only at the file's end.
             _ if text.len() < peek_bytes => return Err(ImportReadError::truncated(line, CUT_OFF)),
             _ if text.len() > bytes_max => "the object that begins here does not end".to_owned(),
             _ => {
@@ -111,6 +118,7 @@ fn check_end(
     input: &mut TextDecodingReader<impl Read>,
     is_in_object: bool,
 ) -> Result<(), ImportReadError> {
+    // Put back a minimal beginning, so that the rest of the file parses as one JSON document.
     let start: &[u8] = if is_in_object { b"{\"\":[" } else { b"[" };
     let why = match serde_json::from_reader(start.chain(&mut *input)) {
         Ok(IgnoredAny) => return Ok(()),

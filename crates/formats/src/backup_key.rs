@@ -33,8 +33,8 @@ impl FromStr for BackupPublicKey {
         let text = text.trim();
         // If the user confused the public key with the secret key, the error message must not
         // repeat the secret key.
-        let bad = || match text.get(..15) {
-            Some(secret) if secret.eq_ignore_ascii_case("AGE-SECRET-KEY-") => {
+        let invalid_key = || match text.get(.."AGE-SECRET-KEY-".len()) {
+            Some(prefix) if prefix.eq_ignore_ascii_case("AGE-SECRET-KEY-") => {
                 InvalidBackupPublicKey("AGE-SECRET-KEY-...".to_owned())
             }
             Some(_) | None => InvalidBackupPublicKey(text.to_owned()),
@@ -42,7 +42,7 @@ impl FromStr for BackupPublicKey {
         match text.parse() {
             Ok(classic) => Ok(Self::Classic(classic)),
             Err(_) => {
-                let post_quantum = text.parse().map_err(|_| bad())?;
+                let post_quantum = text.parse().map_err(|_| invalid_key())?;
                 Ok(Self::PostQuantum(Box::new(post_quantum)))
             }
         }

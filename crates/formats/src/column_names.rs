@@ -2,7 +2,7 @@
 
 /// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and
 /// others, by the field that they provide. They are written as [`loose_name`] returns them.
-const OTHER_NAMES: [(&str, &[&str]); 13] = [
+const ALIASES: [(&str, &[&str]); 13] = [
     (
         "login_name",
         &[
@@ -110,8 +110,9 @@ const HARMLESS: [&str; 7] = [
     "suspensionreason",
 ];
 
-/// Words, and parts of words, in the names of columns that may hold the end of an employment.
+/// Whole words in the names of columns that may hold the end of an employment.
 const END_WORDS: [&str; 7] = ["end", "ended", "ends", "exit", "leaver", "leaving", "until"];
+/// Substrings of the names of such columns, as [`loose_name`] returns them.
 const END_PARTS: [&str; 30] = [
     "austritt",
     "befristet",
@@ -169,7 +170,7 @@ pub(super) fn loose_name(name: &str) -> String {
 /// ONLY]` is ignored.
 pub(super) fn field_for_alias(column: &str) -> Option<&'static str> {
     let name = loose_name(column.split('[').next().unwrap_or_default());
-    let found = OTHER_NAMES
+    let found = ALIASES
         .iter()
         .find(|(_, names)| names.contains(&name.as_str()));
     found.map(|(field, _)| *field)

@@ -1,4 +1,7 @@
 //! Mapping from the columns of a CSV import file, or the keys of JSON objects, to account fields.
+//!
+//! A column gets its fields by *name* (`--map`, or the field's own name), or else by *alias* (a
+//! preset for an HR system, or a name that another system uses).
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -119,6 +122,8 @@ impl<'s> AccountField<'s> {
         self.is_single() && !["disabled", "expires"].contains(&self.name()) && self != Self::LastDay
     }
 
+    /// Whether the field is so new that a column of its name may mean something else in existing
+    /// files: released versions skipped that column under `--ignore-others`.
     fn is_late(self) -> bool {
         matches!(self, Self::Attribute(attribute) if is_late(attribute))
             || matches!(self, Self::LastDay | Self::ManagerNumber)
@@ -186,12 +191,12 @@ impl ImportColumnMapping {
         let loose = loose_name(&column);
         let meaning = field_for_alias(&column).unwrap_or(&loose);
         let name = field.name();
-        // A column named "status" or "state" may also be `true` for disabled accounts.
-        if matches!(
+        let is_opposite = matches!(
             (meaning, name),
             ("active", "disabled") | ("disabled", "active")
-        ) && !loose.contains("stat")
-        {
+        );
+        // A column named "status" or "state" can have either meaning, so `--map` may choose.
+        if is_opposite && !loose.contains("stat") {
             return Err(format!(
                 "the column `{column}` has the opposite meaning of {name}; it is read correctly without --map"
             ));
@@ -206,13 +211,17 @@ pub struct ImportColumnRules<'s> {
     /// Schema of the directory that the file is imported to.
     pub schema: &'s Schema,
     mappings: Vec<MappedColumn<'s>>,
+    /// The columns that `--ignore` names.
     ignored: Vec<String>,
-    /// Unknown columns that the import has ignored so far. `None` if an unknown column is an error.
-    others: Option<Arc<Mutex<BTreeSet<String>>>>,
+    /// Unknown columns that the import has ignored so far. `None` without `--ignore-others`, when
+    /// an unknown column is an error.
+    ignored_unknown: Option<Arc<Mutex<BTreeSet<String>>>>,
     /// Whether the import updates existing accounts. If so, the file may have account ids, and
     /// needs no full names.
     pub update: bool,
+    /// The columns of the HR system whose preset was chosen.
     preset: Option<Arc<Layout>>,
+    /// How the file writes its values, and how usernames are derived.
     conventions: Arc<Conventions>,
 }
 
@@ -251,7 +260,7 @@ impl<'s> ImportColumnRules<'s> {
             schema,
             mappings,
             ignored,
-            others: None,
+            ignored_unknown: None,
             update,
             preset: None,
             conventions: Arc::default(),
@@ -279,7 +288,7 @@ impl<'s> ImportColumnRules<'s> {
     #[must_use]
     pub fn ignoring_others(self, ignores: bool) -> Self {
         Self {
-            others: ignores.then(Arc::default),
+            ignored_unknown: ignores.then(Arc::default),
             ..self
         }
     }
@@ -287,7 +296,10 @@ impl<'s> ImportColumnRules<'s> {
     /// Names of the unknown columns that these rules and their clones have ignored.
     #[must_use]
     pub fn ignored_others(&self) -> Vec<String> {
-        let others = self.others.iter().map(|others| others.lock().clone());
+        let others = self
+            .ignored_unknown
+            .iter()
+            .map(|others| others.lock().clone());
         others.flatten().collect()
     }
 
@@ -302,14 +314,15 @@ impl<'s> ImportColumnRules<'s> {
         })
     }
 
-    /// Whether an unknown column is ignored. One that may limit logins must be named by `--ignore`.
+    /// Whether an unknown column is ignored, in which case it is recorded for the report. One that
+    /// may limit logins must be named by `--ignore`.
     pub(super) fn ignores_unknown(&self, column: &str) -> bool {
         !may_be_end_date(column) && self.ignores_unless_status(column)
     }
 
     /// Like [`Self::ignores_unknown`], for groups, which have no end dates.
     pub(super) fn ignores_unless_status(&self, column: &str) -> bool {
-        let Some(others) = &self.others else {
+        let Some(others) = &self.ignored_unknown else {
             return false;
         };
         if may_be_status(column) {
@@ -322,16 +335,18 @@ impl<'s> ImportColumnRules<'s> {
         true
     }
 
-    /// Whether a column may provide the attribute of the same name. With `--ignore-others`, an
-    /// attribute for which [`is_skipped`] is true is read only from a Quorid export, or from a
-    /// column that may be a status, which that option never skips.
+    /// Whether a column may provide the attribute of the same name.
+    ///
+    /// Older versions skipped the columns of newer attributes ([`is_skipped`]) under
+    /// `--ignore-others`, and scripts rely on that. So with that option, such an attribute is read
+    /// only from a Quorid export, or from a column that may be a status, which was never skipped.
     pub(super) fn may_provide(
         &self,
         column: &str,
         attribute: &SchemaAttribute,
         origin: Origin,
     ) -> bool {
-        self.others.is_none()
+        self.ignored_unknown.is_none()
             || !is_skipped(attribute)
             || may_be_status(column)
             || (origin == Origin::Export && column == attribute.name)
@@ -340,7 +355,7 @@ impl<'s> ImportColumnRules<'s> {
     fn may_provide_field(&self, column: &str, field: AccountField<'_>, origin: Origin) -> bool {
         let AccountField::Attribute(attribute) = field else {
             // Scripts for 0.4 rely on `--ignore-others` to skip a column of this name.
-            return field != AccountField::ManagerNumber || self.others.is_none();
+            return field != AccountField::ManagerNumber || self.ignored_unknown.is_none();
         };
         self.may_provide(column, attribute, origin)
     }
@@ -385,18 +400,20 @@ impl<'s> ImportColumnRules<'s> {
             fields.retain(|field| !self.is_taken(*field));
             return (!fields.is_empty()).then_some(fields);
         }
-        let usual = field_for_alias(column);
+        let aliased_field = field_for_alias(column);
         let loose = loose_name(column);
         let is_match = |field: &AccountField<'s>| {
             let name = field.name();
             let is_login = name == "login_name" && same_column(column, GOOGLE_LOGIN);
-            (Some(name) == usual || loose_name(name) == loose || is_login)
+            let has_name = Some(name) == aliased_field || loose_name(name) == loose || is_login;
+            has_name
                 && *field != AccountField::Id
                 && !self.is_taken(*field)
                 && self.may_provide_field(column, *field, origin)
         };
         let mut fields: Vec<_> = AccountField::all(self.schema).filter(is_match).collect();
-        // A custom attribute of a similar name keeps its column for itself.
+        // If both a late field and another one match, such as a custom attribute of a similar name,
+        // the other one keeps the column that it had before the late field existed.
         if fields.iter().any(|field| !field.is_late()) {
             fields.retain(|field| !field.is_late());
         }
@@ -447,7 +464,8 @@ impl<'s> ImportColumnRules<'s> {
             None => return Ok(account),
         };
         match derived {
-            // Without a name, `review` decides on the row.
+            // If the template yields no name, `has_derived_name` with an empty `login_name` makes
+            // `review` decide on the row.
             Ok(name) => {
                 account.login_name = name.unwrap_or_default();
                 account.has_derived_name = true;
@@ -458,12 +476,14 @@ impl<'s> ImportColumnRules<'s> {
         Ok(account)
     }
 
-    /// Whether a row can find its user without a username. A sync must then apply a termination.
+    /// Whether a row can find its existing user by employee number. Such a row is kept without a
+    /// username, because it may be a termination that a sync must apply.
     fn can_match(&self, account: &ParsedAccount) -> bool {
         self.update && account.value("employee_number").is_some()
     }
 
-    /// Checks that a file without usernames has the columns to derive them from.
+    /// Checks that a file without usernames has the columns to derive them from. `has` says whether
+    /// a column provides a field, and `has_skipped` whether an unknown column was ignored.
     fn check_derivable(&self, has: impl Fn(&str) -> bool, has_skipped: bool) -> Result<(), String> {
         match &self.conventions.username {
             Some(template) => match template.attributes().find(|name| !has(name)) {
@@ -478,7 +498,8 @@ impl<'s> ImportColumnRules<'s> {
         }
     }
 
-    /// Account fields that a column provides by `--map` or by having their name.
+    /// Account fields that a column provides by `--map` or by having their name. Empty for a column
+    /// that is skipped or that the server manages; `None` leaves the column to `alias_fields`.
     fn named_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         let mapped = self.mapped(column);
         if !mapped.is_empty() {
@@ -597,6 +618,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         account: &mut ParsedAccount,
         columns: &[(AccountField<'s>, String)],
     ) -> Option<Verdict> {
+        // Only a row for which `finish` could not derive a username needs a verdict.
         if !account.has_derived_name || !account.login_name.is_empty() {
             return None;
         }
@@ -639,11 +661,12 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 cells.join("`, `")
             ));
         }
+        // Assign fields to each column. `fields` pairs them with the column's index.
         let mut fields: Vec<(AccountField<'s>, usize)> = Vec::new();
         let mut unnamed = Vec::new();
         let mut unknown = Vec::new();
         let mut has_skipped = false;
-        let named: Vec<_> = cells
+        let provided_by_name: Vec<_> = cells
             .iter()
             .filter_map(|cell| self.named_fields(cell, origin))
             .flatten()
@@ -657,14 +680,15 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             // field.
             let is_free = |field: &AccountField<'s>| {
                 !field.has_one_column()
-                    || (!named.contains(field) && fields.iter().all(|(other, _)| other != field))
+                    || (!provided_by_name.contains(field)
+                        && fields.iter().all(|(other, _)| other != field))
             };
-            let usual = || {
+            let by_alias = || {
                 let mut free = self.alias_fields(cell, origin)?;
                 free.retain(is_free);
                 (!free.is_empty()).then_some(free)
             };
-            let Some(read_as) = self.named_fields(cell, origin).or_else(usual) else {
+            let Some(read_as) = self.named_fields(cell, origin).or_else(by_alias) else {
                 if !self.ignores_unknown(cell) {
                     unknown.push(cell.as_str());
                 }
@@ -696,15 +720,19 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             };
             return Err(format!("{advice}{}", unknown_names("column", &unknown)));
         }
+        // Check that the columns suffice to name an account.
         let find_field = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
         let username = find_field("login_name").map(|(_, index)| *index);
         if username.is_none() && find_field("id").is_none() {
             self.check_derivable(|name| find_field(name).is_some(), has_skipped)?;
         }
-        // An ignored column may have the names.
+        // New users would get their username as full name, although an ignored column may have
+        // the real one.
         if !self.update
             && !self.ignored_others().is_empty()
-            && !NAMES.iter().any(|name| find_field(name).is_some())
+            && !FULL_NAME_FIELDS
+                .iter()
+                .any(|name| find_field(name).is_some())
         {
             return Err(missing_column("real_name"));
         }
@@ -717,13 +745,13 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     }
 }
 
-const NAMES: [&str; 3] = ["real_name", "given_name", "family_name"];
+const FULL_NAME_FIELDS: [&str; 3] = ["real_name", "given_name", "family_name"];
 pub(super) const DERIVE: &str = "--username derives usernames, as in --username '{email}'";
 
 /// Whether email addresses serve as the missing usernames. A column that `--ignore-others` has
 /// skipped may hold the real ones.
 pub(super) fn defaults_to_email(has: impl Fn(&str) -> bool, has_skipped: bool) -> bool {
-    !has_skipped && has("mail") && NAMES.into_iter().any(has)
+    !has_skipped && has("mail") && FULL_NAME_FIELDS.into_iter().any(has)
 }
 
 const AUTH0: &str =

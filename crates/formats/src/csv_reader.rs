@@ -28,7 +28,8 @@ pub(super) struct CsvReader<R> {
 }
 
 impl<R: Read> CsvReader<R> {
-    /// `is_column` recognizes the header, whose separator applies to the whole file.
+    /// Detects the separator from the file's header, and creates the reader. `is_column` says
+    /// whether a text is a known column name, by which the header is recognized.
     pub(super) fn open(
         mut input: TextDecodingReader<R>,
         limit: ImportLineLengthLimit,
@@ -72,6 +73,7 @@ impl<R: Read> CsvReader<R> {
             return Ok(None);
         }
         let mut is_valid = is_well_quoted(&feeder.record, &fields);
+        // Try again without spaces around the quotes, which people often type.
         if !is_valid {
             let text = without_spaces_around_quotes(&feeder.record, self.separator);
             let read = parser(self.separator)
@@ -80,14 +82,15 @@ impl<R: Read> CsvReader<R> {
             is_valid = read.is_ok() && is_well_quoted(&text, &fields);
         }
         let fields = if !is_valid {
-            // The parser has treated the following rows, or the end of the file, as part of a
-            // field.
+            // A line break in a misquoted record means that the parser has treated the following
+            // rows, or the end of the file, as part of a field. No later row can be trusted.
             if fields.as_slice().iter().any(is_break) {
                 let why = "a quote is opened here and never closed: is the file cut off?";
                 return Err(ImportReadError::truncated(line, why));
             }
             Err(MISQUOTED)
         } else if feeder.record.len() > self.limit.bytes + 1 {
+            // The 1 in the condition is for the record's line break.
             Err(self.limit.exceeded)
         } else {
             Ok(fields.iter().map(<[u8]>::to_vec).collect())
@@ -130,7 +133,8 @@ fn best_separator(text: &[u8], is_column: &impl Fn(&str) -> bool) -> (u8, usize)
     (separator, columns)
 }
 
-/// Whether each field is in the text of its record as it is, or in quotes by RFC 4180.
+/// Whether each parsed field appears in `text`, the raw record, either unchanged or quoted as RFC
+/// 4180 requires. Anything else means that the parser has tolerated a wrong quote.
 fn is_well_quoted(mut text: &[u8], fields: &csv::ByteRecord) -> bool {
     for field in fields {
         let mut length = field.len();
@@ -144,6 +148,7 @@ fn is_well_quoted(mut text: &[u8], fields: &csv::ByteRecord) -> bool {
         } else if field.trim_ascii_start().starts_with(b"\"") {
             return false;
         }
+        // Skip the field and its separator.
         text = text.get(length + 1..).unwrap_or_default();
     }
     true
@@ -177,11 +182,14 @@ fn is_break(byte: &u8) -> bool {
 /// text since its last record is exactly its next record.
 struct LineFeeder<R> {
     input: TextDecodingReader<R>,
+    /// The raw text that the parser has got for the current record.
     record: Vec<u8>,
     bytes_max: usize,
+    /// Number of the line in which the current record begins.
     first_line: u64,
     /// Unlike the input's line number, this also counts a carriage return alone.
     line: u64,
+    /// The last byte that the parser has got.
     previous: u8,
     /// Whether the last line break was missing, and has been added.
     at_end: bool,
@@ -203,11 +211,13 @@ impl<R: Read> Read for LineFeeder<R> {
             .unwrap_or_default()
             .read(buffer)?;
         self.input.consume(length);
+        // At the end of the file, add a missing line break.
         if length == 0 && !is_break(&self.previous) {
             self.at_end = true;
             length = b"\n".as_slice().read(buffer)?;
         }
         let text = &buffer[..length];
+        // Empty lines before a record are not part of it.
         if !self.record.is_empty() || !text.iter().all(is_break) {
             self.record.extend_from_slice(text);
         }

@@ -58,7 +58,8 @@ impl Calendar {
             return Err("looks like a spreadsheet date serial number; format the column as dates");
         }
         let (parts, rest) = split_date(text).ok_or(NOT_A_DATE)?;
-        let date = self.date(parts, text[parts[0].len()..].starts_with('.'))?;
+        let is_dotted = text[parts[0].len()..].starts_with('.');
+        let date = self.date(parts, is_dotted)?;
         let (time, offset) = time_of_day(rest).ok_or(NOT_A_DATE)?;
         let local = date.to_datetime(time.unwrap_or_default());
         match date.year() {
@@ -68,15 +69,18 @@ impl Calendar {
             9999 => return Ok(Some(local.strftime(RFC_3339).to_string())),
             _ => {}
         }
-        // Many systems write a day as its midnight, with the offset of their own servers.
-        let is_last_day = boundary == Boundary::LastDay && local.time() == Time::midnight();
+        // Many systems write a day as its midnight, with the offset of their own servers. Such a
+        // last day ends at the next midnight.
+        let is_whole_last_day = boundary == Boundary::LastDay && local.time() == Time::midnight();
         let explicit_zone = offset.map(TimeZone::fixed);
-        let zone = if is_last_day || time.is_none() {
+        // For a whole day, the file's time zone takes precedence over an offset in the text. For an
+        // exact time, the offset does.
+        let zone = if is_whole_last_day || time.is_none() {
             self.zone.clone().or(explicit_zone)
         } else {
             explicit_zone.or_else(|| self.zone.clone())
         };
-        let local = if is_last_day {
+        let local = if is_whole_last_day {
             local.tomorrow().map_err(|_| NOT_A_DATE)?
         } else {
             local
@@ -88,7 +92,8 @@ impl Calendar {
         Ok(Some(instant.strftime(RFC_3339).to_string()))
     }
 
-    /// Decides which of three parts is the day, the month and the year.
+    /// Decides which of three parts is the day, the month and the year. `is_dotted` means a date
+    /// such as `31.12.2026`, which by convention has the day first.
     fn date(&self, parts: [&str; 3], is_dotted: bool) -> Result<Date, &'static str> {
         use DateFormat::{Dmy, Mdy, Ymd};
         let [first, second, third] = parts;
@@ -98,6 +103,8 @@ impl Calendar {
             Mdy => date(third, first, second),
             Ymd => date(first, second, third),
         };
+        // A month's name or a leading four-digit year shows the order. Otherwise `--date-format`
+        // decides, and without that option only an unambiguous date is accepted.
         let format = match self.format {
             _ if is_word(first) => Mdy,
             _ if first.len() == 4 => Ymd,

@@ -1,4 +1,8 @@
 //! Conversion of the entries of an LDIF import file to accounts and groups.
+//!
+//! The entries can also come from an LDAP server that is synced. In POSIX terms, an account's
+//! *primary group* is the one that its `gidNumber` names, and its *private group* is a group with
+//! the account's own name and number.
 
 mod account;
 mod active_directory;
@@ -69,17 +73,21 @@ pub struct LdifImportConverter<'s> {
     accounts: CompressedImportLines,
     groups: Vec<LdifGroup>,
     dns: LdifDnIndex,
+    /// The entries that were read, by their immutable ID. A server can return one twice.
     identities: Identities,
+    /// The entries that have the name of an earlier entry.
     namesakes: Namesakes,
     /// For each account with a POSIX number (`uidNumber`), the key that its private group would
     /// have.
     private_groups: HashSet<NameDigest>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
     primary_groups: Vec<PrimaryGroupMembership>,
+    /// The memberships that Active Directory records only in `primaryGroupID`.
     windows_groups: PrimaryGroups,
     /// The attributes that the server maintains. `None` for a file, whose import removes no values.
     maintained: Option<MaintainedAttributes>,
     ignored: IgnoredLdifItemCounts,
+    /// Names of the LDAP attributes that are neither mapped nor ignored.
     unknown: BTreeSet<String>,
 }
 
@@ -322,9 +330,10 @@ impl<'e> ParsedLdifEntry<'e> {
     fn is_service(&self) -> bool {
         let is_unit =
             |rdn: &Rdn| rdn.attribute == "ou" && rdn.value.eq_ignore_ascii_case("services");
-        let users = &PEOPLE[..3];
+        // All but `posixaccount`, which a service can have too.
+        let person_classes = &PEOPLE[..3];
         self.has_class(&["account"])
-            && !self.has_class(users)
+            && !self.has_class(person_classes)
             && self.parent_rdns.iter().any(is_unit)
     }
 
@@ -375,7 +384,7 @@ impl<'s> LdifImportConverter<'s> {
     pub fn add(&mut self, position: FilePosition, entry: Result<LdifEntry, String>) {
         let entry = match entry {
             Ok(entry) => entry,
-            Err(why) => return self.account(position, Err(InvalidImportLine::new("", why))),
+            Err(why) => return self.push_line(position, Err(InvalidImportLine::new("", why))),
         };
         let parsed = ParsedLdifEntry::new(&entry);
         if !self.is_new(&parsed) {
@@ -386,7 +395,7 @@ impl<'s> LdifImportConverter<'s> {
             return;
         }
         if parsed.has_class(&GROUPS) {
-            return self.group(position, &parsed);
+            return self.add_group(position, &parsed);
         }
         let kind = if parsed.is_service() {
             ObjectKind::Service
@@ -411,11 +420,12 @@ impl<'s> LdifImportConverter<'s> {
             bad.source_id = key.map(|key| key.values.concat()).unwrap_or_default();
             bad
         });
-        self.account(position, account);
+        self.push_line(position, account);
     }
 
-    /// Whether an entry has the class `person` only because Active Directory derives its class
-    /// from that. A contact is a user if `--map` gives it a username.
+    /// Whether an entry is a computer, or a system account or contact of Active Directory. These
+    /// inherit the class `person` there, but are not users. A contact is a user if `--map` gives it
+    /// a username.
     fn is_non_user(&self, entry: &ParsedLdifEntry<'_>) -> bool {
         let is_contact = || entry.has_class(&["contact"]) && !self.has_username(entry);
         entry.has_class(&["computer"])
@@ -423,7 +433,8 @@ impl<'s> LdifImportConverter<'s> {
                 && (active_directory::is_system_account(entry) || is_contact()))
     }
 
-    fn account(
+    /// Stores an account, or the error of any invalid entry, including that of a group.
+    fn push_line(
         &mut self,
         position: FilePosition,
         content: Result<ParsedAccount, InvalidImportLine>,
@@ -435,11 +446,11 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
-    fn group(&mut self, position: FilePosition, parsed: &ParsedLdifEntry<'_>) {
+    fn add_group(&mut self, position: FilePosition, parsed: &ParsedLdifEntry<'_>) {
         let names = parsed.naming_values("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
             let why = format!("the group `{}` has no cn to use as its name", parsed.dn);
-            return self.account(position, Err(InvalidImportLine::new("", why)));
+            return self.push_line(position, Err(InvalidImportLine::new("", why)));
         };
         let object = ObjectNamedByDn::Group(name.clone());
         // A server returns a group twice if it also matches the filter for users.
@@ -448,9 +459,10 @@ impl<'s> LdifImportConverter<'s> {
         {
             return;
         }
+        // Register the group under its DN. This fails if its name is taken and the entry has no ID.
         if let Err(why) = self.claim(position.line, parsed, object) {
             let name = format!("group:{name}");
-            return self.account(position, Err(InvalidImportLine::new(&name, why)));
+            return self.push_line(position, Err(InvalidImportLine::new(&name, why)));
         }
         let mut line = ParsedGroup {
             group_name: name,
@@ -465,7 +477,7 @@ impl<'s> LdifImportConverter<'s> {
                 "cn" => {}
                 "member" | "uniquemember" => members.extend(texts.filter(|dn| !dn.is_empty())),
                 "memberuid" => line.members.extend(texts),
-                _ => self.group_attribute(&mut line, attribute, texts.collect()),
+                _ => self.add_group_attribute(&mut line, attribute, texts.collect()),
             }
         }
         // If an LDIF group has both `memberUid` and DNs of members, both lists contain the same
@@ -485,7 +497,7 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
-    fn group_attribute(&mut self, line: &mut ParsedGroup, name: &str, texts: Vec<String>) {
+    fn add_group_attribute(&mut self, line: &mut ParsedGroup, name: &str, texts: Vec<String>) {
         if self.names.is_ignored(name) {
             return;
         }
@@ -505,6 +517,7 @@ impl<'s> LdifImportConverter<'s> {
         }
     }
 
+    /// Records an attribute that has no mapping, so that `finish` fails, unless it is ignored.
     fn unknown(&mut self, attribute: &str) {
         if !self.names.ignores_unknown(attribute) {
             self.unknown.insert(attribute.to_owned());
@@ -588,14 +601,15 @@ impl<'s> LdifImportConverter<'s> {
         });
         let dropped = before - self.groups.len();
         self.ignored.add("private groups of accounts", dropped);
-        let mut numbered = HashMap::<_, Vec<_>>::new();
+        let mut groups_by_number = HashMap::<_, Vec<_>>::new();
         for (index, group) in self.groups.iter().enumerate() {
             if let Some(number) = number(group) {
-                numbered.entry(number).or_default().push(index);
+                groups_by_number.entry(number).or_default().push(index);
             }
         }
+        // Only the memberships whose group is not in the file remain in `primary_groups`.
         self.primary_groups.retain(|membership| {
-            let indexes = numbered.get(&membership.number);
+            let indexes = groups_by_number.get(&membership.number);
             for &index in indexes.into_iter().flatten() {
                 let members = &mut self.groups[index].line.members;
                 members.push(membership.login_name.clone());

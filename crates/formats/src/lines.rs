@@ -2,8 +2,6 @@
 
 use std::io::{self, BufRead, Read as _};
 
-use serde::{Deserialize, Serialize};
-
 use super::{
     AccountFileFormat, FilePosition,
     account::ParsedAccount,
@@ -151,7 +149,7 @@ pub struct CsvHeader<F> {
 }
 
 /// Account or group of an import file, with its position in the file.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
 pub struct ParsedImportLine<L = ParsedAccount> {
     /// Line number in the import file, from 1, including the header.
     pub number: u64,
@@ -162,7 +160,7 @@ pub struct ParsedImportLine<L = ParsedAccount> {
 }
 
 /// Invalid line of an import file.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct InvalidImportLine {
     /// Username or group name in the invalid line. Empty if it could not be read.
     pub login_name: String,

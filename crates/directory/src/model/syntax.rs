@@ -200,6 +200,8 @@ impl AttributeSyntax {
             Self::TokenLifetime,
             Self::SigningAlgorithm,
         ];
+        // The first match wins, so `bounded` must precede the custom attributes' syntaxes, which
+        // include `line` and `text` with fixed lengths.
         let mut all = bounded
             .into_iter()
             .chain(others)
@@ -270,6 +272,7 @@ impl AttributeSyntax {
             Self::Line { bytes_max } | Self::Text { bytes_max } => bytes_max,
             Self::Mail => 254,
             Self::Phone | Self::Zone => 64,
+            // The size of the `u64`, not of its decimal text.
             Self::PosixNumber => 8,
             Self::Flag => 5,
             Self::Role | Self::Time => 32,
@@ -327,12 +330,31 @@ impl AttributeSyntax {
     }
 
     /// Whether values that differ only in the case of ASCII letters are equal. Stored keys depend
-    /// on this list.
+    /// on this, so the match is exhaustive: each new syntax has to decide. An OAuth syntax computes
+    /// its own key instead.
     fn ignores_case(self) -> bool {
-        matches!(
-            self,
-            Self::GroupName | Self::Line { .. } | Self::Text { .. } | Self::Mail
-        )
+        match self {
+            Self::GroupName | Self::Line { .. } | Self::Text { .. } | Self::Mail => true,
+            Self::LoginName
+            | Self::RealName
+            | Self::Phone
+            | Self::Language
+            | Self::Zone
+            | Self::PosixNumber
+            | Self::Flag
+            | Self::Role
+            | Self::Time
+            | Self::Path
+            | Self::Gecos
+            | Self::SshKey
+            | Self::Reference
+            | Self::GroupReference
+            | Self::RedirectUri
+            | Self::WebAddress
+            | Self::TokenLifetime
+            | Self::SigningAlgorithm
+            | Self::Oauth(_) => false,
+        }
     }
 
     /// Comparison key of an attribute value: values with the same key are equal. The key ignores
@@ -407,6 +429,7 @@ fn posix_number(text: &str) -> Result<u64, ValueError> {
     let text = text.trim();
     check_length(text, 10)?;
     check_chars(text, POSIX_NUMBER, |c| c.is_ascii_digit())?;
+    // Ten digits always fit into a `u64`, so the default is never used.
     let number = text.parse().unwrap_or_default();
     check_shape(POSIX_NUMBERS.contains(&number), POSIX_NUMBER)?;
     Ok(number)

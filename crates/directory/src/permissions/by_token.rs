@@ -28,12 +28,15 @@ pub(super) fn check_token<O: ObjectView>(
         Some(_) | None => return reject(Rejection::TokenEnded { token: *id }),
     };
     match token.purpose {
+        // `Program` is an API token.
         TokenPurpose::Program if token.lacks_required_mfa(objects)? => {
             reject(Rejection::SecondFactorNeeded { account: *account })
         }
         TokenPurpose::Program => check_scope(&token, action),
         TokenPurpose::Session => {
             check_session(objects, &token, action)?;
+            // `check_scope` denies these two actions to every token, so that the user has to enter
+            // the password. For a user without one, a recent login takes its place.
             let creates_secret = matches!(
                 action,
                 Action::CreateToken(_, TokenPurpose::Program | TokenPurpose::ClientSecret)
@@ -48,7 +51,7 @@ pub(super) fn check_token<O: ObjectView>(
             }
             check_scope(&token, action)
         }
-        TokenPurpose::PasswordLink => check_link(objects, &token, action),
+        TokenPurpose::PasswordLink => check_reset_link(objects, &token, action),
         // Client secrets, app grants and device logins are valid only at the single sign-on
         // endpoints. They authorize no command.
         TokenPurpose::ClientSecret
@@ -85,7 +88,7 @@ fn check_session<O: ObjectView>(
 /// Checks an operation with a password reset link. The link allows setting the password of its
 /// account. The same request can also change attributes that owners change, such as the account's
 /// name.
-fn check_link<O: ObjectView>(
+fn check_reset_link<O: ObjectView>(
     objects: &O,
     token: &AccountToken,
     action: Action<'_>,
@@ -120,9 +123,10 @@ fn is_creator_still_authorized<O: ObjectView>(
     })
 }
 
-/// Whether the scope of a token allows this operation. The permissions of the token's account are
-/// checked separately.
+/// Checks that the scope of a token allows this operation. The permissions of the token's account
+/// are checked separately.
 fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
+    // `None` means that no scope is enough, because the effect would outlive the token.
     let needed = match action {
         Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {
             Some(TokenScope::Read)

@@ -16,11 +16,13 @@ use crate::{
 /// itself or through a group that contains it. The object may be deleted. The search starts from
 /// the groups with roles, which are few. Only admins change a privileged object.
 pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
-    let direct: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
+    let self_and_groups: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
+    // Every object in `pending` is privileged. A group passes that on to its nested groups, to
+    // those who may join it, and to its owners.
     let mut pending = groups_with_roles(objects)?;
     let mut visited = BTreeSet::new();
     while let Some(id) = pending.pop() {
-        if direct.contains(&id) {
+        if self_and_groups.contains(&id) {
             return Ok(true);
         }
         if visited.insert(id)

@@ -58,7 +58,8 @@ impl VisibleAttributes {
         }
     }
 
-    /// Returns these categories plus the category of `attribute`.
+    /// Returns these categories plus the category of `attribute`. An attribute without a category
+    /// is visible only with [`Self::ALL`], so that is returned for it.
     #[must_use]
     pub fn with(self, attribute: &SchemaAttribute) -> Self {
         Self(self.0 | category(attribute).and_then(bit).unwrap_or(Self::ALL.0))
@@ -108,9 +109,9 @@ impl fmt::Display for VisibleAttributes {
         match *self {
             Self::NONE => f.write_str("none"),
             Self::ALL => f.write_str("all"),
-            some => {
+            partial => {
                 let names = CATEGORIES.iter().map(|(name, _)| *name);
-                let names: Vec<_> = names.filter(|name| some.has(name)).collect();
+                let names: Vec<_> = names.filter(|name| partial.has(name)).collect();
                 f.write_str(&names.join(","))
             }
         }

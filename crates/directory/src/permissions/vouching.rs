@@ -3,6 +3,9 @@
 //!
 //! The flag is stored in the account, because the history expires and the stranger can change the
 //! password again.
+//!
+//! To *vouch* is to set the account's password on behalf of its user. The result is stored in
+//! `is_vouched`.
 
 use crate::{
     authentication::factor::has_second_factor,
@@ -33,11 +36,11 @@ pub(crate) fn vouched_after<V: StateView>(
     if is_stranger {
         return Ok(Some(false));
     }
-    // A link that was requested without a login was sent to an email address that a manager has
-    // set, so it vouches too.
+    // With a password reset link, the author is the link's creator. A link that was requested
+    // without a login was sent to an email address that a manager has set, so it vouches too.
     let author = principal.responsible_author(view)?;
-    // A passkey or an identity provider link that the stranger added would still work after the
-    // password change.
+    // An account cannot vouch for itself. And a second factor or an identity provider link that the
+    // stranger added would still work after the password change.
     let vouches = author != ChangeAuthor::Account(account.id)
         && !has_second_factor(account)
         && !has_link(account);
@@ -61,6 +64,8 @@ pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     if account.created.actor == ChangeAuthor::Unauthenticated {
         return Ok(true);
     }
+    // Walk back through the password changes, past those that the account made itself. A password's
+    // version is the revision of the change that set it.
     let mut version = account.password_version;
     for _ in 0..OWN_PASSWORDS_MAX {
         let Some(revision) = version else {

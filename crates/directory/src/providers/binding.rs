@@ -21,8 +21,8 @@ use crate::{
     permissions::{Action, PasswordAction, Role, roles_of},
 };
 
-/// Id of the provider to which an account is bound. A deleted provider allows nothing, so its
-/// accounts are bound.
+/// Id of the provider to which an account is bound: the one that created it, unless that provider
+/// allows local logins. A deleted provider allows nothing, so its accounts are bound.
 pub fn bound_to<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -33,10 +33,10 @@ pub fn bound_to<O: ObjectView>(
     let Some(id) = creating_provider(objects, account)? else {
         return Ok(None);
     };
-    let is_released = objects
+    let allows_local_logins = objects
         .object(&id)?
         .is_some_and(|provider| Permission::LocalLogins.is_set_on(&provider));
-    Ok((!is_released).then_some(id))
+    Ok((!allows_local_logins).then_some(id))
 }
 
 /// Id of the provider that has created a user. Once the provider is purged, only a link shows that
@@ -93,13 +93,13 @@ fn depends_on_provider<O: ObjectView>(
     for link in links(account) {
         providers.extend(objects.object(&link.provider)?);
     }
-    let allows = |provider| Permission::LocalLogins.is_set_on(provider);
-    Ok(!providers.is_empty() && !providers.iter().any(allows))
+    let allows_local_logins = |provider| Permission::LocalLogins.is_set_on(provider);
+    Ok(!providers.is_empty() && !providers.iter().any(allows_local_logins))
 }
 
 /// Rejects a first password, a password reset link or an API token for a bound account, unless an
-/// admin creates it. A link that is requested by email is rejected even if the account has a
-/// password.
+/// admin creates it. A reset link that an unauthenticated client requests is rejected even if the
+/// account has a password, and also for an unbound account that depends on its providers.
 pub(crate) fn check_new_credential<O: ObjectView>(
     objects: &O,
     principal: &Principal,
@@ -110,14 +110,15 @@ pub(crate) fn check_new_credential<O: ObjectView>(
     else {
         return Ok(());
     };
-    let is_emailed =
+    let is_anonymous_reset =
         *principal == Principal::Unauthenticated && matches!(action, Action::CreateToken(..));
-    if is_emailed && depends_on_provider(objects, account)? {
+    if is_anonymous_reset && depends_on_provider(objects, account)? {
         return reject(Rejection::Provider(Refusal::Bound));
     }
     if bound_to(objects, account)?.is_none() {
         return Ok(());
     }
+    // With a password reset link, the author is the link's creator.
     let author = principal.responsible_author(objects)?;
     let is_allowed = if let ChangeAuthor::Account(id) = &author {
         account.password_version.is_some() || roles_of(objects, id)?.contains(&Role::Operator)

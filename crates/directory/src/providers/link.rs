@@ -22,14 +22,15 @@ use crate::{
 
 const LABEL_BYTES_MAX: usize = 128;
 
-/// An account at a provider. Its text form is `PROVIDER/ISSUER/SUBJECT LABEL`.
+/// An account at a provider. Its text form is `PROVIDER/ISSUER/SUBJECT LABEL`, with the digests of
+/// issuer and subject in hexadecimal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
     /// Id of the provider's service account.
     pub provider: ObjectId,
     /// Digest of the issuer. Another issuer may have the same subjects for other users.
     issuer: u64,
-    /// Digest of provider, issuer and subject.
+    /// SHA-256 of provider, issuer and subject, as its high and its low half.
     subject: [u128; 2],
     /// Name at the provider when the link was made, for display only. May be empty.
     pub label: String,
@@ -72,6 +73,7 @@ impl Link {
             label: label.to_owned(),
         };
         let is_label = label.len() <= LABEL_BYTES_MAX && !label.contains(char::is_control);
+        // Only the canonical spelling is accepted, so that a link has exactly one key.
         (is_label && link.to_string() == text).then_some(link)
     }
 
@@ -105,6 +107,7 @@ impl Link {
             .filter(|object| self.is_to(object) && object.may_log_in(now)))
     }
 
+    /// The text form without the label. It identifies the link in the index of unique values.
     pub(crate) fn key(&self) -> String {
         let [high, low] = self.subject;
         format!(

@@ -1,4 +1,7 @@
 //! Rules for making, using and removing links.
+//!
+//! A *link* connects a user to their account at an upstream identity provider. It is unrelated to a
+//! password reset link, which is a token.
 
 use super::{
     Link, Permission, Refusal, Step, bound_to, check_binding, followed_claims, has_usable_link,
@@ -71,6 +74,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
     }
 
+    /// Stores the client secret as a token of the provider's account, in place of the previous one.
     fn set_provider_secret(self, provider: ObjectId, id: TokenId, secret: &[u8]) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
         let provider = find_account(self.view, provider)?;
@@ -99,10 +103,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::OutOfScope { needed: None });
         };
         let account = find_account(view, *account)?;
-        let is_invited = view
+        let uses_reset_link = view
             .token(id)?
             .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
-        if is_invited {
+        if uses_reset_link {
             self.check_permissions(Action::Change(&account, &[], PasswordAction::Set))?;
             require(!has_credential(&account), Refusal::NotAllowed)?;
         } else {
@@ -116,6 +120,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.add_link(account, link, &provider)
     }
 
+    /// Links the user that a SCIM client has created with this external id. The provider's
+    /// `provider_links_by` names that client, as `claim=client`.
     fn adopt(self, link: &Link, external_id: &str) -> RuleResult<V> {
         let view = self.view;
         let provider = check_provider(view, self.stamp.time, self.principal, link)?;
@@ -160,18 +166,23 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let kept = links(&account).filter(|link| link.provider != provider.id);
         let edits = [replace_links(kept.chain([link.clone()]))];
-        let is_link = |token: &AccountToken| token.purpose == TokenPurpose::PasswordLink;
-        let ended = end_tokens(self.view, self.stamp.time, &account.id, is_link)?;
-        self.change_links(account, &edits, ended)
+        let is_reset_link = |token: &AccountToken| token.purpose == TokenPurpose::PasswordLink;
+        let revocations = end_tokens(self.view, self.stamp.time, &account.id, is_reset_link)?;
+        self.change_links(account, &edits, revocations)
     }
 
+    /// Creates a user at their first login. The provider must be allowed to create users, and must
+    /// limit who can log in (`provider_admits`). It can set only names and email addresses.
     fn create_linked(self, link: &Link, id: ObjectId, edits: &[AttributeEdit]) -> RuleResult<V> {
         let provider = check_provider(self.view, self.stamp.time, self.principal, link)?;
-        let is_name = |edit: &AttributeEdit| {
+        let is_name_or_email = |edit: &AttributeEdit| {
             [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME, MAIL].contains(&edit.attribute)
         };
         let may_create = provider.is_set(PROVIDER_CREATES) && provider.has(PROVIDER_ADMITS);
-        require(may_create && edits.iter().all(is_name), Refusal::NotAllowed)?;
+        require(
+            may_create && edits.iter().all(is_name_or_email),
+            Refusal::NotAllowed,
+        )?;
         let mut edits = [edits, &[replace_links([link.clone()])]].concat();
         if Permission::Names.is_set_on(&provider) {
             edits.extend(confirmation(&edits));
@@ -180,10 +191,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         create(self.view, user, &edits, None, &[])
     }
 
+    /// Adds the linked user to a group whose members follow the provider's claims, or removes them.
     fn follow_claim(self, link: &Link, group: ObjectId, is_member: bool) -> RuleResult<V> {
         let view = self.view;
-        // A user who may not log in leaves the group too, or enabling the account would bring the
-        // membership back.
+        // A removal also applies to a user who may not log in. Otherwise, enabling the account
+        // would bring the membership back.
         let (provider, account) = if is_member || view.level()? < FeatureLevel::BOUND_ACCOUNTS {
             check_linked(view, self.stamp.time, self.principal, link)?
         } else {
@@ -219,6 +231,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         require(account.id == id, Refusal::NotLinked)?;
         let is_session = session.purpose == TokenPurpose::Session;
         require(is_session, Refusal::NotAllowed)?;
+        // The provider's MFA replaces the user's own only while the provider has
+        // `provider_trusted_amr`.
         login.is_trusted &= provider.has(PROVIDER_TRUSTED_AMR);
         if has_second_factor(&account) && !login.is_trusted {
             return reject(Rejection::SecondFactorNeeded { account: id });
@@ -234,6 +248,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = find(view, account)?;
         let (removed, kept): (Vec<_>, Vec<_>) =
             links(&account).partition(|link| link.provider == provider);
+        // Users who unlink themselves keep their current session. They can remove neither the
+        // provider to which they are bound nor their last way to log in.
         let mut own_session = None;
         if self.principal.account() == Some(account.id) {
             own_session = Some(check_own_change(view, now, self.principal, &account)?);
@@ -251,18 +267,20 @@ impl<V: StateView> OperationExecution<'_, V> {
         if removed.is_empty() {
             return Ok(Execution::unchanged(account));
         }
-        let ended = Remedy::ProviderUnlinked.apply(view, now, &account.id, own_session)?;
-        self.change_links(account, &[replace_links(kept)], ended)
+        let revocations = Remedy::ProviderUnlinked.apply(view, now, &account.id, own_session)?;
+        self.change_links(account, &[replace_links(kept)], revocations)
     }
 
-    /// The account always gets a new version, which ends the logins that wait for a second factor.
+    /// Revokes the logins and tokens of a user whom the provider no longer admits, and the SSH keys
+    /// of one who is bound to it. The account always gets a new version, which invalidates the
+    /// logins that wait for a second factor.
     fn revoke_access(self, link: &Link) -> RuleResult<V> {
         let view = self.view;
         let (provider, before) = find_linked(view, self.stamp.time, self.principal, link)?;
         let mut events = Remedy::ProviderDenied.apply(view, self.stamp.time, &before.id, None)?;
-        let mut tokens = view.tokens_of(&before.id)?;
+        let mut api_tokens = view.tokens_of(&before.id)?;
         let is_bound = bound_to(view, &before)? == Some(provider.id);
-        tokens.retain(|token| is_bound && token.purpose == TokenPurpose::Program);
+        api_tokens.retain(|token| is_bound && token.purpose == TokenPurpose::Program);
         let mut after = before.clone();
         if is_bound {
             after.attributes.remove(&SSH_PUBLIC_KEY);
@@ -273,7 +291,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         if record.attributes.is_empty() {
             "the provider has refused the person".clone_into(&mut record.reason);
         }
-        for token in &tokens {
+        // The history lists the API tokens of a bound user. From `SAFE_DEFAULTS` on, the remedy
+        // above has already removed them.
+        for token in &api_tokens {
             if view.level()? < FeatureLevel::SAFE_DEFAULTS {
                 events.push(token.removal());
             }
@@ -282,17 +302,19 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(Execution::object(after, record, events))
     }
 
+    /// Applies `edits` to the account's links, and adds the events that revoke its tokens.
     fn change_links(
         self,
         account: DirectoryObject,
         edits: &[AttributeEdit],
-        ended: Vec<StateChangeEvent>,
+        revocations: Vec<StateChangeEvent>,
     ) -> RuleResult<V> {
-        // The change itself ends all logins of an account that may not log in.
+        // For an account that may not log in, `change` itself revokes all logins, so `revocations`
+        // are not needed.
         let is_active = account.may_log_in(self.stamp.time);
         let mut executed = self.change(account, &ObjectEdits::attributes(edits))?;
         if is_active {
-            executed.events.extend(ended);
+            executed.events.extend(revocations);
         }
         Ok(executed)
     }

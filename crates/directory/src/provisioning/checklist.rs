@@ -52,7 +52,7 @@ pub struct Line {
     /// Whether a login of the user to the app is known.
     pub has_login: bool,
     /// Whether the first login, or the present username, dates from feature level 16 or later.
-    /// Otherwise the user keeps this app even with an unconfirmed username.
+    /// Otherwise a user who has logged in keeps this app even with an unconfirmed username.
     pub checks_name: bool,
     /// Start of the last day (UTC) on which the user logged in to the app, or the app refreshed
     /// their tokens.
@@ -151,8 +151,8 @@ pub(crate) fn note_login<V: StateView>(
         line.checks_name = view.level()? >= FeatureLevel::SAFE_DEFAULTS;
     }
     line.has_login = true;
-    let is_known = line.last_opened.replace(now.day()) == Some(now.day());
-    Ok((!is_known).then(|| checklist.into_event(account.id)))
+    let was_opened_today = line.last_opened.replace(now.day()) == Some(now.day());
+    Ok((!was_opened_today).then(|| checklist.into_event(account.id)))
 }
 
 /// The event that removes the list of an account that can no longer be restored.
@@ -184,6 +184,7 @@ pub(crate) fn follow_departure<V: StateView>(
         matches!(event, StateChangeEvent::TombstoneStored(stored)
         if stored.object.id == account.id)
     };
+    // A deleted user who can still be restored has a tombstone, and keeps the checklist.
     let has_departed = match record.change_kind {
         ObjectChangeKind::Deleted if events.iter().any(stores_tombstone) => true,
         ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),
@@ -206,8 +207,8 @@ pub(crate) fn follow_departure<V: StateView>(
     Ok((checklist != before).then(|| checklist.into_event(account.id)))
 }
 
-/// The event that ends a renamed user's exemptions from the check of usernames. `events` are those
-/// of the change.
+/// The event that sets [`Line::checks_name`] on all lines of a renamed user, because only the old
+/// username was exempt from confirmation. `events` are those of the change.
 pub(crate) fn follow_rename<V: StateView>(
     view: &V,
     record: &ChangeRecord,
@@ -221,6 +222,7 @@ pub(crate) fn follow_rename<V: StateView>(
     if !is_renamed || view.level()? < FeatureLevel::SAFE_DEFAULTS {
         return Ok(None);
     }
+    // `view` does not show `events` yet, and they may contain a newer checklist.
     let mut current = view.checklist(&record.id)?;
     for event in events {
         if let StateChangeEvent::ChecklistSet { account, checklist } = event
@@ -239,21 +241,21 @@ pub(crate) fn follow_rename<V: StateView>(
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Marks a line as done, or reopens it. Requires permission to delete or restore the user.
-    pub(crate) fn mark_done(self, tick: &DoneMark) -> RuleResult<V> {
-        let has_departed = match self.view.tombstone(&tick.account)? {
+    pub(crate) fn mark_done(self, mark: &DoneMark) -> RuleResult<V> {
+        let has_departed = match self.view.tombstone(&mark.account)? {
             Some(tombstone) => {
                 self.check_permissions(Action::Restore(&tombstone.object))?;
                 tombstone.object.kind == ObjectKind::User
             }
             None => {
-                let account = find_account(self.view, tick.account)?;
+                let account = find_account(self.view, mark.account)?;
                 self.check_permissions(Action::Delete(&account))?;
                 has_left(&account, self.stamp.time)
             }
         };
-        let mut checklist = self.view.checklist(&tick.account)?.unwrap_or_default();
-        checklist.add(tick.app).done_mark = tick.is_done.then(|| self.stamp.clone());
-        let event = has_departed.then(|| checklist.into_event(tick.account));
+        let mut checklist = self.view.checklist(&mark.account)?.unwrap_or_default();
+        checklist.add(mark.app).done_mark = mark.is_done.then(|| self.stamp.clone());
+        let event = has_departed.then(|| checklist.into_event(mark.account));
         Ok(self.without_record(event.into_iter().collect()))
     }
 }

@@ -29,12 +29,13 @@ pub struct Consequences {
     /// Users who may have gained or lost access, and bypass the threshold, because they are few or
     /// their access has expired.
     pub exempt_users: Vec<ObjectId>,
-    /// Groups whose membership has ended. The users in them, at any depth, bypass the threshold
-    /// too.
+    /// Nested groups whose membership has expired. The users in them, at any depth, bypass the
+    /// threshold too.
     pub ended_groups: Vec<ObjectId>,
     /// Whether other objects may differ too, so that all must be compared with their copies.
     pub needs_comparison: bool,
-    /// Whether members have changed, and with them the users who wait for an approval.
+    /// Whether the members of one of the app's groups have changed. That can change which users
+    /// wait for an approval.
     pub changes_members: bool,
 }
 
@@ -93,21 +94,23 @@ impl<V: StateView> Scope<'_, V> {
         ended: &[(ObjectId, ObjectId)],
     ) -> Result<BTreeSet<ObjectId>, V::Error> {
         let mut groups = BTreeSet::new();
-        let mut next = self.assigned_groups.clone();
-        while let Some(group) = next.pop() {
+        let mut pending = self.assigned_groups.clone();
+        while let Some(group) = pending.pop() {
             if groups.insert(group) {
-                next.extend(self.view.nested_groups(&group)?);
+                pending.extend(self.view.nested_groups(&group)?);
                 let former = ended.iter().filter(|(outer, _)| *outer == group);
-                next.extend(former.map(|(_, member)| *member));
+                pending.extend(former.map(|(_, member)| *member));
             }
         }
         Ok(groups)
     }
 
-    /// The work that a change causes. `groups` are the
-    /// [`groups_at_any_depth`](Self::groups_at_any_depth) with the memberships that have ended
-    /// since. Any other change by which a group has left them causes a comparison, which covers the
-    /// group's earlier changes.
+    /// The work that a change causes.
+    ///
+    /// `groups` are the [`groups_at_any_depth`](Self::groups_at_any_depth), including the groups
+    /// whose membership has expired since the change. A group that has left in another way may be
+    /// missing. That is safe: its removal causes a comparison, which covers the group's earlier
+    /// changes.
     pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
         let mut consequences = Consequences::default();
         // Whether the changed object has joined or left one of the app's groups.
@@ -116,6 +119,8 @@ impl<V: StateView> Scope<'_, V> {
         match record.kind {
             ObjectKind::User => {
                 let email = record.attributes.get(&MAIL);
+                // These changes can give or take the access of this one user: a creation, deletion
+                // or restore, a block, a membership, or the loss of the email address.
                 let is_exempt = record.change_kind != ObjectChangeKind::Changed
                     || may_affect_login(record)
                     || joins_or_leaves
@@ -137,11 +142,11 @@ impl<V: StateView> Scope<'_, V> {
                 consequences.changed_objects.push(record.id);
                 let app = AttributeValue::Text(self.app.id.to_string());
                 let assigned_apps = record.attributes.get(&OPENS_APP);
-                consequences.needs_comparison = record.is_redacted()
-                    || assigned_apps.is_some_and(|apps| {
-                        apps.before.contains(&app) != apps.after.contains(&app)
-                    })
-                    || joins_or_leaves;
+                let changes_assignment = assigned_apps
+                    .is_some_and(|apps| apps.before.contains(&app) != apps.after.contains(&app));
+                // A redacted record has lost its values, so it may have changed the assignment too.
+                consequences.needs_comparison =
+                    record.is_redacted() || changes_assignment || joins_or_leaves;
                 if groups.contains(&record.id) {
                     consequences.add_members(record);
                 }
@@ -152,29 +157,31 @@ impl<V: StateView> Scope<'_, V> {
 }
 
 impl Consequences {
+    /// Adds the work for the changed members of one of the app's groups.
     fn add_members(&mut self, record: &ChangeRecord) {
-        let ended: BTreeSet<_> = ended_members(record).map(|member| member.member).collect();
+        let expired: BTreeSet<_> = ended_members(record).map(|member| member.member).collect();
         let mut added = Vec::new();
         let mut removed = Vec::new();
         for member in &record.members {
             let id = member.member;
             match member.kind {
-                ObjectKind::User if ended.contains(&id) => self.exempt_users.push(id),
+                ObjectKind::User if expired.contains(&id) => self.exempt_users.push(id),
                 ObjectKind::User if member.added => added.push(id),
                 ObjectKind::User => removed.push(id),
-                ObjectKind::Group if ended.contains(&id) => self.ended_groups.push(id),
+                ObjectKind::Group if expired.contains(&id) => self.ended_groups.push(id),
                 ObjectKind::Group => self.needs_comparison = true,
                 ObjectKind::Service => {}
             }
         }
         self.changes_members = !record.members.is_empty();
-        // Never exempt the steps of a membership rule: each may be small while their total is
-        // large.
+        // A group with a membership rule gets its members in several steps. Never exempt those:
+        // each may be small while their total is large.
         let exempt_max = if record.is_rule_step() {
             0
         } else {
             SMALL_CHANGE_MAX
         };
+        // Many removals are left to a comparison, which applies the threshold.
         if removed.len() > exempt_max {
             self.needs_comparison = true;
         } else {

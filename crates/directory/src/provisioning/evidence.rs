@@ -2,6 +2,11 @@
 //!
 //! **Invariant:** only an [`Observation`] of the target adds or resolves evidence. No change in the
 //! directory does, so a renamed user keeps the accounts that were found under the old name.
+//!
+//! The evidence is part of the user's [`RemoteCopy`]. Its `id` is the account that Quorid manages,
+//! its `namesake` is an active account of the user that Quorid does not manage, and `other_ids` are
+//! all others that were ever found. A *conflict* is a creation that the target rejected with 409:
+//! it proves that there is an account, but not which.
 
 use super::{CopyState, RemoteCopy};
 use crate::model::Revision;
@@ -18,7 +23,8 @@ pub struct SentNames {
     pub mail: String,
 }
 
-/// Something that a target has shown about one user.
+/// Something that a target has shown about one user. A single string is the target's id of an
+/// account.
 #[derive(Debug, Clone, Copy)]
 pub enum Observation<'a> {
     /// It has rejected the creation with 409, so it has an account with one of these names.
@@ -133,6 +139,8 @@ impl RemoteCopy {
         self.has_conflict = false;
     }
 
+    /// Adds an account to `other_ids`. If the list is full, a conflict without names is stored
+    /// instead, so that the user never counts as deprovisioned.
     fn remember(&mut self, id: &str) {
         if id.is_empty() || id == self.id || self.other_ids.iter().any(|other| other == id) {
             return;
@@ -144,7 +152,8 @@ impl RemoteCopy {
         }
     }
 
-    /// A conflict without names stands for those that did not fit, and is never resolved.
+    /// Stores a conflict. If the list is full, it is stored without its names. Such an entry stands
+    /// for all that did not fit, and is never resolved.
     fn add_conflict(&mut self, mut names: SentNames) {
         if self.conflicts.len() >= KNOWN_MAX && !self.conflicts.contains(&names) {
             names = SentNames::default();
@@ -155,7 +164,9 @@ impl RemoteCopy {
         self.has_conflict = true;
     }
 
-    /// Below feature level 15, a conflict is stored without its names, and any answer resolves it.
+    /// Removes the conflicts for which `is_resolved` is true, except the one without names.
+    ///
+    /// Below feature level 15, only `has_conflict` is stored, so any call clears it.
     fn resolve_conflicts(&mut self, is_resolved: impl Fn(&SentNames) -> bool) {
         self.conflicts
             .retain(|conflict| *conflict == SentNames::default() || !is_resolved(conflict));

@@ -20,7 +20,7 @@ pub struct Options {
     pub adopts_existing: bool,
     /// Whether purged objects are deleted at the target.
     pub deletes_purged: bool,
-    /// Whether the threshold also applies to mass creation.
+    /// Whether mass creation waits for an admin's approval, as mass deactivation does.
     pub limits_creation: bool,
     /// The source of `userName`.
     pub user_name: UserName,

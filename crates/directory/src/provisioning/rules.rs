@@ -1,5 +1,8 @@
 //! The commands that change targets. They leave no record in the history, which would have to be
 //! delivered in turn.
+//!
+//! A *target* is an app's SCIM server or webhook endpoint. A *copy* ([`RemoteCopy`]) records what a
+//! SCIM target has of one user, group or membership.
 
 use std::collections::BTreeMap;
 
@@ -36,6 +39,7 @@ pub(crate) fn follow_addresses<V: StateView>(
             protocol,
         };
         let stored = view.provisioning_target(&id)?;
+        // The copies describe the old SCIM server. A background task removes them.
         if let (Protocol::Scim, Some(stored)) = (protocol, &stored) {
             let forget = DueTask::ForgetCopies(stored.added_revision).at(record.stamp.time);
             events.push(StateChangeEvent::DeadlineStored(forget));
@@ -106,6 +110,7 @@ impl ProvisioningTarget {
         before: Option<&RemoteCopy>,
         after: Option<&RemoteCopy>,
     ) {
+        // Adds 1 if the new copy counts, and subtracts 1 if the old one did.
         let adjust = |counter: &mut u64, counts: &dyn Fn(&RemoteCopy) -> bool| {
             *counter += u64::from(after.is_some_and(counts));
             *counter = counter.saturating_sub(before.is_some_and(counts).into());
@@ -133,17 +138,18 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Compare, Protocol::Scim) => {
                 progress.last_listing = None;
                 progress.is_comparing = true;
-                // Try all features again, as the app may have been upgraded. Except `MemberList`:
-                // hidden members would count as missing, and a read detects it if they become
-                // visible.
-                let lacks = progress.missing_features.iter();
-                progress.missing_features = lacks
+                // Try all features again, as the app may have been upgraded. Only `MemberList`
+                // stays missing: if the target still hid the members of groups, they would all seem
+                // to be absent. Reading a group detects when they become visible.
+                let missing = progress.missing_features.iter();
+                progress.missing_features = missing
                     .filter(|feature| *feature == Feature::MemberList)
                     .collect();
             }
             (Control::Approve(count), Protocol::Scim) => {
                 progress.approved_deactivations = *count;
                 progress.is_comparing = true;
+                // One number approves both kinds: deactivations first, and creations with the rest.
                 if progress.pending_creations > 0 {
                     progress.approved_creations =
                         count.saturating_sub(progress.pending_deactivations);
@@ -155,6 +161,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 if to > progress.cursor {
                     progress.skip_to(to);
                 } else if to <= progress.lost_after {
+                    // All skipped changes will be sent after all, so the skipped range becomes
+                    // empty.
                     progress.lost_until = progress.lost_after;
                 }
                 progress.cursor = to;
@@ -175,6 +183,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(vec![StateChangeEvent::TargetStored(Box::new(target))]))
     }
 
+    /// Stores the progress and the copies that the leader reports. A report is ignored if the
+    /// target has changed since the leader read it.
     pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
         let stored = self.view.provisioning_target(&report.target)?;
         let Some(mut target) = stored.filter(|target| target.revision == report.base_revision)
@@ -211,10 +221,10 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// Schedules a new check of a user who must be deprovisioned, and discards the last result.
     /// The targets keep their `revision`, so their senders keep working.
-    pub(crate) fn ask_targets(self, question: &Recheck) -> RuleResult<V> {
+    pub(crate) fn ask_targets(self, recheck: &Recheck) -> RuleResult<V> {
         let now = self.stamp.time;
         let mut events = Vec::new();
-        for &app in &question.apps {
+        for &app in &recheck.apps {
             let id = TargetId {
                 app,
                 protocol: Protocol::Scim,
@@ -224,7 +234,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             else {
                 continue;
             };
-            let plan = Scope::read(self.view, &app, &target, now)?.plan(&question.account)?;
+            let plan = Scope::read(self.view, &app, &target, now)?.plan(&recheck.account)?;
             let Some(step) = plan
                 .own_step()
                 .filter(|step| matches!(step.desired_state, DesiredState::Inactive { .. }))

@@ -23,7 +23,9 @@ pub struct Scope<'v, V> {
     pub(super) app: &'v DirectoryObject,
     target: &'v ProvisioningTarget,
     user_name: UserName,
+    /// Whether the target supports groups.
     has_groups: bool,
+    /// Whether an existing account at the target is taken over if it has the user's username.
     adopts_by_name: bool,
     now: Time,
     /// The groups that are assigned to the app, in ascending order.
@@ -145,6 +147,7 @@ impl DesiredState {
             hash.chain_update(text).chain_update([0])
         });
         let digest = hash.finalize();
+        // The lowest bit is set, so that no digest equals `CopyState::DIFFERENT`, which is 0.
         CopyState::Active(u64::from_be_bytes(std::array::from_fn(|at| digest[at])) | 1)
     }
 }
@@ -159,10 +162,14 @@ impl Step {
 
     /// Whether there is something to send or to forget at this time.
     pub fn is_needed(&self, now: Time) -> bool {
-        let due = self.copy.as_ref().and_then(|copy| copy.retry_at);
-        !self.is_confirmed()
-            || self.desired_state == DesiredState::Unmanaged
-            || due.map_or(self.desired_state == DesiredState::Purged, |due| due <= now)
+        let retry_at = self.copy.as_ref().and_then(|copy| copy.retry_at);
+        // The copy of a purged object must be forgotten even if it is confirmed as inactive. Only a
+        // scheduled retry delays that.
+        let is_due = match retry_at {
+            Some(time) => time <= now,
+            None => self.desired_state == DesiredState::Purged,
+        };
+        !self.is_confirmed() || self.desired_state == DesiredState::Unmanaged || is_due
     }
 
     /// Whether the step revokes access that may still be active at the target.
@@ -191,7 +198,7 @@ impl<'v, V: StateView> Scope<'v, V> {
         now: Time,
     ) -> Result<Self, V::Error> {
         let options = Options::for_app(app);
-        let lacks = options
+        let missing_features = options
             .missing_features
             .union(target.progress.missing_features);
         Ok(Self {
@@ -200,7 +207,7 @@ impl<'v, V: StateView> Scope<'v, V> {
             target,
             user_name: options.user_name,
             adopts_by_name: options.adopts_existing && options.user_name == UserName::LoginName,
-            has_groups: !lacks.contains(Feature::Groups),
+            has_groups: !missing_features.contains(Feature::Groups),
             now,
             assigned_groups: access::open_to(view, app)?.groups().to_vec(),
         })
@@ -217,10 +224,11 @@ impl<'v, V: StateView> Scope<'v, V> {
 
     /// Compares an object with its copies.
     pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
-        let mut copies = self.view.copies_of(self.target.added_revision, id)?;
-        let own_copy = copies.remove(&Item::from(*id));
+        let mut membership_copies = self.view.copies_of(self.target.added_revision, id)?;
+        let own_copy = membership_copies.remove(&Item::from(*id));
         let mut plan = Plan::default();
         let mut groups = Vec::new();
+        // First, the desired state of the object itself; `None` if it does not concern the target.
         let desired_state = match self.view.object(id)? {
             _ if !self.has_groups && own_copy.as_ref().is_some_and(|copy| copy.is_group) => {
                 Some(DesiredState::Unmanaged)
@@ -239,21 +247,27 @@ impl<'v, V: StateView> Scope<'v, V> {
                 match access::decide(self.view, &applicant, target, self.now)? {
                     Ok(admission) => {
                         if self.has_groups {
+                            // Each path is a chain of nested groups that ends at one that is
+                            // assigned to the app.
                             groups.extend(admission.paths.iter().filter_map(|path| path.last()));
                         }
                         Some(DesiredState::User(Box::new(self.scim_user(account))))
                     }
                     // A user who is blocked before they are first provisioned may already have an
                     // account at the target.
-                    Err(Refusal::Blocked(_)) => Some(self.inactive(account, true)),
+                    Err(Refusal::Blocked(_)) => {
+                        Some(self.inactive(account, /* is_admitted */ true))
+                    }
+                    // The user is disabled or has expired. Even if they were never sent, their
+                    // offboarding checklist needs to know whether the target has an account.
                     Err(_) if super::has_left(account, self.now) => {
                         plan.is_for_checklist = own_copy.is_none();
-                        Some(self.inactive(account, false))
+                        Some(self.inactive(account, /* is_admitted */ false))
                     }
                     Err(refusal) => {
                         plan.lacks_access =
                             refusal != Refusal::Stranger && account.may_log_in(self.now);
-                        was_sent.then(|| self.inactive(account, false))
+                        was_sent.then(|| self.inactive(account, /* is_admitted */ false))
                     }
                 }
             }
@@ -261,10 +275,11 @@ impl<'v, V: StateView> Scope<'v, V> {
                 Some(DesiredState::Group(group.group_name().to_owned()))
             }
             Some(_) => None,
+            // The object is deleted. It has a tombstone for as long as it can be restored.
             None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
                 Some(account) if account.kind == ObjectKind::User => {
                     plan.is_for_checklist = own_copy.is_none();
-                    Some(self.inactive(&account, false))
+                    Some(self.inactive(&account, /* is_admitted */ false))
                 }
                 _ if own_copy.is_none() => None,
                 Some(group) => Some(DesiredState::Group(group.group_name().to_owned())),
@@ -284,6 +299,7 @@ impl<'v, V: StateView> Scope<'v, V> {
             copy: own_copy,
             desired_state,
         }));
+        // Then a step for each membership that the user should have.
         for group in groups {
             let item = Item {
                 object: *id,
@@ -291,17 +307,19 @@ impl<'v, V: StateView> Scope<'v, V> {
             };
             let group_copies = self.view.copies_of(self.target.added_revision, &group)?;
             let remote = group_copies.into_values().next();
-            // The creation of the group causes a comparison, which adds its members.
+            // Skip a group that the target does not have yet. Its creation causes a comparison,
+            // which adds its members.
             if let Some(remote) = remote.filter(|remote| !remote.id.is_empty()) {
                 let desired_state = DesiredState::Member(remote.id, remote_user_id.clone());
                 plan.steps.push(Step {
                     item,
-                    copy: copies.remove(&item),
+                    copy: membership_copies.remove(&item),
                     desired_state,
                 });
             }
         }
-        let remaining = copies.into_iter();
+        // Last, the memberships that have a copy, but should no longer exist.
+        let remaining = membership_copies.into_iter();
         plan.steps.extend(remaining.map(|(item, copy)| Step {
             item,
             copy: Some(copy),

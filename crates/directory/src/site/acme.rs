@@ -62,7 +62,7 @@ pub struct AcmeSettings {
 pub struct AcmeAccount {
     /// The account URL.
     pub url: String,
-    /// PKCS#8.
+    /// The private key, in PKCS#8.
     pub key: Vec<u8>,
     /// The contact address that the CA has.
     pub email: String,
@@ -77,7 +77,7 @@ pub struct PublicCertificate {
     pub host: String,
     /// PEM, with the intermediates.
     pub chain: String,
-    /// PKCS#8.
+    /// The private key, in PKCS#8.
     pub key: Vec<u8>,
     /// Fingerprint of the cluster secret at the key's creation.
     pub secret: Vec<u8>,
@@ -118,7 +118,7 @@ pub struct AcmeOrder {
 }
 
 impl PublicCertificate {
-    /// Time of the regular renewal.
+    /// Time of the regular renewal: after two thirds of the lifetime, or half of a short one.
     pub fn renews_at(&self) -> Time {
         let lifetime_ms = self.expires.0.saturating_sub(self.received.0);
         self.received.after(if lifetime_ms <= SHORT_LIVED_MS {
@@ -133,7 +133,8 @@ impl Acme {
     /// Shortest remaining validity of an acceptable certificate. With less, renewals would loop.
     pub const LIFETIME_MIN_MS: u64 = 10 * SECOND_MS;
 
-    /// Whether a new certificate is needed. A new cluster secret means that the key may be stolen.
+    /// Whether a new certificate is needed. `secret` is the fingerprint of the current cluster
+    /// secret. If that was replaced, the key that the old one encrypted may be stolen.
     pub fn needs_certificate(&self, host: &str, secret: &[u8], now: Time) -> bool {
         self.certificate.as_ref().is_none_or(|certificate| {
             certificate.is_outdated
@@ -146,11 +147,13 @@ impl Acme {
     /// Whether the leader should contact the CA now. An interrupted order continues at once.
     pub fn is_due(&self, host: &str, secret: &[u8], now: Time) -> bool {
         let attempts = &self.attempts;
-        let has_waited = attempts.retry_at <= now || now.after(PAUSE_MAX_MS) < attempts.retry_at;
+        let is_from_wrong_clock = now.after(PAUSE_MAX_MS) < attempts.retry_at;
+        let has_waited = attempts.retry_at <= now || is_from_wrong_clock;
         self.needs_certificate(host, secret, now)
             && (attempts.host != host || has_waited || self.is_interrupted())
     }
 
+    /// Whether an order was started and has neither succeeded nor failed, as after a failover.
     fn is_interrupted(&self) -> bool {
         self.order.is_some() && self.attempts.error.is_empty()
     }
@@ -164,6 +167,7 @@ impl Acme {
                 ..AcmeAttempts::default()
             };
         }
+        // Drop an order whose key was created under an earlier cluster secret.
         self.order.take_if(|order| order.secret != secret);
         if !self.is_interrupted() {
             self.attempts.count = self.attempts.count.saturating_add(1);
@@ -214,6 +218,7 @@ impl Acme {
             self.order = None;
             self.renew_now();
         } else if !self.attempts.error.is_empty() {
+            // The new settings may fix the last failure, so do not wait for the back-off.
             self.renew_now();
         }
         self.settings = settings;

@@ -4,6 +4,9 @@
 //! an admin's command signs all renewals in advance.
 //!
 //! **Invariant:** a command that removes renewals also revokes them.
+//!
+//! A *renewal* is a future certificate of a server. The *backup key* is the `age` key pair to which
+//! backups are encrypted.
 
 use crate::{
     authentication::revocation::{HolderName, HolderRevocation},
@@ -81,7 +84,7 @@ pub struct SentWarning {
     pub item: String,
     /// Expiry of the item. A successor with the same name gets its own warnings.
     pub expires: Time,
-    /// The warning's threshold.
+    /// The number of days before the expiry at which the warning was due.
     pub days: u32,
 }
 
@@ -171,19 +174,21 @@ impl Certificates {
         self.warnings.retain(|sent| now < sent.expires);
     }
 
-    /// Whether earlier backups would not suffice after this change.
+    /// Whether a new backup is due after the change from `stored` to `self`: the CA key, the ACME
+    /// settings or the existence of an ACME certificate has changed.
     fn outdates_backups(&self, stored: &Self) -> bool {
-        let acme = |all: &Self| {
-            let acme = all.acme.as_ref();
+        let acme = |certificates: &Self| {
+            let acme = certificates.acme.as_ref();
             acme.map(|acme| (acme.settings.clone(), acme.certificate.is_some()))
         };
         self.ca_key != stored.ca_key || acme(self) != acme(stored)
     }
 
-    /// Whether only an admin may make this change. Servers run ACME orders, track expiries, and
-    /// drop the renewals of former members.
+    /// Whether only an admin may make the change from `stored` to `self`. Servers themselves run
+    /// ACME orders, track expiries, and drop the renewals of former members.
     fn needs_admin(&self, stored: &Self) -> bool {
-        let settings = |all: &Self| all.acme.as_ref().map(|acme| acme.settings.clone());
+        let settings =
+            |certificates: &Self| certificates.acme.as_ref().map(|acme| acme.settings.clone());
         let mut renewals = self.renewals.iter();
         self.ca_key != stored.ca_key
             || self.is_only_ca_key != stored.is_only_ca_key
@@ -200,6 +205,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if stored.version != new.version {
             return Ok(self.no_change());
         }
+        // Only an admin's change gets a history record, as a change of the single sign-on settings.
         let mut change = None;
         if new.needs_admin(&stored) {
             self.check_permissions(Action::Operate)?;
@@ -211,12 +217,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         let mut events = Vec::new();
+        // Revoke the renewals that are removed or replaced by newer ones, unless they are revoked
+        // already. A revocation covers all that were signed for the server until then.
         for old in &stored.renewals {
             let holder = HolderName::renewals_of(&old.server);
             let successor = new.renewals_of(old.server.as_str());
-            if successor.is_none_or(|successor| successor.signed > old.signed)
-                && self.view.revoked_until(&holder)? < Some(old.signed)
-            {
+            let is_dropped = successor.is_none_or(|successor| successor.signed > old.signed);
+            if is_dropped && self.view.revoked_until(&holder)? < Some(old.signed) {
                 events.push(StateChangeEvent::Revoked(HolderRevocation {
                     holder,
                     issued_until: old.signed,

@@ -56,6 +56,7 @@ impl RgbColor {
     /// `background`.
     #[must_use]
     pub fn readable_on(self, background: Self, mix_color: Self) -> Self {
+        // `share` is the part of `mix_color` in twentieths, so each step adds 5%.
         let mixed = (0..=20_u16).map(|share| {
             let mut parts = self.0;
             for (part, other) in parts.iter_mut().zip(mix_color.0) {

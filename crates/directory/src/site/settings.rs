@@ -1,5 +1,8 @@
 //! Settings of the directory. They are replicated, so that all servers use the same values. A
 //! changed setting applies to all later commands.
+//!
+//! The *feature level* of a directory says which features its servers may use. An upgrade raises
+//! it. Each setting exists from a certain level, and some defaults depend on the level.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -179,8 +182,9 @@ impl DirectorySetting {
         DEFINITIONS[self as usize].default
     }
 
-    /// The default in a directory of this feature level. Level 12 has another one for
-    /// `confirmations`.
+    /// The default in a directory of this feature level. It differs from [`Self::default_value`] in
+    /// two cases: some protections are off below `SAFE_DEFAULTS`, and `confirmations` is on at
+    /// level 12.
     pub fn default_at(self, level: FeatureLevel) -> u64 {
         if level < FeatureLevel::SAFE_DEFAULTS && Self::ON_SINCE_SAFE_DEFAULTS.contains(&self) {
             return 0;
@@ -196,9 +200,13 @@ impl DirectorySetting {
 
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the
     /// state.
+    ///
+    /// If the level does not have the setting yet, the value that equals the behavior without it
+    /// takes precedence, where there is one.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
-        let mut kept = SettingChange::behavior_preserving(level, FeatureLevel::SUPPORTED);
-        kept.find(|change| change.setting == self)
+        let mut preserved = SettingChange::behavior_preserving(level, FeatureLevel::SUPPORTED);
+        preserved
+            .find(|change| change.setting == self)
             .and_then(|change| change.value)
             .or(stored)
             .unwrap_or(self.default_at(level))
@@ -255,18 +263,18 @@ impl SettingChange {
         from: FeatureLevel,
         to: FeatureLevel,
     ) -> impl Iterator<Item = Self> {
-        let is_archived = from < FeatureLevel::SAFE_DEFAULTS && FeatureLevel::SAFE_DEFAULTS <= to;
-        let archive = is_archived.then_some(Self {
-            setting: DirectorySetting::LogArchive,
-            value: None,
-        });
+        // At `SAFE_DEFAULTS`, `log_archive` is reset to its default, which is on. That comes last,
+        // so that it overrides the 0 from `behavior_preserving`.
+        let reaches_safe_defaults =
+            from < FeatureLevel::SAFE_DEFAULTS && FeatureLevel::SAFE_DEFAULTS <= to;
+        let archive = reaches_safe_defaults.then_some(Self::reset(DirectorySetting::LogArchive));
         Self::behavior_preserving(from, to).chain(archive)
     }
 
     /// For settings that appear between these levels, the values that equal the behavior without
     /// them.
     fn behavior_preserving(from: FeatureLevel, to: FeatureLevel) -> impl Iterator<Item = Self> {
-        let kept = [
+        let preserved = [
             (
                 DirectorySetting::VisibleAttributes,
                 VisibleAttributes::ALL.0,
@@ -274,17 +282,18 @@ impl SettingChange {
             (DirectorySetting::Confirmations, 0),
             (DirectorySetting::LogArchive, 0),
         ];
-        let kept = kept
+        let preserved = preserved
             .into_iter()
             .filter(move |(setting, _)| from < setting.level() && setting.level() <= to);
-        kept.map(|(setting, value)| Self {
+        preserved.map(|(setting, value)| Self {
             setting,
             value: Some(value),
         })
     }
 
-    /// The defaults of the feature level `from` that `to` no longer has. A directory that uses them
-    /// keeps them.
+    /// The defaults of the feature level `from` that `to` no longer has. The caller stores them
+    /// where no admin has set a value, so that raising the level changes nothing. The protections
+    /// in `ON_SINCE_SAFE_DEFAULTS` are left out, because they are meant to turn on.
     pub(crate) fn former_defaults(
         from: FeatureLevel,
         to: FeatureLevel,

@@ -32,6 +32,7 @@ impl<'a> PasskeyAuthenticatorData<'a> {
         let rp_id_hash = read_array(&mut bytes)?;
         let [flags] = read_array(&mut bytes)?;
         let sign_count = u32::from_be_bytes(read_array(&mut bytes)?);
+        // A credential cannot be backed up unless it is eligible for backups.
         if flags & BACKED_UP != 0 && flags & BACKUP_ELIGIBLE == 0 {
             return None;
         }

@@ -26,7 +26,8 @@ pub struct ImportedPasskey<'a> {
 impl ImportedPasskey<'_> {
     /// Checks the passkey, and returns its record.
     pub fn register(self) -> Result<RegisteredPasskey, PasskeyError> {
-        // The limits of sections 4 and 5.4.3.
+        // The lengths that WebAuthn allows for credential ids and user handles (sections 4 and
+        // 5.4.3).
         if !(1..=1023).contains(&self.id.len()) || !(1..=64).contains(&self.user_handle.len()) {
             return Err(PasskeyError::InvalidRecord);
         }

@@ -70,16 +70,17 @@ impl PasskeyPublicKey {
 
     /// Returns an RS256 key if its numbers are within the limits that `ring` applies at each login.
     fn rs256(modulus: &[u8], exponent: &[u8]) -> Option<Self> {
-        let trim = |number: &[u8]| -> Vec<u8> {
+        let without_leading_zeros = |number: &[u8]| -> Vec<u8> {
             let digits = number.iter().copied();
             digits.skip_while(|byte| *byte == 0).collect()
         };
+        // A valid RSA modulus and exponent are both odd, so an even number yields `None`.
         let bit_length_if_odd = |number: &[u8]| {
             let bits = 8 * number.len() - number.first()?.leading_zeros() as usize;
             (number.last()? % 2 == 1).then_some(bits)
         };
-        let modulus = trim(modulus);
-        let exponent = trim(exponent);
+        let modulus = without_leading_zeros(modulus);
+        let exponent = without_leading_zeros(exponent);
         let is_valid = (2048..=8192).contains(&bit_length_if_odd(&modulus)?)
             && (2..=33).contains(&bit_length_if_odd(&exponent)?);
         is_valid.then_some(Self::Rs256 { modulus, exponent })

@@ -88,8 +88,8 @@ impl RegistrationResponse {
     }
 }
 
-/// Unknown transports are kept, because browsers add new ones. The limits bound the size of the
-/// stored record.
+/// Drops the malformed and the surplus transports, which bounds the size of the stored record.
+/// Unknown names are kept, because browsers add new ones.
 pub(super) fn storable_transports(mut transports: Vec<String>) -> Vec<String> {
     transports.retain(|name| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';

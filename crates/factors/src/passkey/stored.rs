@@ -37,9 +37,12 @@ pub(super) struct StoredPasskey {
 impl StoredPasskey {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut record = Vec::new();
+        // The table at the top of this module explains the numbers. Only an imported passkey has no
+        // backup eligibility, and gets version 2.
         if let Some(is_backup_eligible) = self.is_backup_eligible {
             record.push(1);
             record.extend(&self.user_handle);
+            // At most one of the two is true, so this is 0, 1 or 2.
             record.push(u8::from(is_backup_eligible) | u8::from(self.needs_password) << 1);
         } else {
             record.push(2);

@@ -7,8 +7,8 @@ use quorid_api::Attribute;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    account::Credentials,
-    lines::{ImportReadError, ParsedImportLine},
+    account::{Credentials, ParsedAccount},
+    lines::{ImportReadError, InvalidImportLine, ParsedImportLine},
 };
 
 /// Number of lines that are compressed together.
@@ -99,17 +99,37 @@ impl CompressedImportLines {
     }
 }
 
-/// An import line, and apart from it the fields of its account whose types `serde` does not know.
+/// An import line with types that `serde` knows: its number, its end in bytes, and its account or
+/// its error.
 #[derive(Serialize, Deserialize)]
-struct EncodedLine {
-    line: ParsedImportLine,
+struct EncodedLine(u64, u64, Result<EncodedAccount, (String, String, String)>);
+
+#[derive(Serialize, Deserialize)]
+struct EncodedAccount {
     id: Option<[u8; 16]>,
+    login_name: String,
+    real_name: Option<String>,
+    service: Option<bool>,
     attributes: Vec<(String, Vec<String>)>,
+    assign_posix_number: bool,
+    password: Option<String>,
+    password_hash: Option<String>,
+    replaces_password: bool,
+    is_foreign: bool,
+    has_lost_factor: bool,
     totp_seed: Option<Vec<u8>>,
+    groups: Vec<String>,
+    left_out: Vec<String>,
+    invalid_attributes: Vec<String>,
 }
 
 fn compress(lines: Vec<ParsedImportLine>) -> Vec<u8> {
-    let lines: Vec<_> = lines.into_iter().map(EncodedLine::new).collect();
+    let encode = |line: ParsedImportLine| {
+        let content = line.content.map(EncodedAccount::from);
+        let content = content.map_err(|bad| (bad.login_name, bad.message, bad.source_id));
+        EncodedLine(line.number, line.bytes, content)
+    };
+    let lines: Vec<_> = lines.into_iter().map(encode).collect();
     let json = serde_json::to_vec(&lines).expect(OWN_DATA);
     let mut block = zstd::bulk::compress(&json, 1).expect(OWN_DATA);
     block.shrink_to_fit();
@@ -119,44 +139,80 @@ fn compress(lines: Vec<ParsedImportLine>) -> Vec<u8> {
 fn decompress(block: &[u8]) -> Vec<ParsedImportLine> {
     let json = zstd::decode_all(block).expect(OWN_DATA);
     let lines: Vec<EncodedLine> = serde_json::from_slice(&json).expect(OWN_DATA);
-    lines.into_iter().map(EncodedLine::into_line).collect()
+    let decode = |EncodedLine(number, bytes, content)| ParsedImportLine {
+        number,
+        bytes,
+        content: content
+            .map(ParsedAccount::from)
+            .map_err(|(username, message, source_id)| InvalidImportLine {
+                login_name: username,
+                message,
+                source_id,
+            }),
+    };
+    lines.into_iter().map(decode).collect()
 }
 
-impl EncodedLine {
-    fn new(line: ParsedImportLine) -> Self {
-        let mut encoded = Self {
-            line,
-            id: None,
-            attributes: Vec::new(),
-            totp_seed: None,
-        };
-        if let Ok(account) = &mut encoded.line.content {
-            encoded.id = account.id.map(uuid::Uuid::into_bytes);
-            let credentials = account.credentials.take();
-            encoded.totp_seed = credentials.map(|credentials| credentials.values.totp_seed);
-            for Attribute { name, values } in account.attributes.drain(..) {
-                encoded.attributes.push((name, values));
-            }
+impl From<ParsedAccount> for EncodedAccount {
+    fn from(account: ParsedAccount) -> Self {
+        let attributes = account.attributes.into_iter();
+        Self {
+            id: account.id.map(uuid::Uuid::into_bytes),
+            totp_seed: account
+                .credentials
+                .map(|credentials| credentials.values.totp_seed),
+            attributes: attributes
+                .map(|attribute| (attribute.name, attribute.values))
+                .collect(),
+            login_name: account.login_name,
+            real_name: account.real_name,
+            service: account.service,
+            assign_posix_number: account.assign_posix_number,
+            password: account.password,
+            password_hash: account.password_hash,
+            replaces_password: account.replaces_password,
+            is_foreign: account.is_foreign,
+            has_lost_factor: account.has_lost_factor,
+            groups: account.groups,
+            left_out: account.left_out,
+            invalid_attributes: account.invalid_attributes,
         }
-        encoded
     }
+}
 
-    fn into_line(mut self) -> ParsedImportLine {
-        if let Ok(account) = &mut self.line.content {
-            account.id = self.id.map(uuid::Uuid::from_bytes);
-            account.credentials = self.totp_seed.map(Credentials::from_seed);
-            for (name, values) in self.attributes {
-                account.attributes.push(Attribute { name, values });
-            }
+impl From<EncodedAccount> for ParsedAccount {
+    fn from(account: EncodedAccount) -> Self {
+        let attributes = account.attributes.into_iter();
+        Self {
+            id: account.id.map(uuid::Uuid::from_bytes),
+            credentials: account.totp_seed.map(Credentials::from_seed),
+            cleared: Vec::new(),
+            has_derived_name: false,
+            invalid_attributes: account.invalid_attributes,
+            invalid_date: None,
+            nulls: Vec::new(),
+            deferred: Vec::new(),
+            attributes: attributes
+                .map(|(name, values)| Attribute { name, values })
+                .collect(),
+            login_name: account.login_name,
+            real_name: account.real_name,
+            service: account.service,
+            assign_posix_number: account.assign_posix_number,
+            password: account.password,
+            password_hash: account.password_hash,
+            replaces_password: account.replaces_password,
+            is_foreign: account.is_foreign,
+            has_lost_factor: account.has_lost_factor,
+            groups: account.groups,
+            left_out: account.left_out,
         }
-        self.line
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{account::ParsedAccount, lines::InvalidImportLine};
 
     fn line(number: u64) -> ParsedImportLine {
         let text = |field: &str| format!("{field} \"{number}\"");

@@ -19,7 +19,7 @@ pub fn token_lifetime_ms(text: &str) -> Option<u64> {
     duration_ms(text).filter(|lifetime_ms| LIFETIMES_MS.contains(lifetime_ms))
 }
 
-/// Converts minutes, hours or days to ms.
+/// Converts a duration such as `90m`, `8h` or `30d` to ms; `None` for any other text.
 pub fn duration_ms(text: &str) -> Option<u64> {
     let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit())?);
     let unit_ms = match unit {

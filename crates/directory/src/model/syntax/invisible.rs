@@ -4,8 +4,8 @@
 use super::ValueError;
 use crate::model::value::AttributeValue;
 
-/// A directory may have values with invisible characters or U+FFFD from the time when they were
-/// accepted.
+/// Earlier versions accepted invisible characters and U+FFFD, so a directory may still store such
+/// values. These methods let clients refer to them, although they no longer parse.
 impl ValueError {
     /// Returns the text as a value to search for if it was rejected only for such a character,
     /// otherwise this error.
@@ -71,6 +71,7 @@ pub(super) fn check_visible(name: String) -> Result<String, ValueError> {
     for (index, character) in name.chars().enumerate() {
         // The ideographic space is wider than the plain one, and usual in Chinese and Japanese.
         let is_odd_space = character.is_whitespace() && !matches!(character, ' ' | '\u{3000}');
+        // A joiner or selector does nothing after an ASCII character or at the start of the name.
         let has_no_effect = is_joiner_or_selector(character) && previous.is_ascii();
         if is_invisible(character) || is_odd_space || has_no_effect {
             return Err(ValueError::Invisible {

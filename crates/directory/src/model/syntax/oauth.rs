@@ -17,16 +17,17 @@ use crate::{
     provisioning::{Feature, UserName},
 };
 
+// Descriptions of valid values, which follow "expected" in error messages.
 const API_ADDRESS: &str = "a URI such as https://billing.example.org, without `#` or `*`";
 const SCOPE: &str = "a name such as billing:read, without spaces, `=`, `\"` and `\\`";
-const OWN_SCOPE: &str = "a name that is not an OpenID Connect scope, such as billing:read";
+const NON_OIDC_SCOPE: &str = "a name that is not an OpenID Connect scope, such as billing:read";
 const GRANT: &str = "an API and its scope, or an app and its role, such as billing:read";
 const CLAIM: &str = "a claim and an attribute, such as badge=employee_number";
-const OWN_CLAIM: &str = "a claim name that is not reserved, such as badge or mail";
+const UNRESERVED_CLAIM: &str = "a claim name that is not reserved, such as badge or mail";
 const SAML_ATTRIBUTE: &str =
     "a name and a value with at most one claim in braces, such as mail={email}";
 const MAPPED_CLAIM: &str = "a name of up to 8 parts, and a value with at most one claim in braces, such as realm_access.roles={roles}";
-const FREE_CLAIM: &str = "a claim name that is not reserved, or one of preferred_username, name, given_name, \
+const MAPPABLE_CLAIM: &str = "a claim name that is not reserved, or one of preferred_username, name, given_name, \
     family_name, groups and roles";
 const FLOW: &str =
     "authorization_code, refresh_token, device_code, client_credentials or token_exchange";
@@ -101,28 +102,30 @@ pub enum OauthSyntax {
     ProviderPreset,
     /// The name of a provider's claim, `=`, and a value.
     ClaimValue,
-    /// The name of a provider's claim, `=`, and the name of a SCIM client.
+    /// The name of a provider's claim, `=`, and the name of a SCIM client. At a login, the claim's
+    /// value selects the user to whom that client has given it as external id.
     LinkingClaim,
     /// The username of a provider, a colon, and a [`ClaimValue`](Self::ClaimValue).
     ProviderClaim,
-    /// The username of a provider, a colon, and a subject. Its case matters.
+    /// A program that authenticates with a token of an identity provider: the username of the
+    /// provider, a colon, and the token's subject. Its case matters.
     Workload,
     /// A [`Link`](crate::providers::Link).
     #[strum(serialize = "provider_link")]
     Link,
     /// The name of a [`Flow`].
     Flow,
-    /// `everybody` or `groups`.
+    /// Who has access to an app: `everybody` or `groups`.
     OpenTo,
     /// The name of a [`UserName`].
     ScimUserName,
     /// The name of a [`Feature`].
     ScimFeature,
-    /// An index, `=`, and a redirect URI.
+    /// A SAML assertion consumer service (ACS): its index, `=`, and its URL.
     SamlConsumer,
     /// A domain, in lower case.
     SamlScope,
-    /// A way in which a provider differs from others.
+    /// A way in which an identity provider differs from others, such as `no_userinfo`.
     ProviderQuirk,
     /// Minutes, hours or days, up to ten years.
     RefreshLifetime,
@@ -166,6 +169,7 @@ impl OauthSyntax {
         }
     }
 
+    /// Normalises the text of a value, or returns the reason why it is invalid.
     pub(super) fn normal(self, text: &str) -> Result<String, ValueError> {
         let text = super::invisible::trim(text);
         if self == Self::PublicKey {
@@ -179,7 +183,7 @@ impl OauthSyntax {
             Self::ApiAddress => uri::absolute(text, API_ADDRESS),
             Self::Scope => {
                 check_chars(text, SCOPE, is_scope_character)?;
-                accept_if(!IDENTITY_SCOPES.contains(&text), OWN_SCOPE)
+                accept_if(!IDENTITY_SCOPES.contains(&text), NON_OIDC_SCOPE)
             }
             Self::Grant => {
                 let (service, name) = text.split_once(':').unwrap_or_default();
@@ -192,7 +196,7 @@ impl OauthSyntax {
                 check_chars(text, CLAIM, |c| c.is_ascii_graphic())?;
                 let (name, attribute) = text.split_once('=').unwrap_or_default();
                 check_shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
-                accept_if(!is_registered(name), OWN_CLAIM)
+                accept_if(!is_registered(name), UNRESERVED_CLAIM)
             }
             Self::Subject => accept_if(
                 Subject::parse(text).is_some(),
@@ -224,6 +228,8 @@ impl OauthSyntax {
             Self::RefreshLifetime => app_tokens::refresh_lifetime(text),
             Self::MappedClaim => {
                 check_chars(text, MAPPED_CLAIM, |c| !c.is_control())?;
+                // The form is `[condition]name=value`, with an optional condition. Dots in the name
+                // separate the parts of a nested claim.
                 let (_, claim) = split_condition(text);
                 let (name, _) = claim.split_once('=').unwrap_or_default();
                 let path = claim_path(name);
@@ -231,8 +237,8 @@ impl OauthSyntax {
                     && path.len() <= PATH_MAX
                     && !path.contains(&String::new());
                 check_shape(is_path && is_template(claim), MAPPED_CLAIM)?;
-                let is_free = !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name);
-                accept_if(is_free, FREE_CLAIM)
+                let is_mappable = !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name);
+                accept_if(is_mappable, MAPPABLE_CLAIM)
             }
             Self::TokenFormat => accept_if(text == KEYCLOAK, KEYCLOAK),
             Self::AcrLevel => accept_if(Level::parse(text).is_some(), ACR_LEVEL),
@@ -261,8 +267,9 @@ impl OauthSyntax {
         }
     }
 
-    /// Comparison key of a value. Clients normalise the address of an API in different ways, and
-    /// the label of a link does not identify it.
+    /// Comparison key of a value: the text itself, with two exceptions. A link loses its label,
+    /// which is only for display. The address of an API gets a lower-case scheme and host, and
+    /// loses a path that is only `/`, because clients differ in how they write these.
     pub(super) fn key(self, text: &str) -> Vec<u8> {
         if self == Self::Link {
             return text.split(' ').next().unwrap_or_default().into();
@@ -298,12 +305,16 @@ fn is_scope_character(c: char) -> bool {
     c.is_ascii_graphic() && !"\"\\=".contains(c)
 }
 
+/// Checks a public key in PEM or bare base64, and returns the base64 without white space. Only the
+/// outline of its DER is checked, not the numbers in it.
 fn public_key(text: &str) -> Result<String, ValueError> {
     let armoured = text.strip_prefix("-----BEGIN PUBLIC KEY-----");
     let body = armoured.and_then(|rest| rest.strip_suffix("-----END PUBLIC KEY-----"));
     let body: String = body.unwrap_or(text).split_ascii_whitespace().collect();
     let der = BASE64_STANDARD.decode(&body).unwrap_or_default();
     let is_p256 = der.len() == 91 && der.starts_with(P256_PREFIX);
+    // A DER sequence (0x30) with a two-byte length (0x82) that covers the rest. The range of that
+    // length corresponds to keys of 2,048 to 8,192 bits.
     let is_rsa = matches!(der.split_first_chunk(), Some((&[0x30, 0x82, high, low], content))
         if usize::from(u16::from_be_bytes([high, low])) == content.len()
             && (288..=1060).contains(&content.len())

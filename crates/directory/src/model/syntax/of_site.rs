@@ -54,9 +54,10 @@ pub(super) fn flag(text: &str) -> Result<String, ValueError> {
 
 /// Parses a time in UTC. A date without a time means the start of that day.
 pub(super) fn time(text: &str) -> Result<String, ValueError> {
-    let timestamp = match text.len() {
-        10 => format!("{text}T00:00:00Z"),
-        _ => text.to_owned(),
+    let timestamp = if text.len() == "YYYY-MM-DD".len() {
+        format!("{text}T00:00:00Z")
+    } else {
+        text.to_owned()
     };
     match humantime::parse_rfc3339(&timestamp) {
         Ok(time) => Ok(humantime::format_rfc3339_seconds(time).to_string()),
@@ -80,6 +81,7 @@ pub(super) fn gecos(text: String) -> Result<String, ValueError> {
 /// Parses a telephone number, also as a `tel:` URI (RFC 3966). An extension is stored as ` x12`,
 /// however it is written.
 pub(super) fn phone(text: String) -> Result<String, ValueError> {
+    // Pasted numbers may have typographic dashes and spaces.
     let ascii = text.chars().map(|c| match c {
         '\u{2010}'..='\u{2015}' => '-',
         c if c.is_whitespace() => ' ',
@@ -144,6 +146,7 @@ pub(super) fn language(text: &str) -> Result<String, ValueError> {
         let lower = subtag.to_ascii_lowercase();
         let alphabetic = lower.chars().all(|c| c.is_ascii_alphabetic());
         tag.push('-');
+        // Two letters are a region (`BR`), and four are a script (`Hant`).
         match lower.len() {
             2 if alphabetic => tag.push_str(&lower.to_ascii_uppercase()),
             4 if alphabetic => {
@@ -169,14 +172,14 @@ pub(super) fn zone(text: String) -> Result<String, ValueError> {
 /// must match the key type before the data.
 pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let mut fields = text.split_ascii_whitespace();
-    let name = fields.next().unwrap_or_default();
+    let key_type = fields.next().unwrap_or_default();
     let key = fields.next().unwrap_or_default();
     let blob = STANDARD.decode(key).unwrap_or_default();
     let embedded_type = blob
         .split_first_chunk::<4>()
         .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
-    let has_same_type = embedded_type == Some(name.as_bytes());
-    check_shape(!name.is_empty() && has_same_type, SSH_KEY)?;
+    let has_same_type = embedded_type == Some(key_type.as_bytes());
+    check_shape(!key_type.is_empty() && has_same_type, SSH_KEY)?;
     Ok(text)
 }
 

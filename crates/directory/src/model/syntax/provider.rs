@@ -1,4 +1,7 @@
 //! Syntaxes for providers, their claims, and workloads.
+//!
+//! A *provider* is an upstream identity provider, and is named by the username of its service
+//! account. A *workload* is a program that authenticates with a token of a provider.
 
 use super::{ValueError, check_chars, check_shape};
 use crate::{model::name::Username, providers::Link};
@@ -52,6 +55,8 @@ pub(super) fn claim_value(text: &str) -> Result<String, ValueError> {
     claim_pair(text, CLAIM_VALUE)
 }
 
+/// Parses `claim=SCIM client`. The claim's value decides which account a login is linked to, so a
+/// claim that users can change would let them take over another account.
 pub(super) fn linking_claim(text: &str) -> Result<String, ValueError> {
     let text = claim_pair(text, LINKING_CLAIM)?;
     let claim = text.split('=').next().unwrap_or_default();
@@ -73,6 +78,8 @@ pub(super) fn workload(text: &str) -> Result<String, ValueError> {
     Ok(format!("{provider}:{subject}"))
 }
 
+/// Accepts only the stored form of a link. Nobody is meant to type one, so the error does not
+/// describe that form.
 pub(super) fn link(text: &str) -> Result<String, ValueError> {
     check_shape(
         Link::parse(text).is_some(),
@@ -92,6 +99,7 @@ fn split_provider<'a>(
     Ok((Username::parse(provider)?, rest))
 }
 
+/// Parses `claim=value`, and trims both parts.
 fn claim_pair(text: &str, expected: &'static str) -> Result<String, ValueError> {
     check_chars(text, expected, |c| !c.is_control())?;
     let (claim, value) = text.split_once('=').unwrap_or_default();
