@@ -31,7 +31,7 @@ pub(super) enum Kind {
     Authelia,
 }
 
-/// An account of such a file, with its line.
+/// The line number of an account in such a file, and the account as a JSON object.
 type Entry = (u64, Result<JsonObjectMembers, InvalidImportLine>);
 
 impl Kind {
@@ -77,6 +77,7 @@ impl Kind {
             }
             ParsedImportLine {
                 number,
+                // The parsers report no byte offsets, so the position is an estimate.
                 bytes: (text.len() * (index + 1) / count) as u64,
                 content,
             }
@@ -85,6 +86,7 @@ impl Kind {
     }
 }
 
+/// The first line that is not blank, a comment, a YAML directive or `---`, with its line break.
 fn first_line(text: &[u8]) -> Option<&[u8]> {
     let has_content = |line: &&[u8]| !matches!(line.trim_ascii(), [] | [b'#' | b'%', ..] | b"---");
     text.split_inclusive(is_break).find(has_content)
@@ -94,6 +96,7 @@ fn is_break(byte: &u8) -> bool {
     b"\r\n".contains(byte)
 }
 
+/// Builds a key and value of a JSON object.
 fn member(key: &str, value: impl Into<Value>) -> (String, Value) {
     (key.to_owned(), value.into())
 }
@@ -101,11 +104,11 @@ fn member(key: &str, value: impl Into<Value>) -> (String, Value) {
 /// Hides the password hashes in a message that quotes a file.
 #[must_use]
 pub fn without_hashes(message: &str) -> String {
-    let is_end = |c: char| c.is_whitespace() || "`'\":;".contains(c);
+    let is_delimiter = |c: char| c.is_whitespace() || "`'\":;".contains(c);
     let hide = |part: &str| {
-        let word = part.trim_end_matches(is_end);
-        // In CSV, the commas between Argon2's parameters split the hash into columns. The last
-        // column has its salt and digest.
+        let word = part.trim_end_matches(is_delimiter);
+        // In CSV, the commas between Argon2's parameters split the hash into columns. The last one
+        // ends with `$SALT$DIGEST`, and 22 characters of base64 are a digest of 16 bytes.
         let has_digest = word.matches('$').count() >= 2
             && word
                 .rsplit('$')
@@ -117,5 +120,5 @@ pub fn without_hashes(message: &str) -> String {
             part.to_owned()
         }
     };
-    message.split_inclusive(is_end).map(hide).collect()
+    message.split_inclusive(is_delimiter).map(hide).collect()
 }

@@ -98,12 +98,15 @@ impl<'s> GroupField<'s> {
     }
 }
 
-/// Columns of files with groups. Of the rules, the schema and the ignored columns apply.
+/// Parser for the columns of files with groups. It uses only the schema and the ignored columns of
+/// the rules.
 #[derive(Clone)]
 pub struct GroupFileColumns<'s>(pub ImportColumnRules<'s>);
 
 impl<'s> GroupFileColumns<'s> {
-    /// Field that a column provides. The exact name comes first, and a late attribute last.
+    /// Field that a column provides. If several fields have a similar name, an exact match wins. A
+    /// late attribute (one that was added after version 0.2.0) loses against the others, so that
+    /// existing files keep their meaning.
     fn field(&self, column: &str, origin: Origin) -> Option<GroupField<'s>> {
         let similar = GroupField::all(self.0.schema)
             .filter(|field| loose_name(field.name()) == loose_name(column));
@@ -219,13 +222,13 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<ParsedGroup, InvalidImportLine>> {
         const KEYS: [&str; 5] = ["group_name", "attributes", "members", "member_groups", "id"];
         let mut object: serde_json::Map<_, _> = serde_json::from_slice(text)?;
-        let keys = object.len();
+        let key_count = object.len();
         object.retain(|key: &String, _| {
             !self.0.ignores(key)
                 && (KEYS.contains(&key.as_str()) || !self.0.ignores_unless_status(key))
         });
         // If no key was removed, parse the original text, so that errors have a position.
-        if object.len() == keys {
+        if object.len() == key_count {
             serde_json::from_slice(text).map(Ok)
         } else {
             serde_json::from_value(object.into()).map(Ok)

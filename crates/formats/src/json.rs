@@ -61,21 +61,23 @@ pub(super) fn line(
     columns: &ImportColumnRules<'_>,
 ) -> Result<ParsedAccount, InvalidImportLine> {
     let mut line = Row::default();
-    let advice = foreign::rewrite(&mut members, columns, &mut line.account);
+    // Convert the objects of other systems to flat ones with Quorid's keys. An error of `rewrite`
+    // is returned only below, once the username for its message is known.
+    let error_prefix = foreign::rewrite(&mut members, columns, &mut line.account);
     if columns.reads_nested() {
         members = nested::flatten(members, &|path| columns.skips(path));
     }
     let username = members.username(columns);
     let bad = |message: String| InvalidImportLine::new(&username, message);
-    let advice = advice.map_err(bad)?;
+    let error_prefix = error_prefix.map_err(bad)?;
     let origin = Origin::detect(|name| members.0.iter().any(|(key, _)| key == name));
-    let mut keys = BTreeSet::new();
-    let mut provided = BTreeSet::new();
+    let mut seen_keys = BTreeSet::new();
+    let mut fields_with_value = BTreeSet::new();
     let mut unknown = Vec::new();
     let mut has_skipped = false;
     let mut has_name_key = false;
     for (key, value) in &members.0 {
-        if !keys.insert(key) {
+        if !seen_keys.insert(key) {
             return Err(bad(format!("the key `{key}` appears twice")));
         }
         let fields = match columns.fields_in(key, origin) {
@@ -96,14 +98,18 @@ pub(super) fn line(
             put(&mut line, field, key, value, columns).map_err(bad)?;
             has_name_key |= field.name() == "login_name";
             if !value.is_null() {
-                provided.insert(field.name());
+                fields_with_value.insert(field.name());
             }
         }
     }
     if !unknown.is_empty() {
-        return Err(bad(format!("{advice}{}", unknown_names("key", &unknown))));
+        return Err(bad(format!(
+            "{error_prefix}{}",
+            unknown_names("key", &unknown)
+        )));
     }
-    let has = |name: &str| provided.contains(name);
+    let has = |name: &str| fields_with_value.contains(name);
+    // Without a username key, the email address may serve as the username.
     let uses_email =
         !has_name_key && !line.account.is_foreign && defaults_to_email(has, has_skipped);
     let line = columns.finish(line, uses_email).map_err(bad)?;
@@ -112,7 +118,10 @@ pub(super) fn line(
     }
     // Only objects without the username key are rejected here. Empty names are left for the server
     // to reject.
-    if line.login_name.is_empty() && !line.has_derived_name && !provided.contains("login_name") {
+    if line.login_name.is_empty()
+        && !line.has_derived_name
+        && !fields_with_value.contains("login_name")
+    {
         return Err(bad(format!("`login_name` is missing; {DERIVE}")));
     }
     Ok(line)
@@ -131,6 +140,7 @@ fn put<'s>(
         line.account.nulls.push(attribute.name.to_string());
     }
     let values = texts(key, value)?;
+    // A blank `last_day` is passed on, because it states that there is no end date.
     let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty());
     if values.is_empty() || (is_blank && field != AccountField::LastDay) {
         return Ok(());

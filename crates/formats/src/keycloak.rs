@@ -94,6 +94,7 @@ impl<R: Read> Read for Counting<'_, R> {
     }
 }
 
+/// Visitor for a file: it passes each user to `sink`, and collects the rest of each realm.
 struct Reader<'a, 's> {
     position: &'a Cell<FilePosition>,
     sink: &'a mut UserSink<'s>,
@@ -159,6 +160,7 @@ impl<'de> Visitor<'de> for Users<'_, '_, '_> {
         while let Some((position, user)) =
             users.next_element_seed(PositionedUser(self.0.position))?
         {
+            // The current realm is pushed only after its last key, so `realms.len()` is its index.
             if (self.0.sink)(self.0.realms.len(), position, user).is_break() {
                 return Err(A::Error::custom("reading was stopped"));
             }

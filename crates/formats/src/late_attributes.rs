@@ -1,8 +1,9 @@
 //! Rules that keep a new built-in attribute from changing the meaning of existing files and
 //! scripts.
 //!
-//! An attribute is *late* if a released version skipped a column of its name under
-//! `--ignore-others`.
+//! A built-in attribute is *late* if it was added after version 0.2.0. That version skipped a
+//! column of the same name under `--ignore-others`, so existing files may use the name for
+//! something else.
 
 use quorid_directory::{
     AttributeNumber, CLAIM, FORMER_SUBJECT, MANAGED_BY, SUBJECT, SchemaAttribute, WORKLOAD,
@@ -37,8 +38,7 @@ impl Origin {
     }
 }
 
-/// Whether a column of this attribute's name may mean something else. `former_subject` exists for
-/// imports alone.
+/// Whether the attribute is late. `former_subject` is exempt, because it exists only for imports.
 pub(crate) fn is_late(attribute: &SchemaAttribute) -> bool {
     let number = attribute.number;
     number > LAST_ALWAYS_READ && number != FORMER_SUBJECT && !number.is_custom()

@@ -69,8 +69,8 @@ pub trait ImportLineParser: Clone {
     /// Interprets the header of a CSV file. Errors name unknown, duplicate and missing columns.
     fn of_header(&self, cells: &[String]) -> Result<CsvHeader<Self::Field>, String>;
 
-    /// Whether a column has this name. A line of a CSV file without any such name is a title, and
-    /// no header.
+    /// Whether the parser recognizes this column name. A CSV line without any recognized name is a
+    /// title, not the header.
     fn knows(&self, column: &str) -> bool;
 
     /// Whether a field says who must not log in. Lines of a CSV file with such a column must have
@@ -244,13 +244,14 @@ enum FormatReader<R, C: ImportLineParser> {
         input: TextDecodingReader<R>,
         columns: C,
     },
+    /// A JSON array. `is_in_object` says whether an object wraps it, as in `{"users": [...]}`.
     Array {
         input: TextDecodingReader<R>,
         is_in_object: bool,
         columns: C,
     },
-    /// Accounts of an LDIF file. The entries of such a file refer to each other, so all of them
-    /// were read before.
+    /// Accounts of a file that was read whole when it was opened: LDIF, whose entries refer to each
+    /// other, htpasswd or Authelia.
     Entries(BoxedImportLines<C::Line>),
 }
 
@@ -432,6 +433,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
                     return Ok(None);
                 };
                 check_complete(&record, header.count, self.is_strict)?;
+                // Without a final line break, the value in the last column may be cut off.
                 let last = header.fields.last();
                 let last = last.filter(|(_, index)| record.at_end && index + 1 == header.count);
                 self.unterminated = last.map(|(field, _)| *field);
@@ -451,6 +453,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         }
     }
 
+    /// Asks the parser for its verdict on a valid CSV or JSON line.
     fn review(&self, line: &mut ParsedImportLine<C::Line>) -> Option<Verdict> {
         match &self.format {
             FormatReader::Csv { columns, .. }
@@ -523,9 +526,10 @@ fn read_entries<R: BufRead>(
 /// The cells of a CSV record.
 type CsvCells = Vec<Vec<u8>>;
 
-/// Reads the CSV record with the column names: the first one with a known name. Titles, empty rows
-/// and lines such as `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first
-/// record with several names, and the record after it, which was read too.
+/// Finds the CSV header: the first record with a known column name. Titles, empty rows and lines
+/// such as `version:v1.0` or `#TYPE` may precede it. If no record qualifies, falls back to the
+/// first one with several filled cells. Returns the reader, the header and, after a fallback, the
+/// following record if the search has already consumed it.
 fn read_header<R: BufRead, C: ImportLineParser>(
     mut input: TextDecodingReader<R>,
     columns: &C,
@@ -534,14 +538,14 @@ fn read_header<R: BufRead, C: ImportLineParser>(
     let is_column = |name: &str| !name.is_empty() && columns.knows(name);
     let mut reader =
         CsvReader::open(input, C::LIMIT, is_column).map_err(|error| error.to_string())?;
-    let mut unknown: Vec<CsvCells> = Vec::new();
+    let mut skipped: Vec<CsvCells> = Vec::new();
     let filled_cells = |cells: &CsvCells| {
         cells
             .iter()
             .filter(|cell| !cell.trim_ascii().is_empty())
             .count()
     };
-    while unknown.len() <= TITLE_LINES_MAX {
+    while skipped.len() <= TITLE_LINES_MAX {
         let Some(record) = reader.next_record().map_err(|error| error.to_string())? else {
             break;
         };
@@ -551,18 +555,20 @@ fn read_header<R: BufRead, C: ImportLineParser>(
         let names = trimmed(&cells);
         let known = names.iter().filter(|name| is_column(name)).count();
         // A title or a value may be a word that also names a column, such as `Groups` or `active`.
+        // So a record with a single cell, or with one known name and no more cells than a skipped
+        // record, counts as the header only if it parses as one.
         let may_be_data = filled_cells(&cells) == 1
             || (known == 1
-                && unknown
+                && skipped
                     .iter()
                     .any(|other| filled_cells(other) >= filled_cells(&cells)));
         if known > 0 && (!may_be_data || columns.of_header(&names).is_ok()) {
             return Ok((reader, cells, None));
         }
-        unknown.push(cells);
+        skipped.push(cells);
     }
-    let at = unknown.iter().position(|cells| filled_cells(cells) > 1);
-    let mut records = unknown.into_iter().skip(at.unwrap_or(0));
+    let header_index = skipped.iter().position(|cells| filled_cells(cells) > 1);
+    let mut records = skipped.into_iter().skip(header_index.unwrap_or(0));
     let header = records
         .next()
         .ok_or("the file ends before its header line")?;
@@ -630,6 +636,7 @@ fn check_complete(
     Err(ImportReadError::truncated(record.line, why))
 }
 
+/// Converts a CSV record to an account or group. `names` has the untrimmed cells of the header.
 fn csv_line<C: ImportLineParser>(
     record: CsvRecord,
     input: &TextDecodingReader<impl BufRead>,
@@ -697,6 +704,7 @@ fn csv_line<C: ImportLineParser>(
         .map_err(bad)
 }
 
+/// Reads the next line of a JSON Lines file that is not blank.
 fn next_json<R: BufRead, C: ImportLineParser>(
     input: &mut TextDecodingReader<R>,
     columns: &C,
@@ -705,21 +713,22 @@ fn next_json<R: BufRead, C: ImportLineParser>(
     loop {
         let line = input.line();
         let mut text = Vec::new();
-        let read = |error: io::Error| ImportReadError::io(line, &error);
+        let read_error = |error: io::Error| ImportReadError::io(line, &error);
         let length = (&mut *input)
             .take(limit.bytes as u64 + 1)
             .read_until(b'\n', &mut text)
-            .map_err(read)?;
+            .map_err(read_error)?;
         if length == 0 {
             return Ok(None);
         }
-        let complete = text.last() == Some(&b'\n');
-        let content = if !complete && length > limit.bytes {
+        let has_line_break = text.last() == Some(&b'\n');
+        let content = if !has_line_break && length > limit.bytes {
+            // The line is too long. Skip the rest of it, so that the next line can be read.
             let mut rest = (&mut *input).take(SKIPPED_BYTES_MAX as u64 + 1);
-            if rest.skip_until(b'\n').map_err(read)? > SKIPPED_BYTES_MAX {
+            if rest.skip_until(b'\n').map_err(read_error)? > SKIPPED_BYTES_MAX {
                 let why = "no line break was found for this line, so the file is not in JSON Lines \
                     format";
-                return Err(read(io::Error::other(why)));
+                return Err(read_error(io::Error::other(why)));
             }
             Err(InvalidImportLine::new("", limit.exceeded))
         } else if text.trim_ascii().is_empty() {
@@ -734,7 +743,7 @@ fn next_json<R: BufRead, C: ImportLineParser>(
                 Err(_) if text.trim_ascii_end().contains(&b'\r') => {
                     Err(InvalidImportLine::new("", CARRIAGE_RETURNS))
                 }
-                Err(error) if error.is_eof() && !complete => {
+                Err(error) if error.is_eof() && !has_line_break => {
                     return Err(ImportReadError::truncated(
                         line,
                         format!(
@@ -753,6 +762,7 @@ fn next_json<R: BufRead, C: ImportLineParser>(
     }
 }
 
+/// Reads the next element of a JSON array.
 fn next_element<R: BufRead, C: ImportLineParser>(
     input: &mut TextDecodingReader<R>,
     is_in_object: bool,

@@ -11,6 +11,7 @@ pub(crate) fn flatten(
 ) -> JsonObjectMembers {
     let mut flat = Vec::new();
     let has = |key: &str| members.iter().any(|(other, _)| other == key);
+    // In a record of the form `{"type", "attributes"}`, the keys of `attributes` get no prefix.
     let is_resource = has("type") && has("attributes");
     for (key, value) in members {
         let path = if is_resource && key == "attributes" {

@@ -32,6 +32,7 @@ pub enum Preset {
 pub(crate) struct Layout {
     /// Default of `--username`.
     pub(crate) username: Option<String>,
+    /// Status words of this system for users who can log in.
     #[serde(default)]
     pub(crate) active_statuses: Vec<String>,
     /// Columns that would be misread, or that only seem to restrict logins. A final `*` matches

@@ -31,6 +31,8 @@ pub struct Row {
     invalid_dates: Vec<InvalidDate>,
 }
 
+/// A date that could not be parsed. `field` is the name for messages, such as `last_day`, and
+/// `attribute` is where it would be stored, such as `expires`.
 #[derive(Debug)]
 struct InvalidDate {
     field: String,
@@ -140,16 +142,16 @@ impl Row {
     /// Returns the account, after the last field was added.
     pub(crate) fn finish(self) -> Result<ParsedAccount, String> {
         let mut account = self.account;
-        // An invalid date must not block a termination, and a disabled user cannot log in whatever
-        // the date.
+        // An invalid date rejects the row, unless the row disables the user: a termination must not
+        // be blocked, and a disabled user cannot log in whatever the date.
         let is_disabled = account.value("disabled").is_some_and(is_true);
-        for InvalidDate {
-            field,
-            attribute,
-            text,
-            why,
-        } in self.invalid_dates
-        {
+        for date in self.invalid_dates {
+            let InvalidDate {
+                field,
+                attribute,
+                text,
+                why,
+            } = date;
             // A sync reports only this message if the rest of the row is unchanged.
             let message = left_out(&field, &text, format!("it {why}"));
             account.left_out.push(message);
@@ -164,6 +166,8 @@ impl Row {
         if self.is_pre_hire && !is_rejected && account.value("valid_from").is_none() {
             account.limit_logins("disabled", true.to_string());
         }
+        // A sync removes the attributes in `nulls`. Keep only those for which no other column had a
+        // value, valid or not.
         let mut nulls = std::mem::take(&mut account.nulls);
         nulls.retain(|name| {
             account.value(name).is_none() && !account.invalid_attributes.contains(name)

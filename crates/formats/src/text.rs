@@ -17,7 +17,7 @@ pub(super) const CARRIAGE_RETURNS: &str =
 
 const SPREADSHEET: &str = "it is a spreadsheet or an archive, not a text file; save the sheet as CSV, and import that file";
 /// First bytes of files that are not text, with advice for the user.
-const FOREIGN: [(&[u8], &str); 3] = [
+const BINARY_SIGNATURES: [(&[u8], &str); 3] = [
     (b"PK\x03", SPREADSHEET),
     (b"\xd0\xcf\x11", SPREADSHEET),
     (
@@ -29,6 +29,7 @@ const FOREIGN: [(&[u8], &str); 3] = [
 /// Text file that is decoded while it is read. The text can be inspected before it is read.
 pub struct TextDecodingReader<R> {
     input: DecodeReaderBytes<R, Vec<u8>>,
+    /// Whether the caller named an encoding.
     has_encoding: bool,
     /// Decoded text, of which the caller has read the first `consumed` bytes.
     buffer: Vec<u8>,
@@ -63,7 +64,10 @@ impl<R: Read> TextDecodingReader<R> {
         let start = text
             .peek(3)
             .map_err(|error| format!("cannot be read: {error}"))?;
-        match FOREIGN.iter().find(|(magic, _)| start.starts_with(magic)) {
+        match BINARY_SIGNATURES
+            .iter()
+            .find(|(magic, _)| start.starts_with(magic))
+        {
             Some((_, advice)) => Err((*advice).to_owned()),
             None => Ok(text),
         }
@@ -105,7 +109,8 @@ impl<R: Read> TextDecodingReader<R> {
         &self.buffer[self.consumed..]
     }
 
-    /// Returns false at the end of the file.
+    /// Drops the consumed text from `buffer`, and appends a chunk. Returns false at the end of the
+    /// file.
     fn read_more(&mut self) -> io::Result<bool> {
         self.buffer.drain(..std::mem::take(&mut self.consumed));
         let mut chunk = [0; CHUNK_BYTES];

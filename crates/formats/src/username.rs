@@ -144,6 +144,7 @@ impl Source {
 fn simplified(name: &str) -> String {
     let mut simple = String::new();
     for letter in name.nfc().flat_map(char::to_lowercase) {
+        // The first part of the canonical decomposition is the letter without its accents.
         let mut base = None;
         decompose_canonical(letter, |part| base = base.or(Some(part)));
         match base.filter(char::is_ascii).unwrap_or(letter) {

@@ -1,4 +1,8 @@
 //! State of the scheduled backups, and whether they would survive the loss of a host.
+//!
+//! A *place* is a destination for backups. Its *archive* is the continuous copy of the Raft log
+//! that allows point-in-time recovery. A backup is *complete* if it includes the cluster secret,
+//! which only encrypted backups do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +19,7 @@ pub const LACKS_SECRET: &str = "it is not encrypted, so it does not include the 
 
 /// Maximum lag of the archive before it is reported as a problem. The alert has the same limit.
 const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
+/// The gap that a restore drill reports.
 pub(crate) const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
 
 /// A place for scheduled backups. A server has at most one of each kind.
@@ -23,7 +28,7 @@ pub(crate) const DRILL: &str = "this is a restore drill, which makes no schedule
 pub enum PlaceKind {
     /// A directory that the configuration file names.
     Directory,
-    /// The bucket of the site, while this server leads.
+    /// The S3 bucket in the cluster's settings. Only the leader writes to it.
     Bucket,
 }
 
@@ -122,6 +127,8 @@ impl Frontend {
     }
 }
 
+/// Says why the backups would not survive the loss of a host. That takes a complete backup that is
+/// younger than two of its intervals, and is either remote or made by more than one server.
 fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
     let is_recent = |place: &&BackupPlace| {
         place.time_ms > 0

@@ -1,4 +1,8 @@
 //! Reads and changes the cluster's certificates for an admin: ACME, renewals and the CA key.
+//!
+//! No server can sign certificates. Instead, an admin signs *renewals* in advance: future
+//! certificates for a server's current key, which the cluster stores. The CA key is stored only
+//! *sealed*, that is, encrypted to the public backup keys (the *recipients*).
 
 mod warnings;
 
@@ -51,6 +55,7 @@ const KEEPALIVED_SILENCE_MAX: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub struct Entrance {
     ports: Mutex<PublicPorts>,
+    /// The floating IP for which keepalived last checked this server, and the time of that check.
     floating_ip: Mutex<Option<(Ipv4Addr, Instant)>>,
 }
 
@@ -107,10 +112,11 @@ impl Frontend {
             server.has_renewals =
                 self.has_renewals(&stored.value, &server.server, &server.certificate)?;
             let name = CommonName::from_certificate(&server.server);
-            let revoked = self.service.certificates().renewals_revoked_until(&name)?;
+            let revoked_until = self.service.certificates().renewals_revoked_until(&name)?;
             let renewals = stored.value.renewals_of(&server.server);
+            // New renewals must be signed later than both the stored ones and the last revocation.
             server.renewals_signed_ms = renewals
-                .map_or(revoked, |renewals| renewals.signed.max(revoked))
+                .map_or(revoked_until, |renewals| renewals.signed.max(revoked_until))
                 .0;
         }
         Ok(stored.map(|stored| CertificateStatus {
@@ -204,7 +210,8 @@ impl Frontend {
         }
     }
 
-    /// Returns the public keys of all backup keys that the site or a server uses.
+    /// Returns the public backup keys in effect: those in the cluster's settings, or else those
+    /// that the servers report for their backups, or else this server's fallback.
     pub(crate) fn backup_recipients(
         &self,
         report: &SiteReport,
@@ -236,8 +243,9 @@ impl Frontend {
         let is_pending = keys
             .as_ref()
             .is_ok_and(|keys| acme.needs_certificate(keys.host(), &keys.secret(), now));
-        let is_current = keys.is_ok_and(|keys| keys.host() == acme.attempts.host);
-        let attempts = if is_current {
+        // Attempts for an earlier host name are not reported.
+        let attempts_are_for_host = keys.is_ok_and(|keys| keys.host() == acme.attempts.host);
+        let attempts = if attempts_are_for_host {
             acme.attempts
         } else {
             Default::default()
@@ -261,6 +269,8 @@ impl Frontend {
         }
     }
 
+    /// Checks that a sealed CA key belongs to a trusted CA and, if it is the only copy, that the
+    /// current backup keys can decrypt it.
     fn check_ca_key(&self, certificates: &Certificates) -> Result<(), SsoUpdateError> {
         let is_trusted = |key: &SealedKey| self.expiry.trusts(&key.ca_fingerprint);
         if !certificates.ca_key.iter().all(is_trusted) {
@@ -282,6 +292,7 @@ impl Frontend {
         Ok(())
     }
 
+    /// Validates the renewals of one server, and stores them in place of its outdated ones.
     fn add_renewals(
         &self,
         stored_certificates: &mut Certificates,
@@ -298,8 +309,8 @@ impl Frontend {
         let (HolderName::Server(server), Some(signed)) = (issuance.holder, issuance.renewed) else {
             return Err(mismatch());
         };
-        let is_related = |renewal: &Vec<u8>| have_same_original(first, renewal);
-        if !new.certificates.iter().all(is_related) {
+        let has_same_original = |renewal: &Vec<u8>| have_same_original(first, renewal);
+        if !new.certificates.iter().all(has_same_original) {
             return Err(mismatch());
         }
         // Keep the stored renewals: the server may be using them, and replacing them would revoke
@@ -307,14 +318,14 @@ impl Frontend {
         if self.has_renewals(stored_certificates, server.as_str(), first)? {
             return Ok(());
         }
-        let earlier = stored_certificates
+        let stored_signed = stored_certificates
             .renewals_of(server.as_str())
             .map(|stored| stored.signed);
-        let revoked = self
+        let revoked_until = self
             .service
             .certificates()
             .renewals_revoked_until(&server)?;
-        if signed <= revoked.max(earlier.unwrap_or_default()) {
+        if signed <= revoked_until.max(stored_signed.unwrap_or_default()) {
             return Err(invalid(
                 "renewals",
                 "this server already has more recent renewals; check the clocks",
@@ -341,12 +352,12 @@ impl Frontend {
         let Some(renewals) = certificates.renewals_of(server) else {
             return Ok(false);
         };
-        let revoked = self
+        let revoked_until = self
             .service
             .certificates()
             .renewals_revoked_until(&renewals.server)?;
         let first = renewals.certificates.first();
-        Ok(renewals.signed > revoked
+        Ok(renewals.signed > revoked_until
             && first.is_some_and(|first| have_same_original(first, certificate)))
     }
 
@@ -358,6 +369,9 @@ impl Frontend {
             .is_none_or(|certificate| keys.is_ok_and(|keys| keys.open(&certificate.key).is_none()))
     }
 
+    /// Validates the requested ACME settings, and converts them for storage. Without a new key for
+    /// external account binding (EAB), the stored one is kept if the CA and the key ID are
+    /// unchanged.
     fn acme_settings(
         &self,
         requested: &proto::AcmeSettings,

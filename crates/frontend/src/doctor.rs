@@ -42,11 +42,12 @@ impl Frontend {
             .map(|member| self.examine(member, url.as_ref()));
         let mut servers = join_all(servers).await;
         let stored = certificates.stored()?;
-        for own in servers
+        for reported in servers
             .iter_mut()
             .flat_map(|server| &mut server.certificates)
         {
-            own.has_renewals = self.has_renewals(&stored, &own.server, &own.certificate)?;
+            reported.has_renewals =
+                self.has_renewals(&stored, &reported.server, &reported.certificate)?;
         }
         let mut dns = Vec::new();
         if let Some(url) = &url
@@ -60,6 +61,7 @@ impl Frontend {
             .objects()
             .reader(caller, ReadConsistency::Stale)
             .await?;
+        // Two users and one app are enough for the setup checks.
         let users = reader
             .all(SearchFilter::Kinds(ObjectKind::USERS), 2)
             .await?;
@@ -119,6 +121,7 @@ impl Frontend {
                     .acme
                     .is_some_and(|acme| !acme.settings.email.is_empty()),
             has_name: issuer.is_some_and(|issuer| !issuer.appearance.name.is_empty()),
+            // A single user is assumed to be the admin who set up the cluster.
             has_users: users.len() > 1,
             has_apps,
             sources: self.service.sources().stored()?,
@@ -148,6 +151,8 @@ impl Frontend {
         let (Some(url), Some(_), Ok(endpoint)) = (url, report, endpoint) else {
             return server;
         };
+        // Request the public URL directly at this server's host, bypassing DNS. Any HTTP response
+        // counts, whatever its status.
         server.addresses = self.resolve(endpoint.host()).await;
         let target = if endpoint.host().contains(':') {
             format!("[{}]:{}", endpoint.host(), url.port())

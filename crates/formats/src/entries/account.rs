@@ -29,23 +29,32 @@ const LOCK_ATTRIBUTES: [&str; 4] = ["disabled", "valid-from", "expires", "locked
 struct AccountBuilder<'s> {
     line: ParsedAccount,
     /// Values of account fields that can have only one value, by field name.
-    single: BTreeMap<&'s str, String>,
+    single_values: BTreeMap<&'s str, String>,
+    /// The `gidNumber` of the entry.
     primary_group: Option<String>,
     /// Whether an attribute of another LDAP server, such as `nsAccountLock`, disables the account.
     disabled: bool,
     expires: Option<String>,
     /// Whether the entry has one of the `LOCK_ATTRIBUTES`.
-    has_own_lock: bool,
+    has_quorid_lock: bool,
 }
 
 impl<'s> LdifImportConverter<'s> {
     /// Whether the LDIF entry has an attribute that provides the username.
     pub(super) fn has_username(&self, parsed: &ParsedLdifEntry<'_>) -> bool {
-        let own = parsed.rdn.iter().map(|rdn| &rdn.attribute);
-        let mut names = own.chain(parsed.values.iter().map(|(name, _)| name));
+        let rdn_name = parsed.rdn.iter().map(|rdn| &rdn.attribute);
+        let mut names = rdn_name.chain(parsed.values.iter().map(|(name, _)| name));
         names.any(|name| {
-            let ImportTarget::Fields(fields) = self.names.meaning(name, ObjectKind::User) else {
-                return false;
+            let fields = match self.names.meaning(name, ObjectKind::User) {
+                ImportTarget::Fields(fields) => fields,
+                ImportTarget::GroupNumber
+                | ImportTarget::Password
+                | ImportTarget::Lock
+                | ImportTarget::ReadOnly
+                | ImportTarget::Dropped
+                | ImportTarget::Nothing
+                | ImportTarget::OfAnotherKind
+                | ImportTarget::Unknown => Vec::new(),
             };
             let is_username =
                 |field: &AccountField<'_>| matches!(field, AccountField::Attribute(row) if row.number == LOGIN_NAME);
@@ -53,6 +62,8 @@ impl<'s> LdifImportConverter<'s> {
         })
     }
 
+    /// Converts an entry to an account, and registers its DN and POSIX numbers so that groups can
+    /// refer to it.
     pub(super) fn read_account(
         &mut self,
         position: FilePosition,
@@ -61,11 +72,11 @@ impl<'s> LdifImportConverter<'s> {
     ) -> Result<ParsedAccount, InvalidImportLine> {
         let mut builder = AccountBuilder::default();
         builder.line.service = Some(kind == ObjectKind::Service);
-        let own = parsed.rdn.iter();
-        let own = own.map(|rdn| (rdn.attribute.as_str(), vec![rdn.value.as_bytes()]));
-        let all = parsed.values.iter();
-        let all = all.map(|(name, values)| (name.as_str(), values.clone()));
-        let mut attributes: Vec<_> = own.chain(all).collect();
+        let from_rdn = parsed.rdn.iter();
+        let from_rdn = from_rdn.map(|rdn| (rdn.attribute.as_str(), vec![rdn.value.as_bytes()]));
+        let from_body = parsed.values.iter();
+        let from_body = from_body.map(|(name, values)| (name.as_str(), values.clone()));
+        let mut attributes: Vec<_> = from_rdn.chain(from_body).collect();
         // In LDIF accounts, `displayName` is read first, because only the first value becomes the
         // full name. For the same reason `sAMAccountName` is read after `uid`, and
         // `unixHomeDirectory` before `homeDirectory`.
@@ -89,6 +100,8 @@ impl<'s> LdifImportConverter<'s> {
                 636 or 389 of a domain controller instead of the global catalog";
             return Err(InvalidImportLine::new(&line.login_name, why));
         }
+        // Groups refer to the account by `handle`: its username, or a unique substitute if an
+        // earlier entry has the same username.
         let object = ObjectNamedByDn::Account(line.login_name.clone());
         let claimed = self.claim(position.line, parsed, object);
         let handle = claimed.map_err(|why| InvalidImportLine::new(&line.login_name, why))?;
@@ -96,6 +109,8 @@ impl<'s> LdifImportConverter<'s> {
         if self.names.reads_windows_attribute("primarygroupid") {
             self.windows_groups.add_user(parsed, &handle);
         }
+        // Only entries from a live server are tracked, so that the next run can find the account
+        // and see what has changed.
         if let Some(maintained) = &mut self.maintained {
             maintained.add(self.names.schema, &line);
             line.attributes
@@ -124,6 +139,8 @@ impl<'s> LdifImportConverter<'s> {
                 self.ignored.count_value("Windows home folders");
             }
             ImportTarget::Fields(fields) => {
+                // When reading from a server, invalid UTF-8 in an optional field drops only that
+                // value. Otherwise it makes the entry invalid.
                 let texts = match texts() {
                     Err(_)
                         if self.names.origin != Origin::File && fields.iter().all(is_optional) =>
@@ -135,7 +152,7 @@ impl<'s> LdifImportConverter<'s> {
                     }
                     texts => texts?,
                 };
-                builder.has_own_lock |=
+                builder.has_quorid_lock |=
                     LOCK_ATTRIBUTES.contains(&name) && texts.iter().any(|text| !text.is_empty());
                 for field in fields {
                     if !builder.put(field, &texts)? {
@@ -148,12 +165,14 @@ impl<'s> LdifImportConverter<'s> {
             }
             ImportTarget::Password => {
                 let texts = texts()?;
-                builder.password(texts.first().copied().unwrap_or_default());
+                builder.put_password(texts.first().copied().unwrap_or_default());
                 if texts.len() > 1 {
                     self.ignored.count_value(extra_values_label(name));
                 }
             }
-            ImportTarget::Lock => builder.lock(name, texts()?.first().copied().unwrap_or_default()),
+            ImportTarget::Lock => {
+                builder.put_lock(name, texts()?.first().copied().unwrap_or_default());
+            }
             ImportTarget::ReadOnly => {
                 let what = format!("{name}, which only a backup restores");
                 self.ignored.count_value(what);
@@ -170,7 +189,8 @@ impl<'s> LdifImportConverter<'s> {
         Ok(())
     }
 
-    /// Remembers the numbers of an LDIF account, to which groups can refer.
+    /// Records what is needed to resolve POSIX groups later: the key of the account's private group
+    /// (one with the account's name and number), and its primary group if that has another number.
     fn remember_numbers(
         &mut self,
         position: FilePosition,
@@ -217,19 +237,19 @@ impl<'s> AccountBuilder<'s> {
             values.try_for_each(|value| self.line.put(field, vec![value]))?;
             return Ok(true);
         }
-        if !self.single.contains_key(field.name())
+        if !self.single_values.contains_key(field.name())
             && let Some(value) = values.next()
         {
-            self.single.insert(field.name(), value.clone());
+            self.single_values.insert(field.name(), value.clone());
             self.line.put(field, vec![value])?;
         }
-        let stored = self.single.get(field.name());
+        let stored = self.single_values.get(field.name());
         Ok(values.all(|value| stored.is_some_and(|stored| stored.eq_ignore_ascii_case(&value))))
     }
 
     /// Adds a value of the LDAP attribute `userPassword`: a clear-text password, or a hash with its
     /// scheme, such as `{SSHA}`.
-    fn password(&mut self, text: &str) {
+    fn put_password(&mut self, text: &str) {
         let scheme = text.strip_prefix('{').and_then(|text| text.split_once('}'));
         // In password hashes from `/etc/shadow`, these values mean that the account has no
         // password.
@@ -244,7 +264,8 @@ impl<'s> AccountBuilder<'s> {
         }
     }
 
-    fn lock(&mut self, name: &str, value: &str) {
+    /// Reads an attribute by which another LDAP server disables an account or sets its expiry.
+    fn put_lock(&mut self, name: &str, value: &str) {
         match (name, value.parse::<u64>()) {
             // Administrators set the LDAP attribute `shadowExpire` to 0 or 1, the first days of
             // 1970, to disable an account.
@@ -264,7 +285,7 @@ impl<'s> AccountBuilder<'s> {
         let mut line = self.line;
         // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of
         // other LDAP servers. Quorid's attributes take precedence.
-        if self.has_own_lock {
+        if self.has_quorid_lock {
             return line;
         }
         if self.disabled {

@@ -52,7 +52,8 @@ pub(super) fn is_system_account(entry: &ParsedLdifEntry<'_>) -> bool {
         || entry.first("samaccounttype") == Some(TRUST_ACCOUNT.as_bytes())
 }
 
-/// Whether the server hides from this client if a user is disabled. Every user has the attribute.
+/// Whether the server hides a user's disabled state from this client. Every user has
+/// `userAccountControl`, so it is missing only if the client may not read it.
 pub(super) fn hides_status(entry: &ParsedLdifEntry<'_>) -> bool {
     entry.has_class(&["user"]) && entry.first("useraccountcontrol").is_none()
 }

@@ -1,7 +1,8 @@
 //! Index of the accounts and groups of an LDIF file by name and by DN.
 //!
-//! The index grows with the file. Most LDAP servers name an account `uid=LOGIN_NAME,UNIT`, so for
-//! such an account it keeps only a digest of the name and the number of the unit.
+//! The index grows with the file, so it saves memory on the *usual DN*, `uid=LOGIN_NAME,UNIT`,
+//! where the *unit* is the DN of the parent entry. Each unit is stored once, and an account with
+//! such a DN needs only a digest of its name and the index of its unit.
 
 use std::collections::HashMap;
 
@@ -43,6 +44,7 @@ impl LdifDnIndex {
     /// Records the name of an entry's account or group. Fails if an earlier entry with another DN
     /// has the name.
     pub(super) fn claim(&mut self, dn: &str, object: ObjectNamedByDn) -> Result<(), String> {
+        // `unit` is `Some` only for an account with the usual DN.
         let unit = if named_by_uid(dn).as_ref() == Some(&object) {
             dn.strip_prefix(&object.uid_rdn())
         } else {
@@ -58,14 +60,18 @@ impl LdifDnIndex {
             }
             None => {}
         }
-        let next = u32::try_from(self.dns.len()).map_err(|_| "the file has too many entries")?;
-        let stored = unit.map_or(next, |unit| *self.units.entry(unit.into()).or_insert(next));
-        if stored == next {
+        let new_index =
+            u32::try_from(self.dns.len()).map_err(|_| "the file has too many entries")?;
+        // A known unit reuses its element of `dns`. A new unit or a full DN is appended.
+        let index = unit.map_or(new_index, |unit| {
+            *self.units.entry(unit.into()).or_insert(new_index)
+        });
+        if index == new_index {
             let full_dn = || StoredDn::Entry(dn.into());
             let new = unit.map_or_else(full_dn, |unit| StoredDn::Unit(unit.into()));
             self.dns.push(new);
         }
-        self.owners.insert(object.key(), stored);
+        self.owners.insert(object.key(), index);
         if unit.is_none() {
             self.by_dn.insert(digest(&normalize_dn(dn)), object);
         }
@@ -127,8 +133,8 @@ impl ObjectNamedByDn {
 /// The account that a DN names, if the DN begins with `uid=`.
 fn named_by_uid(dn: &str) -> Option<ObjectNamedByDn> {
     let dn = Dn::parse(dn).ok()?;
-    let own = dn.parts().first().filter(|part| part.attribute == "uid")?;
-    Some(ObjectNamedByDn::Account(own.value.clone()))
+    let rdn = dn.parts().first().filter(|part| part.attribute == "uid")?;
+    Some(ObjectNamedByDn::Account(rdn.value.clone()))
 }
 
 /// Converts a DN to a normal form that can be compared with other DNs.

@@ -10,9 +10,11 @@ use super::{
 };
 use crate::ldif::LdifEntry;
 
-/// The entries that have the name of an earlier entry. Groups and references use a handle for them.
+/// The entries that have the same name as an earlier entry. Groups and references identify such an
+/// entry by a *handle*, a unique substitute for its name.
 #[derive(Default)]
 pub struct Namesakes {
+    /// The numbers of these entries (`FilePosition::line`).
     entries: HashSet<u64>,
     /// The handles of users, by the username that they share.
     users: HashMap<String, Vec<String>>,
@@ -49,8 +51,9 @@ struct Identity {
 }
 
 impl LdifImportConverter<'_> {
-    /// Records the current DN of an entry, which only needs to contain its ID. Returns false if no
-    /// entry with this ID was added.
+    /// Makes the current DN of an entry refer to the user or group that was read with the same ID,
+    /// in case the entry has moved. `entry` needs no attribute but its ID. Returns false if it has
+    /// an ID that has not been read yet.
     pub fn locate(&mut self, entry: &LdifEntry) -> bool {
         let Some(id) = self.id(&ParsedLdifEntry::new(entry)) else {
             return true;
@@ -66,7 +69,8 @@ impl LdifImportConverter<'_> {
         true
     }
 
-    /// Registers an entry. Returns false if the server has returned it before.
+    /// Registers an entry. Returns false if its ID was first read with the same DN. An entry that
+    /// has moved, or that has no ID, counts as new.
     pub(super) fn is_new(&mut self, entry: &ParsedLdifEntry<'_>) -> bool {
         let Some(id) = self.id(entry) else {
             return true;
@@ -91,8 +95,10 @@ impl LdifImportConverter<'_> {
     ) -> Result<String, String> {
         let id = self.id(entry);
         if let Err(why) = self.dns.claim(entry.dn, object.clone()) {
+            // The name is taken. Only an ID can tell the two entries apart, so fail without one.
             id.ok_or(why)?;
             self.namesakes.entries.insert(number);
+            // The entry is now a namesake, so `handle` ignores the name.
             let handle = self.namesakes.handle(number, "");
             object = match object {
                 ObjectNamedByDn::Account(name) => {
@@ -111,6 +117,7 @@ impl LdifImportConverter<'_> {
         Ok(handle)
     }
 
+    /// The digest of the entry's immutable ID. IDs in LDIF files are ignored.
     fn id(&self, entry: &ParsedLdifEntry<'_>) -> Option<NameDigest> {
         if self.names.origin == Origin::File {
             return None;

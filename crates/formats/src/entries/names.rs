@@ -103,6 +103,7 @@ const SERVER_MANAGED: &[&str] = &[
 /// How an LDIF import treats an LDAP attribute.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum ImportTarget<'s> {
+    /// The LDAP attribute provides these account fields.
     Fields(Vec<AccountField<'s>>),
     /// The LDAP attribute contains the number of the account's primary group.
     GroupNumber,
@@ -114,9 +115,11 @@ pub(super) enum ImportTarget<'s> {
     ReadOnly,
     /// The LDAP attribute is well known, but has no counterpart. The report counts its values.
     Dropped,
+    /// The LDAP attribute is skipped without a report.
     Nothing,
     /// The LDAP attribute exists in Quorid, but not for this kind of object.
     OfAnotherKind,
+    /// Neither Quorid nor `--map` knows the LDAP attribute.
     Unknown,
 }
 
@@ -196,6 +199,7 @@ impl<'s> AttributeMapping<'s> {
         }
     }
 
+    /// Returns the use of an LDAP attribute according to the schema attribute with this LDAP name.
     fn by_schema(&self, name: &str, kind: ObjectKind) -> ImportTarget<'s> {
         match self.attribute(name, kind) {
             Ok(row) if row.is_read_only() => ImportTarget::ReadOnly,

@@ -14,14 +14,15 @@ use crate::account::ParsedAccount;
 /// `entryUUID` to existing entries later, so its `nsUniqueId` comes first.
 pub const ID_ATTRIBUTES: [&str; 3] = ["objectguid", "nsuniqueid", "entryuuid"];
 
-/// The attributes that an LDAP server maintains: those that any of its users has. They stand in for
-/// `source_attributes` in an account that does not have it yet.
+/// The attributes that an LDAP server maintains: those that any of its users has. If an entry does
+/// not have one of them, the sync removes it from the account. This set is the fallback for
+/// accounts that do not yet list the attributes set by their source in `source_attributes`.
 #[derive(Default)]
 pub(super) struct MaintainedAttributes(BTreeSet<String>);
 
 impl MaintainedAttributes {
-    /// Notes the attributes of a user on which group rules can depend: descriptive ones, such as
-    /// the department, and those of the site.
+    /// Adds the attributes of a user on which group rules can depend: descriptive ones, such as the
+    /// department, and custom ones.
     pub(super) fn add(&mut self, schema: &Schema, account: &ParsedAccount) {
         for Attribute { name, .. } in &account.attributes {
             if let Ok(row) = schema.by_name(name)
@@ -33,8 +34,8 @@ impl MaintainedAttributes {
         }
     }
 
-    /// Makes a record remove the maintained attributes that its entry does not have, and the expiry
-    /// date. The planner removes the latter only if this source has set it.
+    /// Adds to `account.cleared` the maintained attributes and `expires`, if its entry has no value
+    /// for them. The sync planner removes `expires` only if this source has set it.
     pub(super) fn clear_missing(&self, account: &mut ParsedAccount) {
         for name in self.0.iter().map(String::as_str).chain(["expires"]) {
             let is_present = account.attribute(name).is_some()
@@ -55,7 +56,8 @@ pub(super) fn key(entry: &ParsedLdifEntry<'_>, schema: &Schema) -> Option<Attrib
 }
 
 /// The time of the entry's last password change, as the server writes it. OpenLDAP has none until
-/// the first change under a password policy, and that change must count too.
+/// the first change under a password policy. The value is then `unknown`, so that the next run
+/// notices that first change too.
 pub(super) fn password_time(entry: &ParsedLdifEntry<'_>, schema: &Schema) -> Attribute {
     let time = entry.first("pwdlastset").or(entry.first("pwdchangedtime"));
     let time = time.and_then(|bytes| str::from_utf8(bytes).ok());

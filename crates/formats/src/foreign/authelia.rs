@@ -88,6 +88,7 @@ impl<'a> Reader<'a> {
         if !is_map {
             return Ok(items.into());
         }
+        // In a mapping, `items` alternates between keys and values.
         let mut map = serde_json::Map::new();
         for [key, value] in items.as_chunks().0 {
             let key = key.as_str().unwrap_or_default();

@@ -23,8 +23,10 @@ pub(crate) fn is_realm(ahead: &[u8]) -> bool {
     text.contains("\"realm\"") && text.contains("\"accessTokenLifespan\"")
 }
 
-/// Renames the keys of another server's object to the usual ones, except those that `--map` or
-/// `--ignore` names. Returns a prefix for the error message about unknown keys.
+/// Recognizes a user of Keycloak, Auth0 or Okta by its keys, and renames them to Quorid's, except
+/// those that `--map` or `--ignore` names. Any other object stays as it is. What cannot be imported
+/// is recorded in `line`. Returns a prefix for the error message about unknown keys, which is empty
+/// except for Keycloak.
 pub(crate) fn rewrite(
     JsonObjectMembers(members): &mut JsonObjectMembers,
     columns: &ImportColumnRules<'_>,
@@ -50,16 +52,20 @@ pub(crate) fn rewrite(
     } else {
         return Ok("");
     };
-    let is_named = |key: &str| columns.ignores(key) || !columns.mapped(key).is_empty();
-    let (named, own): (Vec<_>, Vec<_>) = std::mem::take(members)
+    let is_in_options = |key: &str| columns.ignores(key) || !columns.mapped(key).is_empty();
+    let (in_options, remaining): (Vec<_>, Vec<_>) = std::mem::take(members)
         .into_iter()
-        .partition(|(key, _)| is_named(key));
-    let mut own: Map<_, _> = own.into_iter().collect();
-    let converted = convert(&mut own, line);
+        .partition(|(key, _)| is_in_options(key));
+    let mut remaining: Map<_, _> = remaining.into_iter().collect();
+    // `convert` takes the keys that it knows out of `remaining`, and returns their values under the
+    // names of Quorid.
+    let converted = convert(&mut remaining, line);
     line.is_foreign = true;
-    own.retain(|key, value| !value.is_null() && !BOOKKEEPING.split(' ').any(|known| known == key));
+    remaining
+        .retain(|key, value| !value.is_null() && !BOOKKEEPING.split(' ').any(|known| known == key));
+    // If `--map` fills a field from another key, the converted value for that field is dropped.
     let is_mapped = |key: &str| {
-        named
+        in_options
             .iter()
             .any(|(name, _)| columns.mapped(name).iter().any(|field| field.name() == key))
     };
@@ -67,22 +73,28 @@ pub(crate) fn rewrite(
         .into_iter()
         .filter(|(key, value)| !value.is_null() && !is_mapped(key))
         .collect();
-    *members = converted.into_iter().chain(named).chain(own).collect();
+    *members = converted
+        .into_iter()
+        .chain(in_options)
+        .chain(remaining)
+        .collect();
     Ok("")
 }
 
+/// Converts a record of Auth0's user export or of its password hash export. The hash of a user with
+/// MFA is dropped, because the password would otherwise work without the second factor.
 fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(String, Value)> {
     let left_out = &mut line.left_out;
     let mut take = |key: &str| user.remove(key).filter(|value| !value.is_null());
     let identifiers = take("identifiers").unwrap_or_default();
-    let listed = identifiers
+    let email_identifier = identifiers
         .as_array()
         .into_iter()
         .flatten()
         .find(|identifier| identifier["type"] == "email");
-    let email = take("email").or(listed.map(|identifier| identifier["value"].clone()));
+    let email = take("email").or(email_identifier.map(|identifier| identifier["value"].clone()));
     let is_verified = take("email_verified")
-        .or(listed.map(|identifier| identifier["verified"].clone()))
+        .or(email_identifier.map(|identifier| identifier["verified"].clone()))
         .is_some_and(|verified| verified == true);
     if email.is_some() && !is_verified {
         left_out.push(

@@ -1,5 +1,9 @@
 //! Clients of a realm. Each becomes a service account, which is an app once it has an exact
 //! redirect URI.
+//!
+//! In this module, `source` is the client as Keycloak exported it, and `record` holds the
+//! attributes that it gets in Quorid. `Record::note` and `Record::advise` add a message for the
+//! admin; the latter adds a command.
 
 mod addresses;
 mod mappers;
@@ -24,7 +28,7 @@ use super::{
 };
 
 /// The clients of Keycloak's own pages and APIs.
-const OWN: [&str; 7] = [
+const BUILT_IN_CLIENTS: [&str; 7] = [
     "account",
     "account-console",
     "admin-cli",
@@ -49,10 +53,11 @@ pub struct Client {
     pub secret: Secret,
     /// Whether it is disabled in Keycloak.
     pub is_disabled: bool,
-    /// Restrictions that cannot be translated. Any new one disables the client.
+    /// Access restrictions that Quorid cannot enforce, each as a reason for the admin. The
+    /// migration disables the client if one of them is new since its last run.
     pub restrictions: Vec<String>,
-    /// A digest of the flows and policies behind the restrictions. If it changes, they count as
-    /// new.
+    /// Digests of the Keycloak flows and policies behind `restrictions`. If they change, the
+    /// restrictions count as new.
     pub rules: String,
     /// Whether users log in to it.
     pub has_logins: bool,
@@ -64,7 +69,7 @@ pub struct Client {
 pub enum Secret {
     /// The client has no secret, or has one that cannot be stored.
     None,
-    /// The export does not have it.
+    /// The export omits the secret, or has only a placeholder for it.
     Hidden,
     /// Its text, and the time at which it expires, in seconds since 1970.
     Known(String, Option<u64>),
@@ -72,9 +77,11 @@ pub enum Secret {
 
 /// Whether a client is a part of Keycloak. The realm `master` has one for each realm.
 pub(super) fn is_own(realm: &Realm, client_id: &str) -> bool {
-    OWN.contains(&client_id) || (realm.name == "master" && client_id.ends_with("-realm"))
+    BUILT_IN_CLIENTS.contains(&client_id)
+        || (realm.name == "master" && client_id.ends_with("-realm"))
 }
 
+/// Translates all clients except Keycloak's built-in ones. `notes` gets those that are left out.
 pub(super) fn translate(
     context: &mut Context<'_>,
     names: &mut Names<'_>,
@@ -115,6 +122,7 @@ impl Client {
             is_machine: false,
         };
         client.record.put(TOKEN_FORMAT, KEYCLOAK);
+        // A name such as `${client_account}` is a key for Keycloak's translations, and is dropped.
         let title = text(&source.rest, "name");
         client
             .record
@@ -141,9 +149,10 @@ impl Client {
                 .note("has redirect URIs without TLS, as in Keycloak");
         }
         if client.has_logins {
-            client.translate_flow(realm, source);
+            client.translate_login_flow(realm, source);
         }
         scopes::translate(context, source, &mut client);
+        // Unless a mapper or the SAML settings chose another subject, users keep their Keycloak ID.
         if client.record.values(SUBJECT).is_empty() {
             client.record.put(SUBJECT, "former_subject");
         }
@@ -151,7 +160,8 @@ impl Client {
         client
     }
 
-    /// Returns whether users log in to the client.
+    /// Translates the client ID, grants, token settings and secret of an OIDC client. Returns
+    /// whether users log in to it.
     fn translate_oidc(&mut self, context: &Context<'_>, source: &realm::Client) -> bool {
         match AttributeSyntax::Oauth(OauthSyntax::ClientId).parse(&source.client_id) {
             Ok(id) if id.to_string() == source.client_id => {
@@ -165,20 +175,20 @@ impl Client {
         }
         let is_api = source.flag_or("bearerOnly", false);
         let is_public = source.flag_or("publicClient", false);
-        let user = context.survey.service_accounts.get(&source.client_id);
+        let service_account = context.survey.service_accounts.get(&source.client_id);
         let is_direct_only = source.flag_or("directGrantsOnly", false);
-        let has_codes = !is_api && source.flag_or("standardFlowEnabled", !is_direct_only);
-        let has_devices = !is_api && source.has("oauth2.device.authorization.grant.enabled");
-        let has_logins = has_codes || has_devices;
+        let has_code_flow = !is_api && source.flag_or("standardFlowEnabled", !is_direct_only);
+        let has_device_flow = !is_api && source.has("oauth2.device.authorization.grant.enabled");
+        let has_logins = has_code_flow || has_device_flow;
         self.is_machine = !is_api
             && !is_public
             && source.flag_or("serviceAccountsEnabled", false)
-            && user.is_none_or(|user| user.enabled);
+            && service_account.is_none_or(|user| user.enabled);
         let refresh_setting = source.attribute("use.refresh.tokens");
         let has_refresh_tokens = has_logins && !refresh_setting.eq_ignore_ascii_case("false");
         let flows = [
-            (Flow::AuthorizationCode, has_codes),
-            (Flow::DeviceCode, has_devices),
+            (Flow::AuthorizationCode, has_code_flow),
+            (Flow::DeviceCode, has_device_flow),
             (Flow::RefreshToken, has_refresh_tokens),
             (Flow::ClientCredentials, self.is_machine),
             // An empty list would mean the default flows. Token exchange is a harmless placeholder:
@@ -189,7 +199,7 @@ impl Client {
         for (flow, _) in flows.into_iter().filter(|(_, is_allowed)| *is_allowed) {
             record.put(CLIENT_FLOW, flow.as_str());
         }
-        if has_devices && source.redirect_uris.is_empty() {
+        if has_device_flow && source.redirect_uris.is_empty() {
             record.advise(
                 "needs a redirect URI before devices can log in",
                 "app modify",
@@ -197,14 +207,14 @@ impl Client {
             );
         }
         if self.is_machine {
-            match user.filter(|user| !user.id.is_empty()) {
+            match service_account.filter(|user| !user.id.is_empty()) {
                 Some(user) => record.put(MACHINE_SUBJECT, &user.id),
                 None => record.note(
                     "gets a different `sub` in its own tokens: the export does not include its \
                      service account's ID",
                 ),
             }
-            if let Some(user) = user {
+            if let Some(user) = service_account {
                 put_service_account(context, user, record);
             }
         }
@@ -215,7 +225,7 @@ impl Client {
         if !["", "S256"].contains(&pkce.as_str()) {
             record.note(format!("must use PKCE with S256 instead of `{pkce}`"));
         }
-        if is_public && has_codes && pkce.is_empty() {
+        if is_public && has_code_flow && pkce.is_empty() {
             record.put_flag(PKCE_OPTIONAL, true);
             record.advise(
                 "is public and does not require PKCE, as in Keycloak; to require PKCE",
@@ -239,7 +249,9 @@ impl Client {
         has_logins
     }
 
-    fn translate_flow(&mut self, realm: &Realm, source: &realm::Client) {
+    /// Applies what the client's browser flow in Keycloak requires: MFA, re-authentication and ACR
+    /// levels. A requirement that Quorid cannot enforce becomes a restriction.
+    fn translate_login_flow(&mut self, realm: &Realm, source: &realm::Client) {
         let requirements = flows::requirements(realm, source);
         let record = &mut self.record;
         if record.values(REDIRECT_URI).is_empty()
@@ -281,6 +293,8 @@ impl Client {
         }
     }
 
+    /// Reports the settings that were not translated. A known loss of a feature becomes a note. Any
+    /// other setting might restrict access, so it becomes a restriction.
     fn report_keys(&mut self, source: &realm::Client) {
         let members = keys::others(&source.rest, keys::CLIENT)
             .map(|key| (key, keys::loss(&keys::CLIENT_LOSSES, key)));
@@ -297,6 +311,7 @@ impl Client {
     }
 }
 
+/// Translates the user that Keycloak keeps as the client's service account.
 fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) {
     // Older Keycloak versions generate a placeholder address. Any other address may be a user's.
     let email = user.email.as_deref().unwrap_or_default();
@@ -314,7 +329,8 @@ fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) 
     }
 }
 
-/// One algorithm signs both kinds of tokens here.
+/// Sets the signing algorithm. Quorid uses one for both ID and access tokens, and takes that of the
+/// ID tokens.
 fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
     let default = or_fallback(text(&realm.rest, "defaultSignatureAlgorithm"), "RS256");
     let algorithm = |key| or_fallback(&source.attribute(key), default).to_owned();
@@ -330,7 +346,7 @@ fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
     }
 }
 
-/// The defaults are those of Keycloak.
+/// Sets the token lifetimes, in whole minutes. Missing settings get Keycloak's defaults.
 fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record: &mut Record) {
     // The client's limit, or else the realm's limit for clients, can only shorten a session.
     let capped = |limit_s: u64, client_key, realm_key| {

@@ -28,6 +28,8 @@ pub(super) struct Credential(Map<String, Value>);
 
 impl From<Map<String, Value>> for Credential {
     fn from(mut all: Map<String, Value>) -> Self {
+        // Normalize the old and new formats: `clearValue` is a secret in clear text, and `value` is
+        // the stored hash or seed.
         if let Some(value) = all.remove("value") {
             all.insert("clearValue".to_owned(), value);
         }
@@ -70,6 +72,7 @@ impl Credential {
         !["", "password", "password-history"].contains(&self.kind())
     }
 
+    /// Converts a password hash to a PHC string. A bcrypt hash is returned as it is.
     fn hash(&self) -> Result<String, String> {
         let mut hash = self.bytes("value");
         let rounds = self.number("hashIterations");
@@ -108,12 +111,14 @@ impl Credential {
         Ok(format!("{head}${salt}${hash}"))
     }
 
+    /// The seed of an authenticator app. An absent setting reads as 0 or empty, and means the
+    /// default.
     pub(super) fn seed(&self) -> Result<TotpSeed, &'static str> {
-        let is_usual = self.text("subType") != "hotp"
+        let is_supported = self.text("subType") != "hotp"
             && ["HmacSHA1", ""].contains(&self.text("algorithm"))
             && [6, 0].contains(&self.number("digits"))
             && [30, 0].contains(&self.number("period"));
-        if !is_usual {
+        if !is_supported {
             return Err("only six-digit codes with a 30 s period and SHA-1 are supported");
         }
         let value = or_fallback(self.text("value"), self.text("clearValue"));
@@ -128,18 +133,20 @@ impl Credential {
         seed.ok_or("its seed is not 10 to 64 bytes long")
     }
 
-    /// The passkey of the user with this id, which is its user handle.
-    pub(super) fn passkey(&self, user: &str) -> Result<ImportedPasskey, String> {
+    /// Converts a passkey. `user_id` is the user's ID in Keycloak, which is the WebAuthn user
+    /// handle.
+    pub(super) fn passkey(&self, user_id: &str) -> Result<ImportedPasskey, String> {
         let transports = texts(self.0.get("transports"));
         let passkey = ImportedPasskey {
             id: self.bytes("credentialId"),
             public_key: self.bytes("credentialPublicKey"),
-            user_handle: user.as_bytes().to_vec(),
+            user_handle: user_id.as_bytes().to_vec(),
             transports: transports.map(str::to_owned).collect(),
             sign_count: u32::try_from(self.number("counter")).unwrap_or_default(),
             passwordless: self.kind() == "webauthn-passwordless",
             label: self.text("userLabel").to_owned(),
         };
+        // Registering the key only validates it; the result is discarded.
         let checked = quorid_factors::ImportedPasskey {
             id: &passkey.id,
             public_key: &passkey.public_key,

@@ -1,4 +1,9 @@
 //! Simulates the browser flow of a client, to find out what it requires for a login.
+//!
+//! A Keycloak flow is a tree of *steps*: authenticators, conditions and subflows. The simulation
+//! walks it with only a session, only a password, or a password and a TOTP code, and sees which of
+//! them pass. A *level* is Keycloak's level of authentication, a number that clients request by an
+//! ACR value.
 
 use std::collections::BTreeMap;
 
@@ -29,10 +34,12 @@ const OTHER_STEPS: [&str; 7] = [
     "webauthn-authenticator-passwordless",
     "auth-recovery-authn-code-form",
 ];
-const HAS_CONFIGURED: &str = "conditional-user-configured";
-const LEVEL: &str = "conditional-level-of-authentication";
+/// Runs a subflow only for users who have set up one of its authenticators.
+const USER_CONFIGURED_CONDITION: &str = "conditional-user-configured";
+/// Runs a subflow only if its level is needed.
+const LEVEL_CONDITION: &str = "conditional-level-of-authentication";
 /// Skips the second factor after a passkey.
-const LACKS_PASSKEY: &str = "conditional-credential";
+const NO_PASSKEY_CONDITION: &str = "conditional-credential";
 /// Maximum number of steps in a flow, including its subflows. Only a damaged file has more.
 const STEPS_MAX: usize = 256;
 
@@ -51,30 +58,32 @@ pub(super) struct Requirements {
     pub(super) digest: String,
 }
 
+/// Finds out what the client's browser flow requires. That is the flow that the client names, or
+/// else the realm's.
 pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirements {
     let overrides = client.rest.get("authenticationFlowBindingOverrides");
-    let own = overrides
+    let override_id = overrides
         .and_then(|flows| flows["browser"].as_str())
         .filter(|id| !id.is_empty());
-    let bound = or_fallback(text(&realm.rest, "browserFlow"), "browser");
-    let flow = match own {
+    let realm_alias = or_fallback(text(&realm.rest, "browserFlow"), "browser");
+    let flow = match override_id {
         Some(id) => realm
             .list("authenticationFlows")
             .find(|flow| flow["id"] == id),
-        None => find(realm, bound),
+        None => find(realm, realm_alias),
     };
-    let level = level(realm, client);
+    let client_level = requested_level(realm, client);
     let Some(flow) = flow else {
-        let is_built_in = (own, bound) == (None, "browser");
+        let is_built_in = (override_id, realm_alias) == (None, "browser");
         return Requirements {
-            needs_factor: level > 1,
+            needs_factor: client_level > 1,
             unknown: (!is_built_in).then(|| "its login flow is not in the export".to_owned()),
             ..Requirements::default()
         };
     };
     let alias = flow["alias"].as_str().unwrap_or_default();
-    let mut all = Vec::new();
-    if let Err(subflow) = flatten(realm, flow, &mut all) {
+    let mut all_steps = Vec::new();
+    if let Err(subflow) = flatten(realm, flow, &mut all_steps) {
         return Requirements {
             unknown: Some(format!(
                 "the flow `{subflow}` within `{alias}` is missing or repeated"
@@ -87,13 +96,15 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
             realm,
             level,
             proof,
-            has_level: false,
+            has_run_level: false,
         }
         .passes(flow)
     };
-    let passes = |proof| passes_with(level, proof);
+    let passes = |proof| passes_with(client_level, proof);
     // Each level of the flow, with the seconds for which a session keeps it.
-    let conditions = all.iter().filter(|step| authenticator(step) == LEVEL);
+    let conditions = all_steps
+        .iter()
+        .filter(|step| authenticator(step) == LEVEL_CONDITION);
     let max_ages: BTreeMap<_, _> = conditions
         .filter_map(|step| {
             let settings = settings(realm, step)?;
@@ -103,12 +114,16 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
             ))
         })
         .collect();
+    // A client can request a level by its number or by a name. The client's names are added last,
+    // so they override the realm's.
     let numbers = max_ages.keys().map(|level| (level.to_string(), *level));
     let mut levels: BTreeMap<_, _> = numbers.collect();
     for map in level_maps(realm, client).iter().rev() {
         let named = map.as_object().into_iter().flatten();
         levels.extend(named.filter_map(|(name, level)| Some((name.clone(), number(level)?))));
     }
+    // Give each level the weakest login that passes it: a password (`pwd`), MFA (`mfa`), or else a
+    // phishing-resistant one (`phr`).
     let levels = levels.into_iter().map(|(name, level)| {
         // Keycloak refuses a level above those of the flow.
         let is_reachable = level <= max_ages.keys().copied().max().unwrap_or(1);
@@ -124,27 +139,30 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
             None => format!("{name}={strength}"),
         }
     });
-    // Without a level of its own, a client gets the flow's first.
-    let own_level = max_ages
-        .range(..=level)
+    // The highest level of the flow that does not exceed the client's applies, or else the flow's
+    // lowest. If its maximum age is 0, a session never satisfies it.
+    let effective_level = max_ages
+        .range(..=client_level)
         .next_back()
         .or(max_ages.first_key_value());
-    let is_expired = own_level.is_some_and(|(_, seconds)| *seconds == Some(0));
-    let names = all
+    let expires_at_once = effective_level.is_some_and(|(_, seconds)| *seconds == Some(0));
+    // Quorid cannot enforce a flow that has an unknown step, or that even a password and a code do
+    // not pass.
+    let names = all_steps
         .iter()
         .filter(|step| !step["flowAlias"].is_string())
         .map(|step| authenticator(step));
-    let unknown: Vec<_> = names.filter(|name| !is_known(name)).collect();
-    let unknown = if unknown.is_empty() {
+    let unknown_steps: Vec<_> = names.filter(|name| !is_known(name)).collect();
+    let unknown = if unknown_steps.is_empty() {
         (!passes(Proof::Code))
             .then(|| format!("the flow `{alias}` let nobody in by a password and a code"))
     } else {
         Some(format!(
             "`{}` in the flow `{alias}` decided who gets in",
-            unknown.join("`, `")
+            unknown_steps.join("`, `")
         ))
     };
-    let descriptions = all.iter().map(|step| {
+    let descriptions = all_steps.iter().map(|step| {
         json!([
             step["authenticator"],
             step["requirement"],
@@ -153,16 +171,16 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
     });
     Requirements {
         needs_factor: !passes(Proof::Password),
-        needs_fresh_login: unknown.is_none() && (is_expired || !passes(Proof::Session)),
+        needs_fresh_login: unknown.is_none() && (expires_at_once || !passes(Proof::Session)),
         levels: levels.collect(),
         unknown,
         digest: digest(&[&descriptions.collect::<Value>().to_string()], 8),
     }
 }
 
-/// The level of authentication that a client asks for by itself. A name without a level counts as
-/// the highest.
-fn level(realm: &Realm, client: &realm::Client) -> u64 {
+/// The highest level that a client's settings request, or 0 if they request none. An unknown name
+/// counts as the highest possible level.
+fn requested_level(realm: &Realm, client: &realm::Client) -> u64 {
     let maps = level_maps(realm, client);
     let names = ["minimum.acr.value", "default.acr.values"].map(|key| client.attribute(key));
     let names = names
@@ -214,7 +232,13 @@ fn flatten<'a>(realm: &'a Realm, flow: &'a Value, all: &mut Vec<&'a Value>) -> R
 fn is_known(name: &str) -> bool {
     PASSWORD_STEPS.contains(&name)
         || OTHER_STEPS.contains(&name)
-        || [CODE_STEP, HAS_CONFIGURED, LEVEL, LACKS_PASSKEY].contains(&name)
+        || [
+            CODE_STEP,
+            USER_CONFIGURED_CONDITION,
+            LEVEL_CONDITION,
+            NO_PASSKEY_CONDITION,
+        ]
+        .contains(&name)
 }
 
 fn settings<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
@@ -250,8 +274,8 @@ struct Login<'a> {
     /// The level that the client asks for.
     level: u64,
     proof: Proof,
-    /// Whether the steps for a level have run.
-    has_level: bool,
+    /// Whether the subflow of any level has run. The first one runs whatever level is requested.
+    has_run_level: bool,
 }
 
 impl Login<'_> {
@@ -300,21 +324,22 @@ impl Login<'_> {
             .collect();
         let conditions: Vec<_> = all.iter().filter(|step| is_condition(step)).collect();
         let holds = |condition: &&&Value| match authenticator(condition) {
-            HAS_CONFIGURED => all
+            // The simulated user has set up only what `proof` passes.
+            USER_CONFIGURED_CONDITION => all
                 .iter()
                 .any(|step| self.proof.passes(authenticator(step))),
-            LEVEL => {
+            LEVEL_CONDITION => {
                 let level = settings(self.realm, condition)
-                    .and_then(|all| number(&all["loa-condition-level"]));
-                !self.has_level || level.unwrap_or(2) <= self.level
+                    .and_then(|config| number(&config["loa-condition-level"]));
+                !self.has_run_level || level.unwrap_or(2) <= self.level
             }
             _ => true,
         };
         let applies = !conditions.is_empty() && conditions.iter().all(holds);
-        self.has_level |= applies
+        self.has_run_level |= applies
             && conditions
                 .iter()
-                .any(|condition| authenticator(condition) == LEVEL);
+                .any(|condition| authenticator(condition) == LEVEL_CONDITION);
         applies
     }
 }
@@ -324,7 +349,7 @@ pub(super) fn accepts_secrets(realm: &Realm) -> bool {
     let Some(flow) = find(realm, text(&realm.rest, "clientAuthenticationFlow")) else {
         return true;
     };
-    let is_usual = |step: &Value| {
+    let is_built_in_alternative = |step: &Value| {
         step["requirement"] == "ALTERNATIVE"
             && [
                 "client-secret",
@@ -335,7 +360,8 @@ pub(super) fn accepts_secrets(realm: &Realm) -> bool {
             ]
             .contains(&authenticator(step))
     };
-    steps(flow).all(is_usual) && steps(flow).any(|step| authenticator(step) == "client-secret")
+    steps(flow).all(is_built_in_alternative)
+        && steps(flow).any(|step| authenticator(step) == "client-secret")
 }
 
 fn find<'a>(realm: &'a Realm, alias: &str) -> Option<&'a Value> {

@@ -24,7 +24,8 @@ pub struct Group {
     pub member_groups: Vec<usize>,
     /// Indexes of the clients whose service accounts are members.
     pub member_clients: Vec<usize>,
-    /// Indexes of clients, each with a name for its claim `roles`.
+    /// For a role: the index of each client that sees it in its `roles` claim, with the role's
+    /// name.
     pub grants: Vec<(usize, String)>,
 }
 
@@ -32,12 +33,13 @@ pub struct Group {
 pub(super) struct Groups {
     /// The last group holds the users who must enroll in MFA.
     pub(super) all: Vec<Group>,
-    /// Ids of Keycloak's own roles that need no group.
+    /// Source IDs of Keycloak's built-in roles that need no group, because every user or no user
+    /// has them.
     pub(super) spare_roles: HashSet<String>,
     by_path: HashMap<String, usize>,
     by_role: BTreeMap<Role, usize>,
     /// Roles that administer Keycloak.
-    administrators: BTreeSet<Role>,
+    admin_roles: BTreeSet<Role>,
     /// The names of all groups, in lower case.
     names: HashSet<String>,
 }
@@ -51,9 +53,11 @@ impl Groups {
     ) -> Self {
         let mut groups = Self::default();
         groups.add_roles(realm, roles, clients, survey);
-        let mut counts = HashMap::new();
-        count_names(&realm.groups, &mut counts);
-        groups.add_groups(realm, &realm.groups, None, &counts);
+        let mut name_counts = HashMap::new();
+        count_names(&realm.groups, &mut name_counts);
+        groups.add_groups(realm, &realm.groups, None, &name_counts);
+        // Add the service accounts of clients to their groups. One that is not in the export gets
+        // the realm's default role.
         for (index, client) in clients.iter().enumerate() {
             if !client.is_machine {
                 continue;
@@ -71,13 +75,15 @@ impl Groups {
                 groups.all[group].member_clients.push(index);
             }
         }
+        // This group must be added last: `Site::factor_group` relies on its position.
         let name = format!("{}: needs a second factor", realm.name);
         let index = groups.add(realm.source_id(None, "factor", ""), &name, &name, None);
         groups.all[index].record.put_flag(NEEDS_SECOND_FACTOR, true);
         groups
     }
 
-    /// Adds a group. Its name gets a number if another group has the same name, ignoring case.
+    /// Adds a group, and returns its index. Its name gets a number if another group has the same
+    /// name, ignoring case.
     fn add(
         &mut self,
         source_id: String,
@@ -107,13 +113,15 @@ impl Groups {
         self.all.len() - 1
     }
 
+    /// Adds a group for each role, except for admin roles and `spare_roles`. Then nests the groups
+    /// of composite roles in those of the roles that they include.
     fn add_roles(&mut self, realm: &Realm, roles: &Roles<'_>, clients: &[Client], survey: &Survey) {
         let mut assigned: Vec<_> = survey.roles.iter().cloned().collect();
         collect_roles(&realm.groups, &mut assigned);
         let assigned = roles.expand(assigned.into_iter());
         for (role, definition) in roles.iter() {
             if roles.administers(role) {
-                self.administrators.insert(role.clone());
+                self.admin_roles.insert(role.clone());
                 continue;
             }
             let id = definition.and_then(|definition| definition.id.as_deref());
@@ -124,10 +132,9 @@ impl Groups {
                     .iter()
                     .all(roles::is_own)
             };
-            if roles::is_own(role)
-                && (roles.common.contains(role) || !assigned.contains(role))
-                && !grants_custom_roles()
-            {
+            let is_built_in = roles::is_own(role);
+            let is_held_by_all_or_none = roles.common.contains(role) || !assigned.contains(role);
+            if is_built_in && is_held_by_all_or_none && !grants_custom_roles() {
                 self.spare_roles.insert(source_id);
                 continue;
             }
@@ -147,7 +154,7 @@ impl Groups {
             let description = definition.and_then(|definition| definition.description.as_deref());
             let index = self.add(source_id, &role.text(), &name, description);
             self.all[index].record.put(SHARED_ROLE, &role.text());
-            if !roles::is_own(role) {
+            if !is_built_in {
                 self.all[index].grants = grants(role, roles, clients);
             }
             self.by_role.insert(role.clone(), index);
@@ -157,9 +164,11 @@ impl Groups {
         }
     }
 
+    /// Gives roles to the members of the group at index `holder`, by making it a member of each
+    /// role's group.
     fn assign_roles(&mut self, holder: usize, roles: impl Iterator<Item = Role>) {
         for role in roles {
-            if self.administrators.contains(&role) {
+            if self.admin_roles.contains(&role) {
                 self.all[holder]
                     .record
                     .note("had admin permissions in Keycloak, but has no role here");
@@ -170,13 +179,14 @@ impl Groups {
         }
     }
 
-    /// A group keeps its name, unless another one has it too. Then it is named by its path.
+    /// Adds groups with their subgroups. A group keeps its name, unless `name_counts` shows that
+    /// another one has it too. Then it is named by its path.
     fn add_groups(
         &mut self,
         realm: &Realm,
         groups: &[realm::Group],
         parent: Option<&Parent>,
-        counts: &HashMap<String, usize>,
+        name_counts: &HashMap<String, usize>,
     ) {
         for group in groups {
             let parent_path = parent.map_or("", |parent| &parent.path);
@@ -184,7 +194,7 @@ impl Groups {
                 .path
                 .clone()
                 .unwrap_or_else(|| format!("{parent_path}/{}", group.name));
-            let name = if counts[&group.name.to_ascii_lowercase()] == 1 {
+            let name = if name_counts[&group.name.to_ascii_lowercase()] == 1 {
                 &group.name
             } else {
                 path.trim_start_matches('/')
@@ -216,7 +226,7 @@ impl Groups {
                 path,
                 escaped,
             };
-            self.add_groups(realm, &group.sub_groups, Some(&parent), counts);
+            self.add_groups(realm, &group.sub_groups, Some(&parent), name_counts);
         }
     }
 
@@ -233,7 +243,7 @@ impl Groups {
         }
         let mut administers = false;
         for role in roles::direct_roles(user) {
-            administers |= self.administrators.contains(&role);
+            administers |= self.admin_roles.contains(&role);
             groups.extend(self.by_role.get(&role));
         }
         if administers {
@@ -261,10 +271,12 @@ pub fn numbered(name: &str) -> impl Iterator<Item = String> {
         .chain((2..).map(move |number| format!("{short} ({number})")))
 }
 
-fn count_names(groups: &[realm::Group], counts: &mut HashMap<String, usize>) {
+fn count_names(groups: &[realm::Group], name_counts: &mut HashMap<String, usize>) {
     for group in groups {
-        *counts.entry(group.name.to_ascii_lowercase()).or_default() += 1;
-        count_names(&group.sub_groups, counts);
+        *name_counts
+            .entry(group.name.to_ascii_lowercase())
+            .or_default() += 1;
+        count_names(&group.sub_groups, name_counts);
     }
 }
 

@@ -59,11 +59,12 @@ pub(super) const REALM_LOSSES: [(&str, &str); 11] = [
     ),
 ];
 
-/// The same as [`REALM`] for the `attributes` of a realm. Old versions copy members into them.
+/// Keys in the `attributes` of a realm that need no report. Old versions also copy keys of
+/// [`REALM`] into `attributes`.
 pub(super) const REALM_ATTRIBUTES: &str = "ciba* par* acr.loa.map frontendUrl shortVerificationUri realmReusableOtpCode \
     _browser_header.* bruteForceProtected darkMode saml.signature.algorithm userProfileEnabled";
 
-/// The same for the members of a client.
+/// Members of a client that need no report.
 pub(super) const CLIENT: &str = "id name description rootUrl baseUrl adminUrl enabled protocol alwaysDisplayInConsole \
     clientAuthenticatorType webOrigins notBefore bearerOnly consentRequired standardFlowEnabled serviceAccountsEnabled \
     publicClient fullScopeAllowed directGrantsOnly authenticationFlowBindingOverrides protocolMappers defaultClientScopes \
@@ -77,7 +78,7 @@ pub(super) const CLIENT_LOSSES: [(&str, &str); 3] = [
     ("authorizationServicesEnabled", "its authorization services"),
 ];
 
-/// The same as [`REALM`] for the `attributes` of a client. Old versions write those of SAML into
+/// Keys in the `attributes` of a client that need no report. Old versions write the SAML keys into
 /// every client.
 pub(super) const CLIENT_ATTRIBUTES: &str = "pkce.code.challenge.method require.pushed.authorization.requests \
     dpop.bound.access.tokens minimum.acr.value default.acr.values acr.loa.map use.refresh.tokens access.token.lifespan \
@@ -171,7 +172,7 @@ pub(super) fn others<'a>(
     set.map(|(key, _)| key.as_str())
 }
 
-/// The text that a table has for a key.
+/// Looks up the message for a key in one of the `*_LOSSES` tables.
 pub(super) fn loss(table: &[(&str, &'static str)], key: &str) -> Option<&'static str> {
     table
         .iter()

@@ -8,7 +8,8 @@ use super::{
     site::Names,
 };
 
-/// A provider whose subjects are those of Keycloak's links.
+/// An upstream identity provider. It identifies users by the same subjects as in Keycloak, so their
+/// links to it can be imported.
 pub struct Provider {
     /// Its service account. `source_name` is its alias.
     pub record: Record,
@@ -50,6 +51,7 @@ pub(super) fn translate(
     providers
 }
 
+/// Translates the settings of a provider. The error says why the provider is left out.
 fn settings(provider: &realm::Provider) -> Result<ProviderSettings, String> {
     let config = |key| text(&provider.config, key);
     if provider.enabled == Some(false) || provider.link_only {

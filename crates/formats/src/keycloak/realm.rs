@@ -25,7 +25,7 @@ pub struct Realm {
     pub(super) providers: Vec<Provider>,
     /// Number of users whose data is in another directory.
     pub(super) federated_users: usize,
-    /// All other members.
+    /// All other members of the realm's JSON object.
     pub(super) rest: Map<String, Value>,
 }
 
@@ -93,8 +93,8 @@ impl Realm {
         matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < (4, 6))
     }
 
-    /// The id of a record. One without an id, as in files that were written by hand, is known by
-    /// its kind and name.
+    /// The ID by which later runs recognize an object: its Keycloak `id`, if that is valid.
+    /// Otherwise, as in handwritten files, it is derived from `kind`, the realm's name and `name`.
     pub(super) fn source_id(&self, id: Option<&str>, kind: &str, name: &str) -> String {
         match id.filter(|id| {
             (1..=128).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic())
@@ -174,6 +174,7 @@ impl User {
     }
 }
 
+/// A user's identity at an upstream identity provider.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Link {

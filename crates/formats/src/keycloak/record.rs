@@ -88,7 +88,7 @@ impl Record {
         self.add_note(text.into(), None);
     }
 
-    /// Adds a note with a command.
+    /// Adds a note with the command that fixes it, which is shown as `quorid COMMAND NAME OPTIONS`.
     pub(super) fn advise(
         &mut self,
         text: impl Into<String>,

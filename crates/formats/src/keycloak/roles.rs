@@ -1,4 +1,7 @@
 //! The roles of a realm, with their composites.
+//!
+//! A *composite* role includes other roles. Keycloak's *own* roles are the built-in ones that it
+//! gives to users by default (see `is_own`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +14,7 @@ use super::{
 };
 
 /// Roles that Keycloak gives to everybody, beside those of the client `account`.
-const OWN: [&str; 2] = ["offline_access", "uma_authorization"];
+const DEFAULT_REALM_ROLES: [&str; 2] = ["offline_access", "uma_authorization"];
 const DEFAULT_PREFIX: &str = "default-roles-";
 
 pub(super) struct Roles<'a> {
@@ -44,6 +47,7 @@ impl<'a> Roles<'a> {
         for role in roles.expand(survey.roles.iter().cloned()) {
             roles.all.entry(role).or_default();
         }
+        // `common` is the intersection of the expanded roles of all users.
         let assigned = survey
             .own_roles
             .iter()
@@ -78,9 +82,10 @@ impl<'a> Roles<'a> {
         if let Some(Some(definition)) = self.all.get(role) {
             return listed(&definition.composites.realm, &definition.composites.client).collect();
         }
+        // The export does not define this role, so use Keycloak's defaults.
         let account = |name| named(Some("account"), name);
         if *role == self.default() {
-            let of_realm = OWN.map(|name| named(None, name));
+            let of_realm = DEFAULT_REALM_ROLES.map(|name| named(None, name));
             [
                 of_realm,
                 [account("view-profile"), account("manage-account")],
@@ -117,8 +122,8 @@ impl<'a> Roles<'a> {
         }
     }
 
-    /// The expanded roles of the scope mappings whose member `key`, `client` or `clientScope`, has
-    /// this name.
+    /// The roles that the realm's scope mappings assign to a client or a client scope, with their
+    /// composites. `key` is `"client"` or `"clientScope"`, and `name` says which one.
     pub(super) fn mapped_to(&self, key: &str, name: &str) -> BTreeSet<Role> {
         let mut roles = Vec::new();
         let mut add = |owner: Option<&str>, mappings: Option<&Value>| {
@@ -140,10 +145,14 @@ impl<'a> Roles<'a> {
 pub(super) fn is_own(role: &Role) -> bool {
     match role.client.as_deref() {
         Some(client) => ["account", "broker"].contains(&client),
-        None => OWN.contains(&role.name.as_str()) || role.name.starts_with(DEFAULT_PREFIX),
+        None => {
+            DEFAULT_REALM_ROLES.contains(&role.name.as_str())
+                || role.name.starts_with(DEFAULT_PREFIX)
+        }
     }
 }
 
+/// The role with this name of `client`, or of the realm if that is `None`.
 pub(super) fn named(client: Option<&str>, name: &str) -> Role {
     Role {
         client: client.map(str::to_owned),
@@ -156,6 +165,7 @@ pub(super) fn direct_roles(user: &User) -> impl Iterator<Item = Role> {
     listed(&user.realm_roles, &user.client_roles).chain(listed(&[], &user.application_roles))
 }
 
+/// Converts Keycloak's lists of realm role names and of client role names to roles.
 pub(super) fn listed<'a>(
     of_realm: &'a [String],
     of_clients: &'a BTreeMap<String, Vec<String>>,

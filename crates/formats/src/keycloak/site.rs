@@ -27,8 +27,8 @@ pub struct Site {
     pub providers: Vec<Provider>,
     /// A sentence for each part of the realm itself that is left out.
     pub notes: Vec<String>,
-    /// The attributes of users that claims need, each with the name of the attribute that is added
-    /// for it.
+    /// The Keycloak user attributes that mappers put into claims, each with the name of the custom
+    /// attribute that is added to Quorid's schema for it.
     pub claimed_attributes: BTreeMap<String, String>,
     /// Idle timeout and maximum lifetime of a session, in seconds.
     pub session_limits_s: [Option<u64>; 2],
@@ -41,7 +41,7 @@ pub(super) struct Context<'a> {
     pub(super) realm: &'a Realm,
     pub(super) survey: &'a Survey,
     pub(super) roles: &'a Roles<'a>,
-    /// The restrictions of all clients that are not translated.
+    /// The realm's restrictions that Quorid cannot enforce. They apply to every client.
     pub(super) restrictions: Vec<String>,
     /// A digest of the policies behind them.
     pub(super) rules: String,
@@ -51,7 +51,8 @@ pub(super) struct Context<'a> {
 
 impl Context<'_> {
     /// The Quorid attribute that holds a Keycloak user attribute for use in claims; `None` if no
-    /// user has it.
+    /// user has it. Unless `--map` names one, a new custom attribute is recorded in
+    /// `claimed_attributes`.
     pub(super) fn claim_attribute(&mut self, name: &str) -> Result<Option<String>, String> {
         if !self.survey.attributes.contains(name) {
             return Ok(None);
@@ -69,6 +70,7 @@ impl Context<'_> {
             .filter(|c| is_plain(*c))
             .take(40)
             .collect();
+        // The digest keeps names apart that are simplified to the same text.
         if plain != name {
             plain = format!("{plain}_{}", digest(&[name], 3));
         }
@@ -86,7 +88,8 @@ pub(super) struct Names<'a> {
 }
 
 impl Names<'_> {
-    /// Makes a username from an id. It gets the suffix if somebody else in the realm has that name.
+    /// Derives a free username from a client ID or a provider alias, and reserves it. Tries `ID`,
+    /// then `ID-SUFFIX`, then `SUFFIX-2`, `SUFFIX-3` and so on.
     pub(super) fn allocate(&mut self, id: &str, suffix: &str) -> String {
         let id = id
             .rsplit_once("://")
@@ -101,12 +104,12 @@ impl Names<'_> {
         let mut names = [base.clone(), format!("{base}-{suffix}")]
             .into_iter()
             .chain(numbered);
-        let is_free = |name: &String| {
+        let try_reserve = |name: &String| {
             Username::parse(name).is_ok()
                 && !self.survey.has_user(name)
                 && self.allocated.insert(name.clone())
         };
-        names.find(is_free).expect("the numbers do not end")
+        names.find(try_reserve).expect("the numbers do not end")
     }
 }
 
@@ -132,7 +135,7 @@ impl Site {
         };
         let providers = providers::translate(realm, &mut names, &mut notes);
         let clients = clients::translate(&mut context, &mut names, &mut notes);
-        note_rest(realm, &mut notes);
+        note_untranslated(realm, &mut notes);
         Self {
             groups: Groups::new(realm, &roles, &clients, survey),
             clients,
@@ -145,14 +148,15 @@ impl Site {
         }
     }
 
-    /// The groups, one for each role, and the [`factor_group`](Self::factor_group).
+    /// The realm's groups, the groups that stand for its roles, and the
+    /// [`factor_group`](Self::factor_group).
     #[must_use]
     pub fn groups(&self) -> &[Group] {
         &self.groups.all
     }
 
-    /// Index of the group of those who have lost their second factors. They add one at their next
-    /// login.
+    /// Index of the group of users whose MFA methods could not be imported. They must enroll at
+    /// their next login.
     #[must_use]
     pub fn factor_group(&self) -> usize {
         self.groups.all.len() - 1
@@ -191,7 +195,7 @@ fn restrictions(realm: &Realm) -> Vec<String> {
     restrictions
 }
 
-fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
+fn note_untranslated(realm: &Realm, notes: &mut Vec<String>) {
     let mut unknown = Vec::new();
     for key in keys::others(&realm.rest, keys::REALM) {
         match keys::loss(&keys::REALM_LOSSES, key) {

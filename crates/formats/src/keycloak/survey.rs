@@ -10,7 +10,8 @@ use quorid_directory::access::entitlements::Role;
 use super::{User, roles};
 use crate::entries::stored_username;
 
-/// A summary of users. It grows only by the hashes of their names.
+/// A summary of a realm's users, which is collected before the realm is translated. It keeps only a
+/// hash of each username, so that large realms fit into memory.
 #[derive(Default)]
 pub struct Survey {
     names: HashSet<u64>,

@@ -1,4 +1,7 @@
 //! A user as an account, and what has changed of it since an earlier migration.
+//!
+//! Each run stores digests of the user in the account's `migrated_state`. The next run compares
+//! them, and updates only the parts that have changed in Keycloak.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -43,10 +46,12 @@ pub struct UserRules {
     pub owner: String,
     /// Whether email addresses are imported even if Keycloak has not verified them.
     pub trusts_addresses: bool,
-    /// The hosts of security keys and of passkeys without a password, unless they are the issuer's.
+    /// The WebAuthn RP IDs of the realm, as `[security keys, passwordless passkeys]`. `Some` means
+    /// that the ID is not the issuer's host, so keys of that kind cannot be imported.
     pub other_passkey_hosts: [Option<String>; 2],
-    /// The attributes of users that claims need, with their names here. In a dry run, those that
-    /// would be added are missing.
+    /// The Keycloak user attributes that claims need, each with its custom attribute in Quorid.
+    /// Unlike in `Site::claimed_attributes`, a dry run omits those that the schema does not have
+    /// yet.
     pub claimed_attributes: BTreeMap<String, String>,
     /// Names of the providers that exist here, by their aliases.
     pub providers: BTreeMap<String, String>,
@@ -62,7 +67,7 @@ pub struct TranslatedUser {
     pub groups: Vec<usize>,
     /// Whether the user had a second factor or had to add one, and has none here.
     pub needs_factor: bool,
-    /// The user's attributes and required actions that were not read.
+    /// Descriptions of the user's attributes and required actions that are not migrated.
     pub unread: Vec<String>,
     is_enabled: bool,
     credentials: ImportedCredentials,
@@ -80,8 +85,8 @@ impl User {
 }
 
 impl UserRules {
-    /// Whether an attribute of the site was added for a claim, by this run or an earlier one.
-    fn is_added(&self, name: &str) -> bool {
+    /// Whether a custom attribute was added for a claim, by this run or an earlier one.
+    fn is_claim_attribute(&self, name: &str) -> bool {
         let row = self.columns.schema.by_name(name);
         name.starts_with(ADDED_PREFIX) && row.is_ok_and(|row| row.values_max == CLAIMED_VALUES_MAX)
     }
@@ -116,7 +121,8 @@ impl UserRules {
             Err(why) => account.left_out.push(why),
         }
         let credentials = self.credentials(user, &mut account.left_out);
-        // Anybody may have registered such an account, and Keycloak has not let them in.
+        // Keycloak blocks this user until the email address is verified. Anyone could have
+        // registered the account, so it must be disabled here too.
         let is_unverified = user.enabled
             && !user.email_verified
             && user
@@ -144,7 +150,8 @@ impl UserRules {
         }
     }
 
-    /// Adds the user's attributes to `account`. Returns those that cannot be imported.
+    /// Adds the user's attributes to `account`. Returns descriptions of those that have no
+    /// destination.
     fn put_attributes(&self, user: &User, account: &mut ParsedAccount) -> Vec<String> {
         let schema = self.columns.schema;
         let mut put = |field, texts: Vec<String>| {
@@ -229,6 +236,7 @@ impl UserRules {
             .iter()
             .filter(|credential| credential.is_factor())
             .collect();
+        // Newest first: an account has one TOTP seed and a limited number of passkeys.
         factors.sort_by_key(|factor| std::cmp::Reverse(factor.number("createdDate")));
         for factor in factors {
             let (what, result) = match factor.kind() {
@@ -298,6 +306,7 @@ fn is_mapped_to_disabled(account: &ParsedAccount) -> bool {
 
 /// Whether the run that stored this `migrated_state` left the user disabled or deleted.
 pub fn was_disabled(stored: &str) -> bool {
+    // The second part is the digest of `is_enabled`; see `TranslatedUser::state`.
     let part = stored.split(' ').nth(1);
     part.is_some_and(|part| part != digest(serde_json::to_vec(&true)))
 }
@@ -311,7 +320,8 @@ fn digest(json: serde_json::Result<Vec<u8>>) -> String {
     )
 }
 
-/// Adds an attribute that was added for a claim.
+/// Sets the values of a custom attribute that exists for a claim. Invalid, duplicate and excess
+/// values are left out.
 fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
     let mut values = Vec::new();
     for text in texts {
@@ -413,14 +423,15 @@ impl TranslatedUser {
             .to_owned()
     }
 
-    /// The line that creates the account, or that brings an existing one up to date. `stored` is
-    /// that one's `migrated_state`. A part that has not changed in Keycloak stays as it is, also if
-    /// it was changed here.
+    /// The import line that creates the account, or that updates an existing one. `stored` is the
+    /// existing account's `migrated_state`. A part that has not changed in Keycloak is not sent, so
+    /// changes that were made in Quorid survive.
     pub fn into_line(self, rules: &UserRules, stored: Option<&str>) -> ParsedAccount {
         let state = self.state();
         let mut line = self.account;
         let mut credentials = self.credentials;
         let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
+        // The indexes follow the order of the parts in `state`.
         let stored_part = |index: usize| stored?.split(' ').nth(index);
         let has_changed = |index: usize| stored_part(index) != state.split(' ').nth(index);
         let profile_changed = has_changed(0);
@@ -438,13 +449,13 @@ impl TranslatedUser {
             line.cleared = MIRRORED
                 .into_iter()
                 .filter(was_set)
-                .chain(custom.filter(|name| rules.is_added(name)))
+                .chain(custom.filter(|name| rules.is_claim_attribute(name)))
                 .filter(|name| line.attribute(name).is_none())
                 .map(str::to_owned)
                 .collect();
         }
-        // Always send the state of an enabled user, because that only lifts the migration's own
-        // hold.
+        // A hold is one writer's reason to disable a user. `disabled = false` lifts only the
+        // migration's own hold, so it is always sent. `true` is sent only if the state has changed.
         line.remove("disabled");
         if enabled_changed || self.is_enabled {
             line.limit_logins("disabled", (!self.is_enabled).to_string());
@@ -470,9 +481,9 @@ impl TranslatedUser {
                 }
             }
         }
-        let is_needed =
+        let sends_credentials =
             credentials_changed && (was_migrated || credentials != ImportedCredentials::default());
-        line.credentials = is_needed.then_some(Credentials {
+        line.credentials = sends_credentials.then_some(Credentials {
             values: credentials,
             replace: true,
         });

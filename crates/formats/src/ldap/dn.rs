@@ -42,7 +42,7 @@ impl Dn {
             if attribute.is_empty() || !attribute.chars().all(is_name_char) {
                 return Err(InvalidDistinguishedName::Part);
             }
-            let (value, next) = value(after)?;
+            let (value, next) = parse_value(after)?;
             parts.push(RelativeDistinguishedName { attribute, value });
             rest = next;
         }
@@ -63,11 +63,11 @@ impl Dn {
     /// Components of this DN that are below the DN `base`. Empty if the two DNs are equal, and
     /// `None` if this DN is not below `base`.
     pub fn below(&self, base: &Self) -> Option<&[RelativeDistinguishedName]> {
-        let (below, end) = self
+        let (below, suffix) = self
             .0
             .split_at_checked(self.0.len().checked_sub(base.0.len())?)?;
-        let same = end.iter().zip(&base.0).all(|(a, b)| a.is(b));
-        same.then_some(below)
+        let ends_with_base = suffix.iter().zip(&base.0).all(|(a, b)| a.is(b));
+        ends_with_base.then_some(below)
     }
 }
 
@@ -101,7 +101,7 @@ pub fn same_dn(a: &str, b: &str) -> bool {
 
 /// Parses the attribute value at the beginning of `text`, which is a part of a DN. Also returns the
 /// text after the next comma, if there is one.
-fn value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishedName> {
+fn parse_value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishedName> {
     let text = text.trim_start();
     let mut value = Vec::new();
     // Length of the decoded value in the DN without trailing spaces. Such spaces belong to the

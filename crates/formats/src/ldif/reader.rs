@@ -46,9 +46,10 @@ pub struct LdifReader<R> {
     input: R,
     /// Number of lines of the LDIF file that were read.
     line: u64,
-    /// Line that was read too early, with its number: an empty one after a folded line, or the
-    /// first of the next record.
+    /// The `dn:` line of the next record, with its number, if no empty line preceded it and it was
+    /// therefore read with the previous record.
     ahead: Option<(u64, Vec<u8>)>,
+    /// Number of the file's last line, if it has text but no line end.
     unterminated: Option<u64>,
 }
 
@@ -68,8 +69,8 @@ impl<R: BufRead> LdifReader<R> {
         &self.input
     }
 
-    /// Number of the last line, if it was read, has text, and no line end. Its value may be cut
-    /// off.
+    /// Number of the file's last line, if that has been read and has text but no line end. Its
+    /// value may be cut off.
     pub fn unterminated(&self) -> Option<u64> {
         self.unterminated
     }
@@ -96,6 +97,7 @@ impl<R: BufRead> LdifReader<R> {
                     None if is_comment_or_version(&line) => {}
                     None => record = Some(PartialLdifRecord::new(number, &line)),
                 },
+                // An empty line or the end of the file (`None`) ends the record.
                 end => match record.take() {
                     // `ldapsearch` ends its output with the search result, which is not an LDIF
                     // entry.
@@ -123,7 +125,7 @@ impl<R: BufRead> LdifReader<R> {
                 return Ok(Some(line));
             }
         }
-        // White space is a part of the value only if more of the value follows it.
+        // Append the continuation lines. Blank ones count only if more of the value follows them.
         let mut end = line.len();
         while self.is_continued()? {
             self.input.consume(1);
@@ -200,17 +202,19 @@ fn is_incomplete(line: &[u8]) -> bool {
     let Ok((name, value)) = attribute(line) else {
         return true;
     };
-    // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other
-    // attributes.
+    // A truncated lock must be detected: `nsAccountLock: tr` would not disable the account.
     let is_truncated_from = |whole: &&str| {
         let part = whole.as_bytes().get(..value.len());
         value.len() < whole.len() && part.is_some_and(|part| part.eq_ignore_ascii_case(&value))
     };
+    // `0` is the start of `PERMANENT_LOCK`, but a complete value of the other lock attributes.
     let is_lock = may_limit_logins(&name)
         && (value != b"0" || name.eq_ignore_ascii_case("pwdAccountLockedTime"));
+    let ends_inside_character =
+        str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
     value.is_empty()
         || name.eq_ignore_ascii_case("dn")
-        || str::from_utf8(line).is_err_and(|error| error.error_len().is_none())
+        || ends_inside_character
         || (is_lock && ["true", PERMANENT_LOCK].iter().any(is_truncated_from))
 }
 
@@ -232,9 +236,11 @@ fn strip_prefix_ignore_case<'l>(line: &'l [u8], prefix: &str) -> Option<&'l [u8]
 struct PartialLdifRecord {
     line: u64,
     entry: LdifEntry,
+    /// Attributes that `# quorid-lacks:` comments mark as placeholders. `finish` removes them.
     lacks: Vec<String>,
     /// First syntax error in the LDIF record.
     first_error: Option<String>,
+    /// Whether this is the search result with which `ldapsearch` ends its output.
     is_result: bool,
 }
 
@@ -309,7 +315,10 @@ impl PartialLdifRecord {
         self.entry.attributes.retain(|(name, _)| !lacks(name));
         LdifRecord {
             line: self.line,
-            content: self.first_error.map_or(Ok(self.entry), Err),
+            content: match self.first_error {
+                Some(why) => Err(why),
+                None => Ok(self.entry),
+            },
         }
     }
 }

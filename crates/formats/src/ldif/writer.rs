@@ -34,10 +34,10 @@ impl LdifWriter {
         let mut rest = line.as_str();
         let mut room = LINE_BYTES;
         while rest.len() > room {
-            let (now, later) = rest.split_at(room);
-            self.0 += now;
+            let (head, tail) = rest.split_at(room);
+            self.0 += head;
             self.0 += "\n ";
-            rest = later;
+            rest = tail;
             room = LINE_BYTES - 1;
         }
         self.0 += rest;

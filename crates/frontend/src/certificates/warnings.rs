@@ -26,9 +26,9 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     }
 
     let now = frontend.clock.now();
-    let all = frontend.expiring(&*frontend.all_servers().await?).await?;
+    let expiring = frontend.expiring(&*frontend.all_servers().await?).await?;
     let with_warning = |item| Some((item, stored.due_warning(item, now)?));
-    let due: Vec<_> = all.iter().filter_map(with_warning).collect();
+    let due: Vec<_> = expiring.iter().filter_map(with_warning).collect();
     if due.is_empty() {
         return Ok(());
     }
@@ -48,6 +48,8 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
             .fact("Fix", &item.fix);
     }
 
+    // Send one email per address: to the ACME contact and to each admin. An empty text means that
+    // there is no address.
     let contact = stored.acme.iter().map(|acme| &acme.settings.email);
     let mut emails: BTreeMap<_, _> = contact
         .map(|address| (address.clone(), email.clone()))
@@ -97,7 +99,7 @@ impl Frontend {
         servers: &ClusterStatusReport,
     ) -> Result<Vec<Expiring>, ServiceError> {
         let mut all = self.service.certificates().expiring().await?;
-        let ca = self.expiry.now().authority;
+        let ca_expires = self.expiry.now().authority;
         let mut add = |item: String, expires_ms: u64, fix: &str| {
             all.push(Expiring {
                 item,
@@ -108,7 +110,7 @@ impl Frontend {
         };
         add(
             "the cluster's CA".to_owned(),
-            ca.0,
+            ca_expires.0,
             "replace it; see docs/operations/certificates.md",
         );
         for member in &servers.members {
@@ -116,9 +118,13 @@ impl Frontend {
                 continue;
             };
             let name = &member.member.server.name;
-            let own = report.site.certificates.first();
-            let expires_ms = own.map_or(report.status.certificate_expires_ms, |own| own.expires_ms);
-            if expires_ms < ca.0 {
+            let server_certificates = report.site.certificates.first();
+            let expires_ms = server_certificates
+                .map_or(report.status.certificate_expires_ms, |reported| {
+                    reported.expires_ms
+                });
+            // A certificate that lasts as long as the CA is covered by the item for the CA.
+            if expires_ms < ca_expires.0 {
                 add(
                     format!("the certificate of server {name}"),
                     expires_ms,
@@ -126,7 +132,10 @@ impl Frontend {
                 );
             }
             let public_ms = report.status.public_certificate_expires_ms;
-            let is_from_file = own.is_none_or(|own| own.acme_expires_ms != public_ms);
+            // A public certificate that is not the ACME one comes from a file, which an admin must
+            // renew.
+            let is_from_file =
+                server_certificates.is_none_or(|reported| reported.acme_expires_ms != public_ms);
             if report.status.public_certificate_expires_soon && is_from_file {
                 add(
                     format!("the public certificate of server {name}"),

@@ -66,6 +66,7 @@ pub enum Status {
     Failed,
 }
 
+/// Everything that the checks examine. `doctor.rs` collects it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Facts {
     pub(super) now: Time,
@@ -83,15 +84,22 @@ pub(super) struct Facts {
     pub(super) expiring: Vec<Expiring>,
     /// Members that may have replaced a server whose certificates are still valid.
     pub(super) unrevoked_replacements: Vec<String>,
+    /// Whether the cluster stores the key of a trusted CA, encrypted to a backup key.
     pub(super) has_ca_key: bool,
     pub(super) has_backup_key: bool,
     pub(super) backup_key_opens_ca: bool,
+    /// Why the backups would not survive the loss of a host; `None` if they would.
     pub(super) backup_gap: Option<&'static str>,
+    /// The first backup destination whose last attempt failed.
     pub(super) backup_error: Option<BackupPlace>,
     pub(super) archive_problem: Option<String>,
+    /// Whether the cluster-wide settings include an email server.
     pub(super) has_site_email: bool,
+    /// Whether an admin or the ACME contact has an email address for expiry warnings.
     pub(super) has_admin_email: bool,
+    /// Whether the organization's name is set.
     pub(super) has_name: bool,
+    /// Whether there is more than one user.
     pub(super) has_users: bool,
     pub(super) has_apps: bool,
     pub(super) admins_without_recovery: Vec<String>,
@@ -107,6 +115,7 @@ pub(super) struct Server {
     /// `None` if it does not answer.
     pub(super) status: Option<ServerStatus>,
     pub(super) certificates: Option<ServerCertificates>,
+    /// Whether it has email settings of its own, apart from the cluster-wide ones.
     pub(super) has_own_email: bool,
     pub(super) addresses: Vec<IpAddr>,
     /// Result of a request for the public URL at its host.
@@ -120,7 +129,7 @@ struct Problem {
     fix: String,
 }
 
-/// `Ok` has the summary.
+/// The summary of a check that passed, or its problem.
 type Finding = Result<String, Problem>;
 
 pub(super) fn judge(facts: &Facts) -> Vec<Check> {
@@ -269,10 +278,10 @@ fn public_url(facts: &Facts) -> Finding {
     let Some(host) = &facts.host else {
         return sso_unavailable(facts);
     };
-    for (name, own) in facts.certificates() {
-        if !own.port_error.is_empty() {
+    for (name, reported) in facts.certificates() {
+        if !reported.port_error.is_empty() {
             return failure(
-                format!("{name}: {}", own.port_error),
+                format!("{name}: {}", reported.port_error),
                 "stop the process that uses the port",
             );
         }
@@ -310,6 +319,8 @@ fn public_url(facts: &Facts) -> Finding {
     }
 }
 
+/// Checks that browsers still reach a server after a host fails. Only a floating IP confirms this:
+/// keepalived must check every reachable server, and DNS must point to that IP alone.
 fn failover(facts: &Facts) -> Finding {
     let Some(host) = &facts.host else {
         return sso_unavailable(facts);
@@ -325,18 +336,19 @@ fn failover(facts: &Facts) -> Finding {
     let dns = list(facts.dns.iter());
     let floating = facts
         .certificates()
-        .map(|(_, own)| &own.floating_ip)
+        .map(|(_, reported)| &reported.floating_ip)
         .find(|address| !address.is_empty());
     if let Some(floating) = floating {
         let has_floating_ip = |server: &Server| {
-            let own = server.certificates.as_ref();
-            own.is_some_and(|own| own.floating_ip == *floating)
+            let reported = server.certificates.as_ref();
+            reported.is_some_and(|reported| reported.floating_ip == *floating)
         };
         let unchecked = facts.names(|server| server.status.is_some() && !has_floating_ip(server));
         if !unchecked.is_empty() {
             let fix = format!("on each of those hosts: quorid keepalived {floating} --install");
             return warning(format!("keepalived does not check {unchecked}"), fix);
         }
+        // `dns` is the joined list, so this holds only if the floating IP is the only record.
         if dns == *floating {
             return Ok(format!(
                 "the domain {host} points to the floating IP {floating}, and keepalived checks each reachable server"
@@ -351,7 +363,7 @@ fn failover(facts: &Facts) -> Finding {
         );
     }
     let is_in_dns = |server: &Server| server.addresses.iter().any(|ip| facts.dns.contains(ip));
-    let named = facts.names(is_in_dns);
+    let names_in_dns = facts.names(is_in_dns);
     let fix = floating.map_or(set_up, |floating| {
         format!("point DNS only to the floating IP {floating}")
     });
@@ -364,12 +376,14 @@ fn failover(facts: &Facts) -> Finding {
              in",
         ),
         1 => warning(
-            format!("the domain {host} points only to {named}, so logins stop if that host fails"),
+            format!(
+                "the domain {host} points only to {names_in_dns}, so logins stop if that host fails"
+            ),
             fix,
         ),
         _ => warning(
             format!(
-                "the domain {host} has DNS records for {named}; browsers keep using a server even if it is cut off \
+                "the domain {host} has DNS records for {names_in_dns}; browsers keep using a server even if it is cut off \
                  from the cluster"
             ),
             fix,
@@ -377,13 +391,14 @@ fn failover(facts: &Facts) -> Finding {
     }
 }
 
+/// Reports the most urgent problem with certificates and expiring secrets.
 fn certificates(facts: &Facts) -> Finding {
-    let soon = facts
+    let expiring_soon = facts
         .expiring
         .iter()
         .filter(|item| item.threshold(facts.now).is_some());
-    let soon = soon.min_by_key(|item| item.expires);
-    if let Some(item) = soon.filter(|item| item.expires <= facts.now) {
+    let expiring_soon = expiring_soon.min_by_key(|item| item.expires);
+    if let Some(item) = expiring_soon.filter(|item| item.expires <= facts.now) {
         return failure(sentence(item, facts.now), &item.fix);
     }
     if let Some(acme) = &facts.acme {
@@ -408,7 +423,7 @@ fn certificates(facts: &Facts) -> Finding {
             );
         }
     }
-    if let Some(item) = soon {
+    if let Some(item) = expiring_soon {
         return warning(sentence(item, facts.now), &item.fix);
     }
     if let Some(name) = facts.unrevoked_replacements.first() {
@@ -425,7 +440,7 @@ fn certificates(facts: &Facts) -> Finding {
     }
     // A certificate that lasts as long as the CA needs no renewal.
     let manual = facts.names(|server| {
-        let is_renewed = matches!(&server.certificates, Some(own) if own.has_renewals);
+        let is_renewed = matches!(&server.certificates, Some(reported) if reported.has_renewals);
         server.status.as_ref().is_some_and(|status| {
             !is_renewed && status.certificate_expires_ms < status.authority_expires_ms
         })
@@ -599,6 +614,7 @@ impl Facts {
         servers.filter_map(|server| Some((server.name.as_str(), server.certificates.as_ref()?)))
     }
 
+    /// Names of the matching servers as text for a message; empty if none matches.
     fn names(&self, matches: impl Fn(&Server) -> bool) -> String {
         let servers = self.servers.iter().filter(|server| matches(server));
         list(servers.map(|server| &server.name))
@@ -609,7 +625,8 @@ impl Facts {
         self.names(|server| server.status.as_ref().is_some_and(matches))
     }
 
-    /// Backup and email settings can be stored only after single sign-on is set up.
+    /// Prefixes `fix` with `quorid sso init` if that is still needed. Backup and email settings can
+    /// be stored only after single sign-on is set up.
     fn after_sso_init(&self, fix: &str) -> String {
         if self.host.is_none() && !self.lacks_secret {
             format!("quorid sso init URL; {fix}")

@@ -11,18 +11,24 @@ use crate::keycloak::{
     realm::{Client, SAML, or_fallback, text, texts},
 };
 
+/// Translates the start page, the redirect and logout URIs and the web origins of a client, and
+/// advises the admin on its wildcards.
 pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) {
     if !has_logins {
         return;
     }
-    let start = absolute(source, text(&source.rest, "baseUrl"));
+    let start_page = absolute(source, text(&source.rest, "baseUrl"));
     record.put(
         APP_ADDRESS,
-        if start.starts_with('/') { "" } else { &start },
+        if start_page.starts_with('/') {
+            ""
+        } else {
+            &start_page
+        },
     );
     let mut redirects = source.redirect_uris.clone();
     if source.protocol() == SAML {
-        // The first one is the default consumer.
+        // Quorid uses the first redirect URI as the default assertion consumer service.
         let consumer = source.attribute("saml_assertion_consumer_url_post");
         let consumer = or_fallback(&consumer, text(&source.rest, "adminUrl"));
         if !consumer.is_empty() {
@@ -40,6 +46,8 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
         {
             record.put(WEB_ORIGIN, origin);
         }
+        // Keycloak separates these URIs by `##`. `+` or an empty value stands for all redirect
+        // URIs, and `-` ends the list.
         let logouts = source.attribute("post.logout.redirect.uris");
         for address in logouts.split("##").take_while(|address| *address != "-") {
             match address {
@@ -67,9 +75,15 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
         );
         record.advise(text, "app show", "");
     }
+    advise_path_wildcards(source, record);
+}
+
+/// Suggests `--path-wildcards`, which allows all paths below a redirect URI, as a replacement for
+/// patterns such as `https://app.example/*`.
+fn advise_path_wildcards(source: &Client, record: &mut Record) {
     let bases = record.values(REDIRECT_PATTERN).iter();
     let bases = bases.filter_map(|pattern| pattern.strip_suffix('*'));
-    // The command is pasted into a shell.
+    // The admin pastes the command into a shell, so it must not contain special characters.
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/:.-_~".contains(c);
     let bases = bases.filter(|base| {
         base.starts_with("https://") && base.ends_with('/') && base.chars().all(is_plain)
@@ -78,8 +92,8 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     if bases.is_empty() || source.protocol() == SAML {
         return;
     }
-    // The option applies to each URI that ends with a slash, also to one that Keycloak compared
-    // exactly.
+    // `--path-wildcards` applies to every URI that ends with a slash. It must not be suggested if
+    // it would widen one that Keycloak compared exactly.
     let widened = record.values(REDIRECT_URI).iter().find(|uri| {
         uri.starts_with("https://")
             && uri.ends_with('/')
@@ -120,6 +134,7 @@ pub(super) fn origins(source: &Client) -> Vec<String> {
     origins
 }
 
+/// Adds a URI to the attribute `exact`, or to `pattern` if it has a wildcard or stays relative.
 fn put(
     source: &Client,
     address: &str,

@@ -1,4 +1,8 @@
 //! Protocol mappers as mapped claims, audiences and attributes of SAML.
+//!
+//! A Keycloak mapper adds a claim or a SAML attribute. In Quorid it becomes a value
+//! `NAME=TEMPLATE`, whose template has placeholders such as `{realm_roles}`
+//! (docs/reference/keycloak-tokens.md).
 
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, DEFAULT_SCOPE, FIXED_ROLE, MAPPED_CLAIM, OauthSyntax,
@@ -9,7 +13,7 @@ use serde_json::{Value, json};
 use super::{Client, addresses};
 use crate::keycloak::{realm, roles::named, site::Context};
 
-/// Quorid's built-in claims, each with its source in Keycloak and its scope in Quorid.
+/// Quorid's built-in claims, as (claim, user property in Keycloak, scope in Quorid).
 const STANDARD_CLAIMS: [(&str, &str, &str); 7] = [
     ("preferred_username", "username", "profile"),
     ("given_name", "firstName", "profile"),
@@ -27,6 +31,7 @@ const ADDRESS_ATTRIBUTES: [&str; 6] = [
     "country",
     "formatted",
 ];
+/// The settings of a mapper that say in which tokens and responses its claim appears.
 const CLAIM_TARGETS: [&str; 4] = [
     "access.token.claim",
     "id.token.claim",
@@ -41,7 +46,8 @@ pub(super) struct Mappers<'a, 'r> {
     pub(super) client: &'a mut Client,
     /// Name of the scope; empty for the client.
     pub(super) scope: &'a str,
-    /// Prefix of each value: the scope in brackets, unless it always applies.
+    /// Prefix of each stored value: `[SCOPE]` if the value applies only when that scope is granted,
+    /// and empty if it always applies.
     pub(super) condition: &'a str,
 }
 
@@ -54,7 +60,7 @@ impl<'a> Config<'a> {
         self.0[key].as_str().unwrap_or_default()
     }
 
-    fn has(self, key: &str) -> bool {
+    fn is_true(self, key: &str) -> bool {
         self.0[key] == "true" || self.0[key] == true
     }
 }
@@ -94,20 +100,24 @@ impl Mappers<'_, '_> {
 
     fn oidc(&mut self, kind: &str, config: Config<'_>) -> Mapped {
         let claim = config.text("claim.name");
-        let is_on_by_default =
-            config.0["access.token.claim"].is_null() || config.has("access.token.claim");
+        // The two mappers that check this are on unless the setting turns them off.
+        let is_in_access_token =
+            config.0["access.token.claim"].is_null() || config.is_true("access.token.claim");
         match kind {
-            "oidc-audience-resolve-mapper" if is_on_by_default => {
+            // The order matters: the arms before the `CLAIM_TARGETS` check also apply to a mapper
+            // that enables no target.
+            "oidc-audience-resolve-mapper" if is_in_access_token => {
                 self.put(TOKEN_AUDIENCE, ROLE_OWNERS)
             }
-            "oidc-allowed-origins-mapper" if is_on_by_default => addresses::origins(self.source)
+            "oidc-allowed-origins-mapper" if is_in_access_token => addresses::origins(self.source)
                 .iter()
                 .try_for_each(|origin| self.claim("allowed-origins", &json!([origin]).to_string())),
             "oidc-hardcoded-role-mapper" => self.fixed_role(config),
             "oidc-sha256-pairwise-sub-mapper" => Err("`sub` is always the user's ID".to_owned()),
             "oidc-acr-mapper" | "oidc-sub-mapper" | "oidc-organization-membership-mapper" => Ok(()),
-            _ if !CLAIM_TARGETS.iter().any(|place| config.has(place)) => Ok(()),
+            _ if !CLAIM_TARGETS.iter().any(|place| config.is_true(place)) => Ok(()),
             "oidc-full-name-mapper" => self.standard_claim("profile", "name"),
+            // No user has a postal address, so nothing is lost.
             "oidc-address-mapper"
                 if ADDRESS_ATTRIBUTES
                     .iter()
@@ -123,7 +133,7 @@ impl Mappers<'_, '_> {
                 self.claim(claim, &format!("{prefix}{{realm_roles}}"))
             }
             "oidc-usermodel-client-role-mapper" => self.client_roles(claim, config),
-            "oidc-group-membership-mapper" => self.claim(claim, groups(config)),
+            "oidc-group-membership-mapper" => self.claim(claim, groups_template(config)),
             "oidc-audience-mapper" => self.audience(config),
             "oidc-hardcoded-claim-mapper" => self.claim(claim, &constant(config)?),
             "oidc-usersessionmodel-note-mapper" => {
@@ -142,24 +152,25 @@ impl Mappers<'_, '_> {
             "saml-role-list-mapper" => {
                 vec!["{realm_roles}".to_owned(), "{client_roles}".to_owned()]
             }
-            "saml-group-membership-mapper" => vec![groups(config).to_owned()],
+            "saml-group-membership-mapper" => vec![groups_template(config).to_owned()],
             "saml-user-property-mapper" | "saml-user-attribute-mapper" => self
-                .source_of(config.text("user.attribute"), "all")?
+                .template_for(config.text("user.attribute"), "all")?
                 .into_iter()
                 .collect::<Vec<_>>(),
             "saml-hardcode-attribute-mapper" => {
-                vec![without_braces(config.text("attribute.value"))?.to_owned()]
+                vec![reject_braces(config.text("attribute.value"))?.to_owned()]
             }
             "saml-hardcode-role-mapper" => return self.fixed_role(config),
             "saml-organization-membership-mapper" => Vec::new(),
             _ => return Err(format!("its type `{kind}` is not supported")),
         };
-        let name = without_equals(config.text("attribute.name"))?;
+        let name = reject_equals(config.text("attribute.name"))?;
         templates
             .iter()
             .try_for_each(|template| self.put(SAML_ATTRIBUTE, &format!("{name}={template}")))
     }
 
+    /// Translates a mapper that copies a property or an attribute of the user into `claim`.
     fn attribute(&mut self, claim: &str, config: Config<'_>) -> Mapped {
         let attribute = config.text("user.attribute");
         if let Some((_, _, scope)) = STANDARD_CLAIMS
@@ -176,7 +187,7 @@ impl Mappers<'_, '_> {
             ("sub", "email") if self.condition.is_empty() => return self.put(SUBJECT, "mail"),
             _ => {}
         }
-        let mode = match (config.has("multivalued"), config.text("jsonType.label")) {
+        let mode = match (config.is_true("multivalued"), config.text("jsonType.label")) {
             (true, _) => "all",
             (false, "" | "String") => "first",
             (false, _) => "json",
@@ -184,14 +195,15 @@ impl Mappers<'_, '_> {
         // The name is checked first, so that no attribute is added for a claim that cannot be
         // mapped.
         if self.context.survey.attributes.contains(attribute) {
-            check_name(claim)?;
+            claim_name(claim)?;
         }
-        self.source_of(attribute, mode)?
+        self.template_for(attribute, mode)?
             .map_or(Ok(()), |template| self.claim(claim, &template))
     }
 
-    /// The template for a property or an attribute of users; `None` if nobody has it.
-    fn source_of(&mut self, attribute: &str, mode: &str) -> Result<Option<String>, String> {
+    /// The template for a property or an attribute of users; `None` if no user has it. `mode`
+    /// selects the values of an attribute: `first`, `all`, or `json` for the first one as JSON.
+    fn template_for(&mut self, attribute: &str, mode: &str) -> Result<Option<String>, String> {
         if let Some((claim, ..)) = STANDARD_CLAIMS
             .iter()
             .find(|(_, source, _)| *source == attribute)
@@ -210,7 +222,9 @@ impl Mappers<'_, '_> {
         }
     }
 
-    /// Maps a standard claim that an OpenID Connect scope provides.
+    /// Translates a mapper for a `claim` that Quorid provides with the standard `scope`. Within
+    /// that scope, nothing is needed. A mapper that always applies makes it a default scope.
+    /// Otherwise the claim is mapped under the mapper's condition.
     fn standard_claim(&mut self, scope: &str, claim: &str) -> Mapped {
         if self.scope == scope {
             Ok(())
@@ -221,6 +235,8 @@ impl Mappers<'_, '_> {
         }
     }
 
+    /// Translates a mapper for the roles of one client (`owner`), or of all clients if `owner` is
+    /// empty.
     fn client_roles(&mut self, claim: &str, config: Config<'_>) -> Mapped {
         let owner = config.text("usermodel.clientRoleMapping.clientId");
         let prefix = config.text("usermodel.clientRoleMapping.rolePrefix");
@@ -252,21 +268,23 @@ impl Mappers<'_, '_> {
         if audience.is_empty() {
             return Ok(());
         }
-        if config.has("id.token.claim") && audience != self.source.client_id {
+        if config.is_true("id.token.claim") && audience != self.source.client_id {
             self.client
                 .record
                 .note(format!("gets ID tokens without the audience `{audience}`"));
         }
+        // Quorid would read `[` as the start of a condition, and `{` as that of a placeholder.
         if audience.starts_with(['[', '{']) {
             return Err("its audience begins with a bracket".to_owned());
         }
-        if config.has("access.token.claim") {
+        if config.is_true("access.token.claim") {
             self.put(TOKEN_AUDIENCE, audience)
         } else {
             Ok(())
         }
     }
 
+    /// Translates a mapper that gives everyone a role, written as `ROLE` or `CLIENT.ROLE`.
     fn fixed_role(&mut self, config: Config<'_>) -> Mapped {
         let role = match config.text("role").rsplit_once('.') {
             Some((client, name)) if !client.is_empty() => named(Some(client), name),
@@ -279,7 +297,7 @@ impl Mappers<'_, '_> {
         if name.is_empty() {
             return Ok(());
         }
-        let name = check_name(name)?;
+        let name = claim_name(name)?;
         self.put(MAPPED_CLAIM, &format!("{name}={template}"))
     }
 
@@ -290,9 +308,10 @@ impl Mappers<'_, '_> {
     }
 }
 
-/// The name of a claim as `mapped_claim` writes it. There, dots in a URI do not create nested
-/// claims and need no backslash.
-fn check_name(name: &str) -> Result<String, String> {
+/// Converts the name of a claim to the syntax of `mapped_claim`, or fails if Quorid cannot set it.
+/// In Keycloak, an unescaped dot always nests claims. In Quorid, the dots of a URI never do, so
+/// they lose their backslashes.
+fn claim_name(name: &str) -> Result<String, String> {
     let is_uri = name.contains("://") || name.starts_with("urn:");
     let is_nested_uri = is_uri && name.replace("\\.", "").contains('.');
     if is_nested_uri || name.starts_with('[') {
@@ -303,14 +322,14 @@ fn check_name(name: &str) -> Result<String, String> {
     } else {
         name.to_owned()
     };
-    let sample = format!("{}=1", without_equals(&name)?);
+    let sample = format!("{}=1", reject_equals(&name)?);
     let parsed = AttributeSyntax::Oauth(OauthSyntax::MappedClaim).parse(&sample);
     parsed.map_err(|_| format!("mappers cannot set `{name}` in Quorid"))?;
     Ok(name)
 }
 
-fn groups(config: Config<'_>) -> &'static str {
-    if config.has("full.path") {
+fn groups_template(config: Config<'_>) -> &'static str {
+    if config.is_true("full.path") {
         "{group_paths}"
     } else {
         "{direct_groups}"
@@ -319,7 +338,7 @@ fn groups(config: Config<'_>) -> &'static str {
 
 /// The template of a constant, which is JSON.
 fn constant(config: Config<'_>) -> Result<String, String> {
-    let value = without_braces(config.text("claim.value"))?;
+    let value = reject_braces(config.text("claim.value"))?;
     Ok(match config.text("jsonType.label") {
         "boolean" => value.eq_ignore_ascii_case("true").to_string(),
         "long" | "int" | "JSON" => value.to_owned(),
@@ -327,14 +346,16 @@ fn constant(config: Config<'_>) -> Result<String, String> {
     })
 }
 
-fn without_braces(value: &str) -> Result<&str, String> {
+/// Fails if a constant has braces, which a template would read as a placeholder.
+fn reject_braces(value: &str) -> Result<&str, String> {
     if value.contains(['{', '}']) {
         return Err("its value contains braces".to_owned());
     }
     Ok(value)
 }
 
-fn without_equals(name: &str) -> Result<&str, String> {
+/// Fails if a name has `=`, which separates it from its template.
+fn reject_equals(name: &str) -> Result<&str, String> {
     if name.contains('=') {
         return Err("its name contains `=`".to_owned());
     }

@@ -1,5 +1,8 @@
 //! The client scopes of a client: the names in its tokens, the roles that it can see, and the
 //! mappers that apply.
+//!
+//! A stored value may begin with a *condition* in brackets. `[ROLE]SCOPE` grants a scope only to
+//! users with that role, and `[SCOPE]VALUE` applies a value only if that scope is granted.
 
 use std::collections::BTreeSet;
 
@@ -18,29 +21,32 @@ use crate::keycloak::{
     site::Context,
 };
 
-/// The scopes that Keycloak makes for a file without any, as far as they matter here.
+/// The default and optional scopes that Keycloak creates for a realm that defines none, as far as
+/// they affect the translation.
 const DEFAULT_NAMES: [&str; 5] = ["profile", "email", "roles", "web-origins", "role_list"];
 const OPTIONAL_NAMES: [&str; 4] = ["offline_access", "phone", "address", "microprofile-jwt"];
 
 pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, client: &mut Client) {
     let id = &source.client_id;
-    let is_full = source.flag_or(
+    let sees_all_roles = source.flag_or(
         "fullScopeAllowed",
         !source.flag_or("consentRequired", false),
     );
     let roles = context.roles;
-    let visible_roles = if is_full {
+    // First the client itself: the roles that its tokens may contain, and its own mappers.
+    // `roles.common` has the built-in roles that every user has.
+    let visible_roles = if sees_all_roles {
         client.record.put(ROLE_FILTER, ALL_ROLES);
         roles.common.clone()
     } else {
-        let own = roles
+        let client_roles = roles
             .iter()
             .map(|(role, _)| role)
             .filter(|role| role.client.as_ref() == Some(id));
-        &roles.expand(own.cloned()) | &roles.mapped_to("client", id)
+        &roles.expand(client_roles.cloned()) | &roles.mapped_to("client", id)
     };
     expose_roles(context, "", &visible_roles, &mut client.record);
-    let own = list(source.rest.get("protocolMappers"));
+    let client_mappers = list(source.rest.get("protocolMappers"));
     Mappers {
         context,
         source,
@@ -48,16 +54,20 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
         scope: "",
         condition: "",
     }
-    .translate(own);
+    .translate(client_mappers);
 
+    // Then each client scope: who gets it, the roles that it exposes, and its mappers.
     for (scope, is_optional) in scopes(context.realm, source) {
         let name = scope["name"].as_str().unwrap_or_default();
-        let mut required = roles.mapped_to("clientScope", name);
+        // If roles are mapped to a scope, only users with one of them get it.
+        let mut required_roles = roles.mapped_to("clientScope", name);
         if name == "offline_access" && !context.realm.rest.contains_key("scopeMappings") {
-            required.insert(named(None, name));
+            required_roles.insert(named(None, name));
         }
-        let is_for_all = required.is_empty() || !required.is_disjoint(&roles.common);
-        let is_conditional = is_optional || !is_for_all;
+        let is_open_to_all =
+            required_roles.is_empty() || !required_roles.is_disjoint(&roles.common);
+        let is_conditional = is_optional || !is_open_to_all;
+        // A listed scope appears in the `scope` claim of tokens.
         let is_listed =
             scope["attributes"]["include.in.token.scope"] != "false" && source.protocol() == OIDC;
         let is_valid_name = !name.is_empty() && !name.contains([' ', '[', ']']);
@@ -68,8 +78,9 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
                 .note(format!("loses the client scope `{name}`"));
             continue;
         }
-        // No token lists a name with a space.
-        let key = if is_listed || is_optional {
+        // Quorid leaves names with a space out of the `scope` claim, so the suffix hides a default
+        // scope that Keycloak did not list.
+        let stored_name = if is_listed || is_optional {
             name.to_owned()
         } else {
             format!("{name} unlisted")
@@ -79,30 +90,32 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
         } else {
             DEFAULT_SCOPE
         };
-        if !is_for_all {
-            for role in required
+        if !is_open_to_all {
+            for role in required_roles
                 .iter()
                 .map(Role::text)
                 .filter(|role| !role.contains(']'))
             {
-                client.record.put(attribute, &format!("[{role}]{key}"));
+                client
+                    .record
+                    .put(attribute, &format!("[{role}]{stored_name}"));
             }
-        } else if is_conditional || is_listed {
-            client.record.put(attribute, &key);
+        } else if needs_name {
+            client.record.put(attribute, &stored_name);
         }
         let condition = &if is_conditional {
-            format!("[{key}]")
+            format!("[{stored_name}]")
         } else {
             String::new()
         };
-        if !is_full {
-            expose_roles(context, condition, &required, &mut client.record);
+        if !sees_all_roles {
+            expose_roles(context, condition, &required_roles, &mut client.record);
         }
         Mappers {
             context,
             source,
             client,
-            scope: &key,
+            scope: &stored_name,
             condition,
         }
         .translate(list(scope.get("protocolMappers")));
@@ -110,7 +123,8 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
     override_defaults(context.realm, source, &mut client.record);
 }
 
-/// Makes these roles visible to a client.
+/// Lets a client's tokens contain these roles, except Keycloak's admin roles. A role that every
+/// user has becomes a `fixed_role`, because it has no group.
 fn expose_roles(
     context: &Context<'_>,
     condition: &str,
@@ -135,7 +149,7 @@ fn override_defaults(realm: &Realm, source: &realm::Client, record: &mut Record)
         }
         return;
     }
-    let has_scope = [DEFAULT_SCOPE, OPTIONAL_SCOPE]
+    let has_groups_scope = [DEFAULT_SCOPE, OPTIONAL_SCOPE]
         .into_iter()
         .flat_map(|attribute| record.values(attribute))
         .any(|value| matches!(split_condition(value), (_, "groups")));
@@ -143,7 +157,7 @@ fn override_defaults(realm: &Realm, source: &realm::Client, record: &mut Record)
         .values(MAPPED_CLAIM)
         .iter()
         .any(|claim| claim.starts_with("groups=") || claim.starts_with("[groups]groups="));
-    if has_scope && !is_mapped {
+    if has_groups_scope && !is_mapped {
         record.put(MAPPED_CLAIM, "groups=null");
     }
     if realm.is_before_role_mappers() {
@@ -156,13 +170,13 @@ fn scopes(realm: &Realm, source: &realm::Client) -> Vec<(Value, bool)> {
     let has_scopes = realm.rest.contains_key("clientScopes");
     let has_lists = source.rest.contains_key("defaultClientScopes")
         || source.rest.contains_key("optionalClientScopes");
-    let names = |own: &str, of_realm: &str, usual: &[&'static str]| -> Vec<&str> {
+    let names = |client_key: &str, realm_key: &str, fallback: &[&'static str]| -> Vec<&str> {
         if has_lists {
-            texts(source.rest.get(own)).collect()
+            texts(source.rest.get(client_key)).collect()
         } else if has_scopes {
-            texts(realm.rest.get(of_realm)).collect()
+            texts(realm.rest.get(realm_key)).collect()
         } else {
-            usual.to_vec()
+            fallback.to_vec()
         }
     };
     let mut defaults = names(
@@ -200,6 +214,7 @@ fn scopes(realm: &Realm, source: &realm::Client) -> Vec<(Value, bool)> {
     scopes
 }
 
+/// The definition of one of Keycloak's built-in scopes, for exports that do not include it.
 fn built_in(name: &str) -> Option<Value> {
     let mapper = |kind: &str, claim: &str, attribute: &str| {
         let config =
