@@ -38,13 +38,15 @@ pub(super) struct Key {
     pub(super) input: [u8; 32],
 }
 
+/// `None` while the job is running.
 type Outcome<T> = Option<Result<T, Fault>>;
 
 /// A job that is running or has ended.
 #[derive(Clone)]
 pub(super) struct Job<T> {
     outcome: watch::Receiver<Outcome<T>>,
-    until: Instant,
+    expires_at: Instant,
+    /// Number of lookups in this job's scope that found no job. See [`MISSES_MAX`].
     misses: u32,
 }
 
@@ -64,6 +66,7 @@ impl<T: Clone> Jobs<T> {
         Self(Mutex::default())
     }
 
+    /// Finds an unexpired job. If `key` has no job, counts a miss against every job in its scope.
     pub(super) fn get(&self, key: &Key) -> Option<Job<T>> {
         let mut jobs = self.0.lock();
         let job = jobs.get(key).cloned();
@@ -73,7 +76,7 @@ impl<T: Clone> Jobs<T> {
                 job.misses <= MISSES_MAX
             });
         }
-        job.filter(|job| Instant::now() < job.until)
+        job.filter(|job| Instant::now() < job.expires_at)
     }
 
     /// Registers a job, and returns it with the sender for its result. Evicts the oldest job if the
@@ -81,16 +84,16 @@ impl<T: Clone> Jobs<T> {
     pub(super) fn insert(&self, key: Key) -> (watch::Sender<Outcome<T>>, Job<T>) {
         let mut jobs = self.0.lock();
         let now = Instant::now();
-        jobs.retain(|_, job| now < job.until);
+        jobs.retain(|_, job| now < job.expires_at);
         if jobs.len() >= KEPT_MAX {
-            let oldest = jobs.values().map(|job| job.until).min();
-            jobs.retain(|_, job| Some(job.until) != oldest);
+            let oldest = jobs.values().map(|job| job.expires_at).min();
+            jobs.retain(|_, job| Some(job.expires_at) != oldest);
         }
         let (sender, outcome) = watch::channel(None);
-        let until = now + KEPT_FOR;
+        let expires_at = now + KEPT_FOR;
         let job = Job {
             outcome,
-            until,
+            expires_at,
             misses: 0,
         };
         jobs.insert(key, job.clone());

@@ -316,10 +316,13 @@ impl HashPool {
             verifier.as_bytes(),
             password.as_typed().as_bytes(),
         ];
+        // Each digest covers its field and all earlier ones. So `account` covers only the account,
+        // and `input` all three.
         let [account, _, input] = fields.map(|field| {
             digest.update(&field.len().to_be_bytes());
             digest.update(field);
-            // Overwrites the 64 bytes of the digest's buffer, whose copies stay on the stack.
+            // Overwrite the password in the digest's 64-byte buffer, because copies of that buffer
+            // stay on the stack.
             digest.update(&[0; 32]);
             digest.update(&[0; 32]);
             <[u8; 32]>::from(digest.clone().finalize().into_bytes())
@@ -361,9 +364,9 @@ impl HashPool {
         // disconnects, they stay occupied until the hash is complete.
         self.threads.run(Box::new(move || {
             let result = job(&mut turn.workspace);
+            // The next job inherits the workspace, but no permits cover that memory until the job
+            // has its own. So a workspace that is larger than usual is freed now.
             if is_oversized {
-                // Free it now: inherited memory is not accounted for until the next job has its
-                // permits.
                 turn.workspace.free();
             }
             drop((memory, turn));
@@ -431,6 +434,7 @@ fn verify(
 
 /// Returns the first Argon2 parameter that exceeds its limit: name, value and limit.
 fn over_bounds(params: &Params, memory_kib_max: u32) -> Option<(&'static str, u32, u32)> {
+    // A hash with more than `MEMORY_KIB_MAX` gets proportionally fewer iterations.
     let iterations_max = ITERATIONS_MAX / params.m_cost().div_ceil(MEMORY_KIB_MAX);
     let bounds = [
         ("memory in KiB", params.m_cost(), memory_kib_max),

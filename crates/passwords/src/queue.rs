@@ -39,14 +39,17 @@ pub enum PasswordHashPriority {
 #[derive(Debug)]
 pub(super) struct PasswordHashQueue {
     state: Mutex<State>,
+    /// Number of hashing slots. A request that holds one has its *turn*.
     turns_max: usize,
     waiting_max: usize,
 }
 
 #[derive(Debug)]
 struct State {
+    /// Number of hashing slots that are not in use.
     free: usize,
     waiting: BTreeMap<Position, Waiter>,
+    /// Arrival number of the next waiting request.
     next: u64,
 }
 
@@ -91,7 +94,7 @@ impl PasswordHashQueue {
         self: &Arc<Self>,
         priority: PasswordHashPriority,
     ) -> Result<Permit, QueueFull> {
-        let (place, turn) = {
+        let (position, turn) = {
             let mut state = self.state.lock();
             if state.free > 0 {
                 state.free -= 1;
@@ -102,7 +105,10 @@ impl PasswordHashQueue {
             }
             state.enqueue(priority, self.waiting_max)?
         };
-        let _guard = WaiterGuard { queue: self, place };
+        let _guard = WaiterGuard {
+            queue: self,
+            position,
+        };
         // The sender is dropped if a request with a higher priority has removed this one from the
         // full queue.
         turn.await.map_err(|_| QueueFull)
@@ -138,10 +144,10 @@ impl State {
         priority: PasswordHashPriority,
         waiting_max: usize,
     ) -> Result<(Position, oneshot::Receiver<Permit>), QueueFull> {
-        let place = (self.rank(priority), self.next);
+        let position = (self.rank(priority), self.next);
         if self.waiting.len() >= waiting_max {
             let last = self.waiting.last_entry().ok_or(QueueFull)?;
-            if *last.key() < place {
+            if *last.key() < position {
                 return Err(QueueFull);
             }
             last.remove();
@@ -152,16 +158,18 @@ impl State {
             PasswordHashPriority::Unknown { from, .. } => from,
         };
         let (turn, receiver) = oneshot::channel();
-        self.waiting.insert(place, Waiter { from, turn });
-        Ok((place, receiver))
+        self.waiting.insert(position, Waiter { from, turn });
+        Ok((position, receiver))
     }
 
+    /// Lower is earlier: 0 for a known client, and otherwise 1 plus the wrong passwords and the
+    /// waiting requests of the client's address.
     fn rank(&self, priority: PasswordHashPriority) -> u32 {
         let PasswordHashPriority::Unknown { from, failures } = priority else {
             return 0;
         };
-        let same = |waiting: &&Waiter| from.is_some() && waiting.from == from;
-        let ahead = self.waiting.values().filter(same).count();
+        let has_same_address = |waiting: &&Waiter| from.is_some() && waiting.from == from;
+        let ahead = self.waiting.values().filter(has_same_address).count();
         let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
         failures.saturating_add(ahead).saturating_add(1)
     }
@@ -170,12 +178,12 @@ impl State {
 /// Removes a request from the queue for password hashing when its caller stops waiting.
 struct WaiterGuard<'a> {
     queue: &'a PasswordHashQueue,
-    place: Position,
+    position: Position,
 }
 
 impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
-        self.queue.state.lock().waiting.remove(&self.place);
+        self.queue.state.lock().waiting.remove(&self.position);
     }
 }
 
@@ -253,13 +261,13 @@ mod tests {
         ] {
             drop(running);
             let mut next = None;
-            for (place, (_, turn)) in waiting.iter_mut().enumerate() {
+            for (position, (_, turn)) in waiting.iter_mut().enumerate() {
                 if let std::task::Poll::Ready(turn) = poll!(turn) {
-                    next = Some((place, turn.expect("a turn")));
+                    next = Some((position, turn.expect("a turn")));
                 }
             }
-            let (place, turn) = next.expect("somebody is next");
-            assert_eq!(waiting.remove(place).0, expected);
+            let (position, turn) = next.expect("somebody is next");
+            assert_eq!(waiting.remove(position).0, expected);
             running = turn;
         }
     }

@@ -143,6 +143,7 @@ pub fn has_hash_scheme(text: &str) -> bool {
     let Some((scheme, _)) = text.strip_prefix('{').and_then(|rest| rest.split_once('}')) else {
         return false;
     };
+    // A known name may have a suffix that does not start with a letter, as in `{ssha256}`.
     let is_known = |known: &&str| {
         let rest = without_prefix(scheme, known);
         rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_ascii_alphabetic()))
@@ -285,12 +286,14 @@ impl SchemeSyntax {
         }
     }
 
+    /// Parses a decimal number. Unlike `str::parse`, rejects a sign.
     fn number<N: std::str::FromStr>(&self, text: &str) -> Result<N, UnsupportedHash> {
         let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         let number = digits.then(|| text.parse().ok()).flatten();
         number.ok_or_else(|| self.malformed())
     }
 
+    /// Rejects a hash whose cost parameter `what` has a `value` above `most`.
     fn bounded(&self, what: &'static str, value: u64, most: u64) -> Result<(), UnsupportedHash> {
         if value <= most {
             Ok(())
@@ -412,7 +415,8 @@ impl<'t> ParsedPasswordHash<'t> {
     /// Returns true if the password matches this stored hash.
     pub(super) fn verify(&self, password: &[u8], workspace: &mut Workspace) -> bool {
         if !matches!(self, Self::Argon2(..)) {
-            // Only the memory of this hash was reserved.
+            // Other schemes allocate their own memory, and only that was reserved. So free what the
+            // previous Argon2 hash has left.
             workspace.free();
         }
         match self {
@@ -542,6 +546,7 @@ fn bcrypt(text: &str, key: BcryptKeyDerivation) -> Result<ParsedPasswordHash<'_>
     };
     let (cost, salt_and_hash) = rest.split_once('$').ok_or_else(malformed)?;
     let cost: u32 = BCRYPT.number(cost)?;
+    // The 16 bytes of the salt take 22 characters.
     let (salt, hash) = salt_and_hash.split_at_checked(22).ok_or_else(malformed)?;
     let decode = |text| BCRYPT_BASE64.decode(text).map_err(|_| malformed());
     let salt = decode(salt)?;
@@ -591,13 +596,14 @@ fn sha_crypt(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>,
     })
 }
 
-/// Encodes a digest in groups of one byte from each third, each group rotated by `turn` more places
-/// than the one before. The library's own verifier accepts fewer salts than crypt(3) does.
-fn sha_crypt_text(digest: &[u8], turn: usize) -> String {
+/// Encodes a digest as sha-crypt does: in groups of three bytes, one from each third of the digest,
+/// with each group rotated `rotation` more places than the one before. This is done here because
+/// the library's own verifier accepts fewer salts than crypt(3) does.
+fn sha_crypt_text(digest: &[u8], rotation: usize) -> String {
     let third = digest.len() / 3;
     let groups = (0..third).flat_map(|at| {
         let mut group = [2, 1, 0].map(|part| digest[part * third + at]);
-        group.rotate_left(at * turn % 3);
+        group.rotate_left(at * rotation % 3);
         group
     });
     let bytes: Vec<_> = groups.chain(digest[3 * third..].iter().copied()).collect();
@@ -691,6 +697,7 @@ fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     })
 }
 
+/// Parses the base64 of a digest, which is followed by a salt if `salted`.
 fn plain(
     rest: &str,
     function: ShaVariant,

@@ -71,7 +71,7 @@ pub enum Query {
 pub struct Table {
     columns: &'static Columns,
     rows: Vec<Vec<String>>,
-    /// Time and revision of the report, and its purged accounts.
+    /// The first page's details: time and revision of the report, and what is missing from it.
     pub state: AccessPage,
     /// Whether the table has the rows of all accounts.
     pub is_complete: bool,
@@ -81,9 +81,9 @@ pub struct Table {
 
 impl Table {
     /// Reads pages until there are no more, or the table has `rows_max` rows.
-    pub async fn read(client: &Client, question: Query, rows_max: usize) -> Result<Self> {
+    pub async fn read(client: &Client, query: Query, rows_max: usize) -> Result<Self> {
         let mut pages = Vec::new();
-        let (columns, rows) = match question {
+        let (columns, rows) = match query {
             Query::Entries(request) => {
                 let mut rows = Vec::new();
                 let mut responses = pin!(client.access(request));
@@ -189,9 +189,11 @@ fn lost_period_text(period: &LostPeriod) -> String {
     )
 }
 
+/// The cells of a row, in the order of [`ENTRY_COLUMNS`].
 fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
     let account = entry.account.unwrap_or_default();
     let resource = entry.resource.unwrap_or_default();
+    // No paths normally means "open to everybody", but not for denied access or for a role.
     let access_paths =
         if entry.paths.is_empty() && (!entry.refusal.is_empty() || resource.kind == "role") {
             String::new()
@@ -228,6 +230,7 @@ fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
     ]
 }
 
+/// The cells of a row, in the order of [`CHANGE_COLUMNS`].
 fn change_cells(change: AccessChange) -> Vec<String> {
     let account = change.account.unwrap_or_default();
     let resource = change.resource.unwrap_or_default();
@@ -277,7 +280,7 @@ pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
 }
 
 fn sentences(effects: AccessEffects) -> Vec<String> {
-    // Losses come first.
+    // What each account loses and gains, by username.
     let mut losses = BTreeMap::<String, Vec<String>>::new();
     let mut gains = BTreeMap::<String, Vec<String>>::new();
     for change in effects.changes {

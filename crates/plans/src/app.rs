@@ -1,4 +1,7 @@
 //! Apps, APIs and M2M apps: their spec, their stored form, and the plan from one to the other.
+//!
+//! A *spec* is the requested configuration. An M2M (machine-to-machine) app calls APIs without a
+//! user. All three kinds are stored as service accounts.
 
 pub mod attribute;
 pub mod batch;

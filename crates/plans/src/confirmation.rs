@@ -15,6 +15,7 @@ pub(crate) fn is_provider(schema: &Schema, account: &Account) -> bool {
 /// of the identity providers; a deleted one is recognized by the user's link to it.
 pub(crate) fn is_missing(schema: &Schema, account: &Account, providers: &[String]) -> bool {
     let values = |number| values(&account.attributes, &schema.name(number).name);
+    // The name is self-chosen if an identity provider or an anonymous client created the account.
     let is_self_chosen = match account.create_actor.strip_prefix("account ") {
         Some(creator) => {
             let mut links = values(PROVIDER_LINK).iter();

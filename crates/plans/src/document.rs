@@ -6,7 +6,8 @@
 //!
 //! **Invariant:** a run keeps no state outside the directory. See docs/decisions/sso.md.
 //!
-//! **Invariant:** an export removes by omission only on the cluster that its `exported_from` names.
+//! **Invariant:** applying an export removes what the file omits only on the cluster that its
+//! `exported_from` names.
 
 pub mod authors;
 pub mod difference;

@@ -1,5 +1,9 @@
 //! Sends every change to an endpoint, in order, by Standard Webhooks. A failure blocks all later
 //! messages.
+//!
+//! The *cursor* is the revision up to which the endpoint has received the changes. A change is
+//! *urgent* if it may take access away. A *burst* is a period with many changes, such as an import.
+//! `Worker::news` has the revision of the last urgent change.
 
 mod answer;
 mod message;
@@ -27,6 +31,7 @@ use crate::reason;
 
 /// Maximum number of changes that are sent after one confirmation of the leadership.
 const PAGE: usize = 64;
+/// Longest wait for a new change before the history is read again.
 const IDLE: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(
@@ -45,7 +50,9 @@ pub(super) async fn run(
         }
         worker.service.deliveries().confirm_leader().await?;
         for message in messages {
-            if worker.news().last_urgent <= worker.progress.cursor {
+            // Messages keep their order, so none may be delayed while an urgent one is waiting.
+            let has_urgent_backlog = worker.news().last_urgent > worker.progress.cursor;
+            if !has_urgent_backlog {
                 worker.yield_to_burst().await;
             }
             worker.service.deliveries().check_leader()?;
@@ -55,7 +62,8 @@ pub(super) async fn run(
                     worker.is_gone = failure.is(StatusCode::GONE);
                     break;
                 }
-                Ok(()) | Err(_) => confirm(&mut worker, &message).await?,
+                // An error gets here only in the simulation, with the planted bug switched on.
+                Ok(()) | Err(_) => advance_cursor(&mut worker, &message).await?,
             }
         }
     }
@@ -80,7 +88,8 @@ fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
     Ok(messages)
 }
 
-async fn confirm(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
+/// Records that the endpoint has accepted `message`.
+async fn advance_cursor(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
     let after = worker.progress.cursor;
     let until = message.revision;
     worker.succeed();
@@ -98,6 +107,7 @@ async fn confirm(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
     // Somebody may be waiting for the deprovisioning status after an urgent change. If there are
     // several, reporting the last one is enough.
     if message.kind == Kind::Urgent && until >= worker.news().last_urgent {
+        // Stores only the progress: webhooks have no copies of objects to report.
         return worker.report(Vec::new()).await;
     }
     worker.report_if_due().await
@@ -120,7 +130,8 @@ async fn send(
 ) -> Result<(), Failure> {
     let id = format!("msg_{}_{}", target.cluster, message.id);
     let seconds = now.0 / 1_000;
-    let secrets = target.secrets.iter().filter(|(_, until)| now < *until);
+    // After a rotation, the previous secret also signs until it expires.
+    let secrets = target.secrets.iter().filter(|(_, expiry)| now < *expiry);
     let signatures: Vec<_> = secrets
         .filter_map(|(secret, _)| sign(secret, &id, seconds, &message.body))
         .collect();
@@ -130,17 +141,20 @@ async fn send(
         .header("webhook-id", id)
         .header("webhook-timestamp", seconds)
         .header("webhook-signature", signatures.join(" "));
-    let mut secret = target.secrets[0].0.as_str();
+    let (current_secret, _) = &target.secrets[0];
+    let mut secret = current_secret.as_str();
     if let Some((name, value)) = target.header.split_once(": ") {
         head = head.header(name, value.as_bytes());
         // The endpoint has this secret in the request, so its error may quote it.
         secret = value.rsplit(' ').next().unwrap_or(value);
     }
     let sent = session.send(head, message.body.clone().into()).await;
+    // Errors are stored and logged, so three secrets are redacted: the URL's path, `secret` (the
+    // custom header's credential, if there is one), and `current_secret`.
     let sent = sent.map(|answer| answer::without_path(answer, &target.address));
     let checked = Failure::check(sent, secret).map(drop);
     checked.map_err(|mut failure| {
-        failure.text = reason(&failure.text, &target.secrets[0].0);
+        failure.text = reason(&failure.text, current_secret);
         failure
     })
 }

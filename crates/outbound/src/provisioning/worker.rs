@@ -1,5 +1,10 @@
 //! Common steps of the tasks of all targets: they store their progress, pause after failures, and
 //! wait for work.
+//!
+//! A *report* stores a task's progress in the replicated state, including its *cursor*: the
+//! revision up to which changes were delivered. [`News`] is what the dispatcher, which starts the
+//! tasks, has seen of recent changes. A change is *urgent* if it may take access away. A *burst* is
+//! a period with many changes, such as an import, during which tasks leave the CPU to clients.
 
 use std::{sync::Arc, time::Duration};
 
@@ -51,6 +56,7 @@ pub(super) struct Worker {
     pub(super) service: Arc<DirectoryService>,
     pub(super) app: String,
     pub(super) progress: Progress,
+    /// Whether the webhook endpoint has answered 410 Gone.
     pub(super) is_gone: bool,
     id: TargetId,
     /// The target's revision and progress after the last report.
@@ -64,7 +70,7 @@ pub(super) struct Worker {
     /// End of the pause that the target requested with `Retry-After`.
     retry_after_until: Instant,
     /// Revisions of the last urgent change and status request when the current work started.
-    seen: (Revision, Revision),
+    seen_urgent_revisions: (Revision, Revision),
 }
 
 impl Worker {
@@ -89,7 +95,7 @@ impl Worker {
                 failures: 0,
                 paused_until: Instant::now(),
                 retry_after_until: Instant::now(),
-                seen: Default::default(),
+                seen_urgent_revisions: Default::default(),
                 service,
                 id,
                 news,
@@ -122,7 +128,7 @@ impl Worker {
         *self.news.borrow()
     }
 
-    /// Stores the progress and these copies.
+    /// Stores the progress, and these changes of the records of what a SCIM target has.
     pub(super) async fn report(&mut self, copies: Vec<CopyChange>) -> Result<(), Stop> {
         let report = Report {
             target: self.id,
@@ -184,7 +190,7 @@ impl Worker {
     /// Completes when a new urgent change or status request arrives.
     pub(super) fn next_urgent(&self) -> impl Future<Output = ()> + use<> {
         let mut news = self.news.clone();
-        let seen = self.seen;
+        let seen = self.seen_urgent_revisions;
         async move {
             if news
                 .wait_for(|news| news.urgent_revisions() != seen)
@@ -212,7 +218,7 @@ impl Worker {
             drop(timeout_at(self.paused_until, self.next_urgent()).await);
             self.paused_until = Instant::now();
         }
-        self.seen = self.news().urgent_revisions();
+        self.seen_urgent_revisions = self.news().urgent_revisions();
         Ok(())
     }
 

@@ -32,6 +32,7 @@ impl<'t> Apr1Hash<'t> {
         Ok(Self { salt, hash })
     }
 
+    /// Whether the password matches. The steps and their constants are those of md5-crypt.
     pub(super) fn verify(&self, password: &[u8]) -> bool {
         let salt = self.salt.as_bytes();
         let mixed = Md5::new_with_prefix(password)

@@ -20,7 +20,7 @@ pub fn is_hash(text: &str) -> bool {
     let is_named = ["SCRAM-SHA-256$", ":pbkdf2:"]
         .iter()
         .any(|prefix| text.starts_with(prefix));
-    // A generated password may begin like `{A}`.
+    // A generated password may begin like `{A}`, so the scheme needs at least three characters.
     let has_braces = has_hash_scheme(text) && text.find('}') > Some(3);
     has_braces || is_named || has_crypt_form(unversioned) || import_hash(text).is_ok()
 }

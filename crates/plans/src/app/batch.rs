@@ -32,6 +32,7 @@ impl Batch {
         let mut specs = Vec::new();
         for Entry { place, value } in apps {
             let mut spec = value.clone();
+            // In a complete entry, `everybody` without `groups` means that the app has no groups.
             if mode == Mode::Whole {
                 spec.groups = spec.groups.or(spec.everybody.map(|_| Vec::new()));
             }
@@ -126,6 +127,7 @@ fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
     for (attribute, what) in [(API_ADDRESS, "API URL"), (CLIENT_ALIAS, "client ID")] {
         let mut seen = BTreeSet::new();
         for (place, spec) in specs {
+            // An app's name is a client ID too.
             let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);
             let values: BTreeSet<_> = spec.values(attribute).iter().chain(name).collect();
             if let Some(duplicate) = values.into_iter().find(|value| !seen.insert(*value)) {

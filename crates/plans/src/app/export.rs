@@ -47,6 +47,7 @@ impl Exporter {
         let one = |attribute| values(&app, attribute).first().cloned();
         let stored = to_service(&app);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.access);
+        // Only a service for which tokens are issued can have groups.
         let is_audience = App::parse(&stored).is_audience();
         // A deleted API has only its id, which no file can name.
         let called_name = |id: &String| {
@@ -70,6 +71,8 @@ impl Exporter {
         if uses_saml(&stored) {
             flags.set_default(SAML_STRICT, false);
         }
+        // A spec's `url` is stored with a trailing slash. Export it only if applying the entry
+        // would store the same value again.
         let url = one(APP_ADDRESS).and_then(|stored| {
             parse_url(&stored)
                 .ok()

@@ -93,6 +93,7 @@ impl Grants {
                 groups: groups.map(|(group, _)| group.group_name.clone()).collect(),
             }
         };
+        // Start with all granted values. Those that are not scopes remain as roles.
         let mut roles = BTreeSet::new();
         if App::parse(&to_service(account)).is_audience() {
             roles.extend(access.granted(service).map(|(_, value)| value));
@@ -103,6 +104,7 @@ impl Grants {
             roles.remove(value.as_str());
             api_scopes.push(grant(scope, &value));
         }
+        // The role's name follows the prefix `SERVICE:`.
         let role = |value: &str| grant(&value[service.len() + 1..], value);
         let roles = roles.into_iter().map(role).collect();
         Self { api_scopes, roles }

@@ -151,8 +151,9 @@ impl Document {
         let keys = match field("token_endpoint_auth_method").map(Value::as_str) {
             None | Some(Some("none")) => None,
             Some(Some("private_key_jwt")) => {
-                // An app that has a key keeps it, so unusable keys in the document are no error. An
-                // empty list lets the plan warn that they differ.
+                // An app that has a key keeps it, so unusable keys in the document are not an
+                // error. The empty list makes the plan warn that the document's keys differ from
+                // the app's.
                 match Keys::parse(url, field("jwks"), field("jwks_uri")) {
                     Err(DocumentError::Keys(_)) if has_key => Some(Keys::Listed(Vec::new())),
                     Err(_) if has_key => None,

@@ -66,13 +66,13 @@ pub enum Mode {
 pub struct PlannedNames {
     /// Names of APIs.
     pub apis: BTreeSet<String>,
-    /// In lower case.
+    /// Names of groups, in lower case.
     pub groups: BTreeSet<String>,
     /// Names of providers.
     pub providers: BTreeSet<String>,
     /// Names of custom attributes.
     pub attributes: BTreeSet<String>,
-    /// Ids of the groups that get these names, in lower case.
+    /// Maps the new name of each renamed group, in lower case, to the group's id.
     pub renamed: BTreeMap<String, String>,
     /// The deleted services that are restored, by name.
     pub restored: BTreeMap<String, Account>,
@@ -172,6 +172,7 @@ impl Plan {
         }
         let account = &existing.clone().unwrap_or_default();
         let stored = StoredApp { account, mode };
+        // Note the references to APIs and attributes that this command has yet to create.
         let mut planned_values =
             resolve_calls(&mut spec, account, &planned.apis, &names, client).await?;
         for claim in spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM)) {
@@ -181,6 +182,7 @@ impl Plan {
                 planned_values.push(claim.clone());
             }
         }
+        // Complete the spec from files and defaults, and check the service that would result.
         let omitted = stored.handle_omitted(&mut spec, access);
         stored.load(&mut spec, files).await?;
         stored.add_defaults(&mut spec);
@@ -188,6 +190,7 @@ impl Plan {
         checks::check(&spec, &to_service(account), &after)?;
         let mut warnings = saml::complete(&mut spec, stored)?;
         warnings.append(&mut spec.warnings);
+        // New references to SAML keys and identity providers must exist, and client IDs be free.
         if let [key] = spec.values(SAML_KEY)
             && !values(account, SAML_KEY).contains(key)
         {
@@ -218,6 +221,7 @@ impl Plan {
         } else {
             access::resolve(&mut spec, stored, &after, access)?;
         }
+        // The spec is final. Compare it with the stored groups and attributes.
         let document = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
         warnings
@@ -292,6 +296,9 @@ impl Plan {
             }
         };
         let prepared = async {
+            // The order matters. Apart from grants that only move between groups, old grants are
+            // revoked before access changes, and new ones are granted afterwards. So nobody
+            // combines old access with new grants, or the reverse.
             let changes = &self.group_changes;
             update_groups(client, changes.moved_grants(&self.names)).await?;
             update_groups(client, changes.revocations(&self.names)).await?;
@@ -361,6 +368,7 @@ impl Plan {
         account_update(AccountName::meant_by(app), edits)
     }
 
+    /// Adds to an error that the new service account exists, and how to resume.
     fn interrupted(&self, failure: Error) -> Error {
         if self.existing.is_some() {
             return failure;
@@ -507,6 +515,7 @@ async fn resolve_calls(
         let existing = stored::get(&selector, Read::Linearizable, names, client).await?;
         let reference = match existing {
             Some(api) if is_api(&to_service(&api)) => api.id,
+            // The app may keep an existing reference to a service that is no longer an API.
             Some(other) if values(account, CALLS_API).contains(&other.id) => other.id,
             _ if planned_apis.contains(name) => {
                 planned.push(name.clone());

@@ -311,6 +311,8 @@ impl AppSpec {
         let document = self.document_source()?;
         let token_attributes = self.token_attributes(&name)?;
         let url = self.url.as_deref().map(parse_url).transpose()?;
+        // An empty name turns presets off. Without a name, the preset that is named like the app
+        // applies, unless the app has a metadata document, uses SAML, or lacks a required URL.
         let preset = match self.preset.as_deref() {
             Some("") => None,
             Some(preset) => {
@@ -376,13 +378,14 @@ impl AppSpec {
         }
         attributes.append(&mut saml.attributes);
         let disables_consent = self.flags.get(ASKS_CONSENT) == Some(false);
-        let registers = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
-        if registers || preset.is_some_and(|preset| preset.is_public) {
+        let allows_registration = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
+        if allows_registration || preset.is_some_and(|preset| preset.is_public) {
             self.flags.set_default(PUBLIC_CLIENT, true);
         }
-        if registers || document.is_some() {
+        if allows_registration || document.is_some() {
             self.flags.set_default(ASKS_CONSENT, true);
         }
+        // `take_saml` has already added the flags that only SAML has.
         attributes.extend(
             self.flags
                 .attributes(|protocols| protocols != Protocols::Saml),

@@ -115,6 +115,7 @@ pub(crate) async fn for_request(
         let Some(lifetime_ms) = duration_ms(&spec.values(attribute).concat()) else {
             continue;
         };
+        // The value 0 means that the setting imposes no limit.
         let is_lower = |setting: &Setting| {
             setting.name == limit.as_str() && (1..lifetime_ms).contains(&setting.value)
         };

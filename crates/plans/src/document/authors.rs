@@ -34,6 +34,7 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
             Err(error) => return Err(error.into()),
         }
     }
+    // Settings and sources have no history of their own, so search all recent changes for them.
     let mut revision = client.last_revision().saturating_sub(REVISIONS_MAX);
     let mut has_more = difference.histories.is_empty()
         && (difference.action == Action::Change || difference.kind == "source");

@@ -1,4 +1,6 @@
 //! The groups and services of the directory, as a file describes them: with names instead of ids.
+//!
+//! The *key* of an object is its name in lower case.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -101,6 +103,8 @@ impl StoredObject {
     }
 }
 
+/// The schema, groups and services as they were read from the server, with planned renames of
+/// groups applied.
 pub(super) struct Directory {
     pub(super) schema: Schema,
     pub(super) names: Names,

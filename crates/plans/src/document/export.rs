@@ -73,6 +73,7 @@ pub async fn export(client: &Client) -> Result<String> {
     let privileged = privileged_groups(client, &directory).await?;
     let apps = Exporter::new(client).await?;
     let providers = client.providers(None).await?;
+    // Each object becomes one entry: a group, an identity provider, an app or a plain service.
     for ((kind, key), stored) in &directory.objects {
         let name = stored.name.clone();
         let attributes = |has_key: &dyn Fn(&str) -> bool| attributes(&directory, stored, has_key);
@@ -83,6 +84,7 @@ pub async fn export(client: &Client) -> Result<String> {
         let account = directory.service(&stored.id);
         if *kind == Kind::Group {
             let mut current = CurrentMembers::read(client, &directory, &stored.id).await?;
+            // Users are listed only for privileged groups that have no membership rule.
             let lists_users =
                 privileged.contains(key) && directory.values(stored, MEMBER_RULE).is_empty();
             current.users.retain(|_, _| lists_users);
@@ -125,6 +127,8 @@ pub async fn export(client: &Client) -> Result<String> {
             });
             let secrets = Secrets::read(client, Some(stored), None).await?;
             let count = secrets.generated.len() + secrets.outdated.len();
+            // Omit the count unless it exceeds the default: 1 if the app needs a secret, otherwise
+            // 0.
             app.secret_count = (count > directory.needs_secret(stored).into()).then_some(count);
             document.app.push(app.into());
         } else {
@@ -212,6 +216,7 @@ fn attributes(
     listed.collect()
 }
 
+/// The entries for an app's SCIM target and webhook.
 fn targets(directory: &Directory, app: &StoredObject) -> impl Iterator<Item = ReceiverEntry> {
     let address =
         |protocol: Protocol| non_default(directory.text(app, protocol.address()).to_owned());

@@ -1,5 +1,8 @@
 //! The file of `quorid apply` and `quorid app apply`: its types, and parsing it with the line of
 //! each entry.
+//!
+//! A file with `whole` claims to be complete, so applying it also removes what it omits. A
+//! *foreign* export is one that was made on another cluster.
 
 #![allow(
     missing_docs,
@@ -330,6 +333,8 @@ impl Document {
                     .hints(is_comment.then_some("remove any comments, or use TOML"))
             };
             document = serde_json::from_str(text).map_err(invalid)?;
+            // Parse again to find the entries' lines. A `RawValue` borrows from `text`, so its
+            // address gives its offset.
             let positions = serde_json::from_str(text).map_err(invalid)?;
             document.locate(positions, |entry: &RawValue| {
                 line(entry.get().as_ptr().addr() - text.as_ptr().addr())
@@ -510,7 +515,7 @@ impl Document {
                 || app.value.secret_count.is_some()
                 || !app.value.attributes.is_empty()
         };
-        if lengths != [0; 7]
+        if lengths.iter().any(|length| *length > 0)
             || self.sso.is_some()
             || self.mail.is_some()
             || self.backups.is_some()

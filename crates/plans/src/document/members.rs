@@ -1,4 +1,7 @@
 //! The members of a group in a file.
+//!
+//! A *temporary* member is one whose membership expires. A `whole` file claims to be complete, so
+//! applying it also removes what it omits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -48,16 +51,17 @@ pub(super) struct CurrentMembers {
     pub(super) groups: Expiries,
 }
 
+/// The expiry of each membership, by the member's name. `None` never expires.
 pub(super) type Expiries = BTreeMap<String, Option<SystemTime>>;
 
 impl Members {
     /// Reads the lists of an entry. `whole_at` is the current time if the file sets `whole`, and
     /// `None` otherwise.
     pub(super) fn from_entry(entry: &GroupEntry, whole_at: Option<SystemTime>) -> Result<Self> {
-        let set = |names: &Option<Vec<String>>, normal: fn(&str) -> String| {
+        let set = |names: &Option<Vec<String>>, normalize: fn(&str) -> String| {
             names
                 .as_ref()
-                .map(|all| all.iter().map(|name| normal(name)).collect())
+                .map(|all| all.iter().map(|name| normalize(name)).collect())
         };
         let mut listed = BTreeMap::new();
         for (name, expiry) in &entry.temporary_members {
@@ -102,25 +106,27 @@ impl Members {
             .map_err(|error| error.context(&format!("group `{group}`")))?;
         let is_joinable =
             stored.is_some_and(|stored| !directory.values(stored, MAY_JOIN).is_empty());
-        let account: fn(&String) -> MemberName =
+        let account_member: fn(&String) -> MemberName =
             |name| MemberName::Account(AccountName::Login(name.clone()));
-        let group = |name: &String| MemberName::Group(GroupName::Name(name.clone()));
+        let group_member = |name: &String| MemberName::Group(GroupName::Name(name.clone()));
         let mut changes = MemberChanges::default();
         let mut compared = 0;
-        for (listed, current, member, may_join) in [
-            (&self.users, current.users, account, is_joinable),
-            (&self.services, current.services, account, false),
-            (&self.groups, current.groups, group, false),
+        for (listed, current, to_member, may_join) in [
+            (&self.users, current.users, account_member, is_joinable),
+            (&self.services, current.services, account_member, false),
+            (&self.groups, current.groups, group_member, false),
         ] {
             let Some(listed) = listed else { continue };
             compared += current.len();
             let missing = listed.iter().filter(|name| !is_permanent(&current, name));
-            changes.add.extend(missing.map(member));
+            changes.add.extend(missing.map(to_member));
             let surplus = current.iter().filter(|(name, expiry)| {
                 let is_allowed = |expiry| self.accepts(name, expiry, may_join);
                 !listed.contains(*name) && !expiry.is_some_and(is_allowed)
             });
-            changes.remove.extend(surplus.map(|(name, _)| member(name)));
+            changes
+                .remove
+                .extend(surplus.map(|(name, _)| to_member(name)));
         }
         Ok((changes, compared))
     }

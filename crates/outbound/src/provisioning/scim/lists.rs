@@ -1,7 +1,11 @@
 //! The daily scan of a target's users and groups, which finds changes made directly at the target.
 //!
-//! It only marks copies as different, and notes namesakes. The comparison that follows repairs
-//! them, subject to the threshold.
+//! The scan repairs nothing. The next comparison does, subject to the deletion threshold.
+//!
+//! A *copy* is Quorid's stored record of a user, group or membership at the target. The scan marks
+//! a copy as different if the target shows something else. It also notes *namesakes*: active
+//! accounts at the target that have a local user's name or email address, but that Quorid does not
+//! manage.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,9 +48,11 @@ pub(super) struct Lists {
 }
 
 enum Phase {
+    /// Reads which parts of SCIM the target supports.
     Features,
-    /// The ids in the copies after this object are collected.
+    /// Fills `owners` from the copies, starting after this object.
     Ids(Option<ObjectId>),
+    /// Reads the target's list of users, page by page.
     Users,
     /// The groups that are still to be read.
     Groups(Vec<ObjectId>),
@@ -148,8 +154,8 @@ impl Lists {
         // One local user may have several users on a page.
         let mut changed = BTreeMap::new();
         for user in &users {
-            let marked = user.get(Attribute::ExternalId).parse().ok();
-            let owner = match self.owners.get(&user.id).copied().or(marked) {
+            let external_id = user.get(Attribute::ExternalId).parse().ok();
+            let owner = match self.owners.get(&user.id).copied().or(external_id) {
                 Some(id) if view.copy(&id)?.is_some() || view.is_user(&id)? => Some(id),
                 Some(_) | None => None,
             };
@@ -177,7 +183,8 @@ impl Lists {
         Ok(changes.collect())
     }
 
-    /// Takes over a user with a local user's id, and finds changed attributes.
+    /// Compares the target's `user` with the copy and plan of its local user `id`. If they differ,
+    /// returns the copy marked as different, with the target's id.
     fn check_user(
         &mut self,
         id: ObjectId,
@@ -192,6 +199,7 @@ impl Lists {
         }
         self.seen.insert(id);
         let differs = match (copy.state, plan.own_step().map(|step| &step.desired_state)) {
+            // The account has the local user's id as `externalId`, but the copy does not know it.
             _ if copy.id.is_empty() => user.is_active() && !is_unknown,
             (CopyState::Active(_), Some(DesiredState::User(local_user))) => {
                 user.differs_from(local_user, copy.unmanaged_bits)
@@ -253,9 +261,9 @@ impl Lists {
             return Ok(Vec::new());
         };
         let plan = sender.worker.view()?.plans(&[id])?.pop();
-        let own = plan.and_then(|mut plan| plan.steps.pop());
+        let group_step = plan.and_then(|mut plan| plan.steps.pop());
         let mut changes = Vec::new();
-        if let Some(step) = own.filter(|step| step.is_confirmed())
+        if let Some(step) = group_step.filter(|step| step.is_confirmed())
             && let Some(copy) = step.copy
         {
             let differs = match sender.remote.group(&copy.id).await {
@@ -269,6 +277,7 @@ impl Lists {
                 }
                 Ok(Lookup::Absent) => true,
                 Ok(Lookup::Unreadable) => false,
+                // A failure that concerns only this group must not stop the scan.
                 Err(failure) if failure.blame == Blame::Object => false,
                 Err(failure)
                     if failure.blame == Blame::Unclear
@@ -292,8 +301,9 @@ impl Lists {
             return None;
         }
         let mut copy = before.clone();
-        let was_listed = self.owners.get(&copy.id) == Some(&id);
-        if matches!(copy.state, CopyState::Active(_)) && was_listed && !self.seen.contains(&id) {
+        // An account that was created after `owners` was filled may be missing from the list.
+        let was_known = self.owners.get(&copy.id) == Some(&id);
+        if matches!(copy.state, CopyState::Active(_)) && was_known && !self.seen.contains(&id) {
             copy = mark_different(copy);
         }
         // If the copy has an error, its own retry rechecks the namesake.
@@ -309,7 +319,7 @@ impl Lists {
             return Vec::new();
         }
         let mut changes = Vec::new();
-        for (group, (remote, members)) in &self.groups {
+        for (group, (remote_group_id, members)) in &self.groups {
             let item = Item {
                 object: id,
                 group: Some(*group),
@@ -317,12 +327,12 @@ impl Lists {
             let step = plan.steps.iter().find(|step| step.item == item);
             let copy = step.and_then(|step| step.copy.clone());
             let state = copy.as_ref().map_or(CopyState::Inactive, |copy| copy.state);
-            if state != CopyState::Unknown
-                && members.contains(&user.id) == (state == CopyState::Inactive)
-            {
+            let is_member = members.contains(&user.id);
+            let should_be_member = state != CopyState::Inactive;
+            if state != CopyState::Unknown && is_member != should_be_member {
                 let copy = RemoteCopy {
                     id: user.id.clone(),
-                    group: remote.clone(),
+                    group: remote_group_id.clone(),
                     ..copy.unwrap_or_default()
                 };
                 changes.push(copy_change(item, mark_different(copy)));

@@ -1,4 +1,8 @@
 //! Adds users to a group at a target, and removes them.
+//!
+//! A removal has three forms: a `PATCH` with a filter in its path, a `PATCH` that lists the members
+//! as values, and a `PUT` of the whole group. The last two can remove other members too, so they
+//! are fallbacks. A feature is `proven` once a request that needs it has worked.
 
 use http::{Method, StatusCode};
 use quorid_directory::provisioning::Feature;
@@ -39,6 +43,8 @@ impl Remote {
             Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => failure,
             Err(failure) => return Err(failure),
         };
+        // The `PATCH` was rejected. The group shows whether the users are members already, or
+        // whether a `PUT` is needed.
         match self.group(group).await? {
             Lookup::Found(resource) if count_members(&resource, users) == users.len() => Ok(()),
             Lookup::Found(resource) if self.lacks_patch(&failure) => {
@@ -70,6 +76,7 @@ impl Remote {
             .options
             .missing_features
             .contains(Feature::MemberFilter);
+        // First try the removal by filter, unless the admin has declared it unsupported.
         if !must_remove_by_value {
             match self.patch_members(group, by_filter(users)).await {
                 Ok(answer) => {
@@ -92,60 +99,67 @@ impl Remote {
                 Err(other) => return Err(other),
             }
         }
+        // Then read the group to see whether the users are gone.
         let is_accepted = failure.is_none() && !must_remove_by_value;
         let resource = match self.group(group).await? {
             Lookup::Absent => return Ok(()),
             Lookup::Found(resource) => Some(resource),
             Lookup::Unreadable => None,
         };
-        let is_gone = resource
+        let shows_none_of_users = resource
             .as_ref()
             .is_none_or(|resource| count_members(resource, users) == 0);
-        if is_gone && is_accepted {
+        if shows_none_of_users && is_accepted {
             self.prove(Feature::MemberFilter);
             return Ok(());
         }
-        if is_gone && resource.is_some() && self.proven.contains(Feature::MemberList) {
+        if shows_none_of_users && resource.is_some() && self.proven.contains(Feature::MemberList) {
             return Ok(());
         }
+        // The removal is not confirmed: retry it, fall back to another form, or fail.
         match (failure, resource) {
-            // The target may only be slow to show it, so the riskier form waits for the next try.
+            // The filter has worked before, so the target may only be slow to show the result. The
+            // riskier removal by value waits for the next attempt.
             (None, _) if is_accepted && self.proven.contains(Feature::MemberFilter) => {
                 self.proven.remove(Feature::MemberFilter);
                 Err(still_member_error())
             }
             (Some(failure), Some(resource)) if self.lacks_patch(&failure) => {
                 self.check_put(&resource, false)?;
-                if is_gone {
+                if shows_none_of_users {
                     return Ok(());
                 }
                 self.put_members(resource, users, false).await
             }
             // The group exists, so a second 404 is about the member.
-            (Some(failure), _) if failure.is(StatusCode::NOT_FOUND) => match self
-                .patch_members(group, by_filter(users))
-                .await
-            {
-                Err(again) if again.is(StatusCode::NOT_FOUND) && is_gone && users.len() == 1 => {
-                    self.probe(Kind::Group).await
-                }
-                Err(again) => Err(again),
-                Ok(_) => match self.group(group).await? {
-                    Lookup::Found(after) if count_members(&after, users) > 0 => {
-                        Err(still_member_error())
+            (Some(failure), _) if failure.is(StatusCode::NOT_FOUND) => {
+                match self.patch_members(group, by_filter(users)).await {
+                    Err(again)
+                        if again.is(StatusCode::NOT_FOUND)
+                            && shows_none_of_users
+                            && users.len() == 1 =>
+                    {
+                        self.probe(Kind::Group).await
                     }
-                    Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
-                },
-            },
+                    Err(again) => Err(again),
+                    Ok(_) => match self.group(group).await? {
+                        Lookup::Found(after) if count_members(&after, users) > 0 => {
+                            Err(still_member_error())
+                        }
+                        Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
+                    },
+                }
+            }
             (_, resource) if must_remove_by_value => {
                 self.remove_by_value(group, resource.as_ref(), users).await
             }
             (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),
-            // Only members that are shown can be added again.
-            (_, Some(resource)) if !is_gone && !self.misreads_values => {
+            // A removal by value may remove all members. It is tried only if the target shows them,
+            // so that they can be added again.
+            (_, Some(resource)) if !shows_none_of_users && !self.misreads_values => {
                 self.remove_by_value(group, Some(&resource), users).await
             }
-            (Some(mut failure), _) if is_gone => {
+            (Some(mut failure), _) if shows_none_of_users => {
                 failure.text += "; if the app expects removed members to be listed as values, add member_filter to \
                     scim_lacks";
                 Err(failure)
@@ -204,7 +218,7 @@ impl Remote {
         Ok(())
     }
 
-    /// Sends the group back with other members.
+    /// Replaces the whole group with `PUT`. Adds `users` if `is_added`, and removes them otherwise.
     async fn put_members(
         &mut self,
         group: Resource,

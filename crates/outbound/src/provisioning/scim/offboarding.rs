@@ -1,4 +1,7 @@
 //! Deactivates the accounts of a user who has left, and deletes the resources of purged objects.
+//!
+//! `copy` is Quorid's stored record of the object at the target, including all accounts that were
+//! ever found for a user.
 
 use http::{Method, StatusCode};
 use quorid_directory::{
@@ -17,8 +20,10 @@ use super::{
 use crate::provisioning::failure::{Blame, Failure};
 
 impl Sender<'_> {
-    /// Deactivates a user's accounts, and records all others. Fails while one of them is active, or
-    /// cannot be seen.
+    /// Deactivates the accounts that Quorid created for a user, and records the user's other
+    /// accounts in `copy`. Fails while one of the others is active, or cannot be seen. With
+    /// `adopts`, an active account with one of `names` is deactivated too. `is_repetition` means
+    /// that the item is sent again, in case an earlier request arrived late.
     pub(super) async fn deprovision(
         &mut self,
         object: ObjectId,
@@ -35,7 +40,10 @@ impl Sender<'_> {
         }
         let mut filters = vec![Filter::ExternalId(object)];
         filters.extend(search_names.iter().map(|name| Filter::Name(name)));
+        // Deactivate the known account first, so that a failing search cannot delay that.
         let own_name = self.deactivate_stored(object, copy, &filters).await?;
+        // Search for other accounts: by `externalId`, by the name in a creation whose outcome is
+        // unknown (`claimed_name`), and by the user's names.
         let mut found = Vec::new();
         if own_name.is_none() || is_repetition {
             found = self.find_by_external_id(Kind::User, object).await?;
@@ -56,7 +64,8 @@ impl Sender<'_> {
         if copy.has_conflict {
             found.extend(self.remote.filter_list(&filters).await?);
         }
-        let mut is_unseen = false;
+        // An account that was found earlier, but not now, must be proved to be gone.
+        let mut has_unreadable_account = false;
         for id in &known {
             if found.iter().any(|user| user.id == *id) {
                 continue;
@@ -64,13 +73,14 @@ impl Sender<'_> {
             match self.remote.locate(id, &filters).await? {
                 Lookup::Found(user) => found.push(user),
                 Lookup::Absent => copy.record(Observation::Closed(id)),
-                Lookup::Unreadable => is_unseen = true,
+                Lookup::Unreadable => has_unreadable_account = true,
             }
         }
         found.sort_by(|one, other| one.id.cmp(&other.id));
         found.dedup_by(|one, other| one.id == other.id);
         found.retain(|user| user.id != copy.id || !is_deactivated);
-        let mut remaining = None;
+        // Deactivate the accounts that Quorid created or may adopt, and only record the others.
+        let mut still_active = None;
         for user in found {
             copy.record(Observation::Names(&user.names()));
             if self.belongs_to_other(object, &user)? {
@@ -93,12 +103,12 @@ impl Sender<'_> {
                 copy.record(Observation::Closed(&id));
             } else {
                 copy.record(user.observation());
-                remaining = Some(user).filter(Resource::is_active).or(remaining);
+                still_active = Some(user).filter(Resource::is_active).or(still_active);
             }
         }
-        match remaining {
+        match still_active {
             Some(user) => Err(still_active_error(&user, names).into()),
-            None if is_unseen => Err(unconfirmed_error().into()),
+            None if has_unreadable_account => Err(unconfirmed_error().into()),
             None => Ok(()),
         }
     }
@@ -168,6 +178,7 @@ impl Sender<'_> {
         } else {
             Kind::User
         };
+        // Unless the copy is confirmed, the target may have a resource whose id was never stored.
         let mut ids = vec![copy.id.clone()];
         if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.retry_at.is_some() {
             let marked = self.find_by_external_id(kind, object).await?;

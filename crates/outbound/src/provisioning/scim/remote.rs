@@ -83,8 +83,9 @@ impl Kind {
 }
 
 impl Remote {
-    /// `progress` has what earlier tasks have learnt.
+    /// `progress` has what earlier tasks for this target have learned about its features.
     pub(super) fn new(client: &Client, mut target: Target, progress: &Progress) -> Self {
+        // The first secret is the current one.
         let (secret, _) = target.secrets.swap_remove(0);
         let login = match target.options.oauth.clone() {
             None => Login::Token(secret),
@@ -211,6 +212,8 @@ impl Remote {
         }
     }
 
+    /// Sends a request once. The outer error means that the request failed. The inner one means
+    /// that it succeeded, but the body of the response could not be read.
     async fn exchange(
         &mut self,
         method: &Method,

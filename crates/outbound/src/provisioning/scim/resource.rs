@@ -1,5 +1,8 @@
 //! Users and groups as a target shows them, and the edits that give them the attributes which the
 //! directory owns.
+//!
+//! A parameter `unowned` is a `RemoteCopy::unmanaged_bits`: it has a bit for each [`Attribute`]
+//! whose value at the target Quorid does not manage. "Address" means email address.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +63,7 @@ impl Resource {
     /// The value of an attribute; empty if it is not shown.
     pub(super) fn get(&self, attribute: Attribute) -> String {
         match (attribute, attribute.path().split_once('.')) {
-            (Attribute::Email, _) => own_address(&self.value)
+            (Attribute::Email, _) => managed_address_index(&self.value)
                 .map_or_else(String::new, |at| text(&self.value["emails"][at]["value"])),
             (_, Some((outer, inner))) => text(&self.value[outer][inner]),
             (_, None) => text(&self.value[attribute.path()]),
@@ -72,7 +75,8 @@ impl Resource {
         !self.get(Attribute::Active).eq_ignore_ascii_case("false")
     }
 
-    /// Whether it is marked as this object. GitLab takes the `externalId` as id, and hides it.
+    /// Whether its `externalId` is this object's id. GitLab uses the `externalId` as the resource's
+    /// id and does not return it separately, so the id is compared too.
     pub(super) fn belongs_to(&self, object: ObjectId) -> bool {
         [&self.get(Attribute::ExternalId), &self.id].contains(&&object.to_string())
     }
@@ -137,8 +141,8 @@ impl Resource {
         }
     }
 
-    /// Whether it shows another value than an edit has set. An attribute that is not shown may not
-    /// be kept at all.
+    /// Whether the resource shows a value other than the edit's. A missing value does not count,
+    /// because the target may not store that attribute at all.
     pub(super) fn contradicts(&self, edit: &Edit) -> bool {
         !self.shows(edit) && !self.get(edit.attribute).is_empty()
     }
@@ -197,6 +201,7 @@ impl Attribute {
         1 << self as u32
     }
 
+    /// The edit that sets this attribute to `value`.
     pub(super) fn to(self, value: impl ToString) -> Edit {
         Edit {
             attribute: self,
@@ -258,7 +263,7 @@ impl Edit {
     /// The addresses of a user after an edit of `Email`. Addresses added at the target are kept.
     fn addresses(&self, user: &Value) -> Value {
         let mut addresses = entries(&user["emails"]).to_vec();
-        match own_address(user) {
+        match managed_address_index(user) {
             Some(at) if self.value.is_empty() => drop(addresses.remove(at)),
             Some(at) => addresses[at]["value"] = self.json(),
             None if self.value.is_empty() => {}
@@ -290,8 +295,8 @@ fn directory_values(local_user: &ScimUser) -> [Edit; 9] {
     ]
 }
 
-/// The values of a user. Missing parts of the name come from the full name, unless the target has
-/// parts that make it up.
+/// The values to send for a user. If the directory has no given or family name, the target's are
+/// kept if together they make up the full name. Otherwise the full name is split.
 pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
     let parts_at_target = current.map(|user| {
         let given = user.get(Attribute::GivenName);
@@ -316,8 +321,8 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
     values
 }
 
-/// Splits the full name into a given and a family name: at a part that is stated, at a comma, or
-/// before the last word.
+/// Splits the full name and returns `(given, family)`. Splits at a part that the directory has,
+/// else at a comma, else before the last word.
 fn name_parts(local_user: &ScimUser) -> (String, String) {
     let full_name = local_user.display_name.as_str();
     let given = local_user.given_name.as_str();
@@ -352,6 +357,7 @@ pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -
 
 /// The values of `RemoteCopy::sent_digests` after these values of a user were sent.
 pub(super) fn digests(values: &[Edit]) -> Vec<u64> {
+    // One slot for each attribute that precedes `ExternalId`.
     let mut digests = vec![0; Attribute::ExternalId as usize];
     for edit in values {
         if let Some(slot) = digests.get_mut(edit.attribute as usize) {
@@ -393,7 +399,7 @@ pub(super) fn compose(kind: Kind, values: &[Edit]) -> Value {
 
 /// Index of the email address that Quorid manages: the one of type `work`, or else one without a
 /// type.
-fn own_address(user: &Value) -> Option<usize> {
+fn managed_address_index(user: &Value) -> Option<usize> {
     let addresses = entries(&user["emails"]);
     let is_plain = |entry: &Value| entry.is_object() && text(&entry["type"]).is_empty();
     let is_primary = |entry: &Value| is_plain(entry) && entry["primary"] == true;
@@ -413,10 +419,12 @@ fn set(object: &mut Value, name: &str, value: Value) {
     }
 }
 
+/// The items of a JSON array; empty for any other value.
 pub(super) fn entries(list: &Value) -> &[Value] {
     list.as_array().map_or(&[], Vec::as_slice)
 }
 
+/// A JSON string, boolean or number as text; empty for any other value.
 pub(super) fn text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),

@@ -3,6 +3,11 @@
 //! Announcing stores their copies as unknown. A task that finds such a copy later cannot know
 //! whether a request for it is still in flight. So it sends the item immediately, and again after a
 //! delay, by which time a late request has arrived.
+//!
+//! A *copy* is Quorid's stored record of an *item* at the target: a user, a group or a membership.
+//! A *step* pairs an item's copy with its desired state. A *comparison* checks all objects against
+//! their copies, and holds back mass changes that exceed the deletion threshold. A change is
+//! *urgent* if it may take access away.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +59,7 @@ pub(super) struct Sender<'a> {
     pub(super) remote: Remote,
     /// Urgent changes. They end a round early.
     pub(super) urgent_changes: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
+    /// Delay before an item whose copy was unknown is sent a second time.
     pub(super) repeat_after: Duration,
     /// Whether a comparison must follow: a group has got a new id, or a user waits for the
     /// threshold's decision.
@@ -66,9 +72,11 @@ pub(super) struct Sender<'a> {
 /// The items of a round. Each step has its copy from before the announcement.
 #[derive(Default)]
 struct Round {
+    /// Items that have no result yet.
     open: BTreeMap<Item, Step>,
+    /// The copy to store for each closed item. `None` removes the copy.
     results: BTreeMap<Item, Option<RemoteCopy>>,
-    /// Objects whose other items must follow.
+    /// Users who got a new id at the target, so that their memberships must be sent again.
     requeue: Vec<ObjectId>,
     /// Revision from before the first request.
     revision: Revision,
@@ -124,8 +132,8 @@ impl<'a> Sender<'a> {
         }
         let mut tasks = Vec::new();
         let mut round = Round::default();
-        let first: Vec<_> = queue.iter().take(OBJECTS_MAX).copied().collect();
-        for (task, steps) in first.iter().zip(self.needed_steps(&first)?) {
+        let candidates: Vec<_> = queue.iter().take(OBJECTS_MAX).copied().collect();
+        for (task, steps) in candidates.iter().zip(self.needed_steps(&candidates)?) {
             if round.open.len() < ITEMS_MAX {
                 queue.pop_front();
                 if !steps.is_empty() {
@@ -143,10 +151,12 @@ impl<'a> Sender<'a> {
             self.announce(&tasks, &mut round).await?;
         }
         round.revision = self.worker.view()?.revision()?;
+        // Users and groups come first, because a membership needs their ids at the target.
         self.send_objects(&mut round, priority).await?;
         self.send_members(&mut round, priority).await?;
         self.postpone_members(&mut round);
         self.remote.save(&mut self.worker.progress);
+        // Unfinished tasks return to the queue, and unsent items get their previous copies back.
         let is_open = |task: &&Task| {
             round.requeue.contains(&task.id) || round.open.keys().any(|item| item.object == task.id)
         };
@@ -167,6 +177,8 @@ impl<'a> Sender<'a> {
         let plans = view.plans(&tasks.iter().map(|task| task.id).collect::<Vec<_>>())?;
         let mut needed_steps = Vec::new();
         for (mut plan, task) in plans.into_iter().zip(tasks) {
+            // Unless the task is exempt from the threshold, steps that may be part of a mass change
+            // are left to the comparison.
             let is_held_back = !task.is_exempt && plan.activates() && self.limits_creation();
             if is_held_back && self.worker.progress.pending_creations == 0 {
                 self.needs_comparison = true;
@@ -216,6 +228,7 @@ impl<'a> Sender<'a> {
 
     async fn send_objects(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
         let mut steps = round.open_steps(|item| item.group.is_none());
+        // Steps that take access away come first.
         steps.sort_by_key(|step| !step.revokes());
         let mut remaining = steps.len();
         for step in steps {
@@ -237,11 +250,11 @@ impl<'a> Sender<'a> {
                 self.check_groups().await;
             }
             let sent = self.assign_blame(&step, sent, priority).await;
-            let is_new = copy.id != previous_id && !copy.id.is_empty();
-            if is_new && copy.is_group {
+            let has_new_id = copy.id != previous_id && !copy.id.is_empty();
+            if has_new_id && copy.is_group {
                 self.needs_comparison = true;
                 self.worker.progress.is_comparing = true;
-            } else if is_new && !previous_id.is_empty() {
+            } else if has_new_id && !previous_id.is_empty() {
                 // The memberships still refer to the old id. If this task stops before updating
                 // them, the scheduled repeat does.
                 copy.retry_at = Some(self.repeat_time());
@@ -272,7 +285,7 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Finds out whether a target that has refused a group has any.
+    /// After the target has rejected a group, finds out whether it supports groups at all.
     async fn check_groups(&mut self) {
         if !self.remote.proven.contains(Feature::MemberList)
             && self.remote.has_no_groups().await.unwrap_or(false)
@@ -294,22 +307,23 @@ impl<'a> Sender<'a> {
     }
 
     async fn send_members(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
-        // Members by whether they are added, and by the target's id of their group.
+        // The key is `(is_added, the target's id of the group)`. `false` sorts first, so removals
+        // are sent before additions.
         let mut batches: BTreeMap<(bool, String), Vec<(Step, RemoteCopy)>> = BTreeMap::new();
         for mut step in round.open_steps(|item| item.group.is_some()) {
-            let own = Item::from(step.item.object);
-            if round.open.contains_key(&own) {
+            let member_item = Item::from(step.item.object);
+            if round.open.contains_key(&member_item) {
                 continue;
             }
             // An earlier round may have found the user of a membership that was announced without
             // an id.
-            let user = match round.results.get(&own) {
+            let user = match round.results.get(&member_item) {
                 Some(user) => user.clone(),
-                None => self.worker.view()?.copy(&own.object)?,
+                None => self.worker.view()?.copy(&member_item.object)?,
             };
             let user = user.unwrap_or_default();
-            if let (DesiredState::Member(_, id), false) =
-                (&mut step.desired_state, user.id.is_empty())
+            if let DesiredState::Member(_, id) = &mut step.desired_state
+                && !user.id.is_empty()
             {
                 id.clone_from(&user.id);
             }
@@ -367,7 +381,7 @@ impl<'a> Sender<'a> {
                             && (failure.status.is_some() || failure.is_refusal())
                     })
                 {
-                    // One member may be the cause.
+                    // One member may be the cause, so send each one separately.
                     chunks.extend(chunk.chunks(1));
                     continue;
                 }
@@ -379,6 +393,8 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    /// Whether the next request may be sent. Normal work first waits a little during a burst of
+    /// changes. Fails if this server is no longer the leader.
     async fn may_send(&mut self, priority: Priority) -> Result<bool, Stop> {
         if priority == Priority::Normal && !self.must_yield(priority) {
             self.worker.yield_to_burst().await;
@@ -411,13 +427,13 @@ impl<'a> Sender<'a> {
             }
             match self.remote.probe(Kind::User).await {
                 Ok(()) => {
-                    let is_new = step.copy.as_ref().is_none_or(|copy| copy.failures == 0)
+                    let is_new_suspect = step.copy.as_ref().is_none_or(|copy| copy.failures == 0)
                         && self
                             .suspects
                             .insert(step.item.group.unwrap_or(step.item.object));
                     if self.suspects.len() < SUSPECTS_MAX {
                         self.worker.succeed();
-                    } else if is_new {
+                    } else if is_new_suspect {
                         self.worker.fail(&failure);
                     }
                     return Err(failure);
@@ -452,6 +468,8 @@ impl<'a> Sender<'a> {
                 copy.state = step.desired_state.copy_state();
                 copy.failures = 0;
                 copy.error = String::new();
+                // `check_revision` is the evidence that the user has no active account at the
+                // target.
                 let is_deactivated = matches!(step.desired_state, DesiredState::Inactive { .. });
                 copy.check_revision = if is_deactivated {
                     round.revision

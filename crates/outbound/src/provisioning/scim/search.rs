@@ -39,9 +39,10 @@ pub(super) enum Filter<'a> {
 /// A paginated listing of all users or groups.
 pub(super) struct Listing {
     kind: Kind,
+    /// Number of resources that were read so far.
     count: u64,
-    /// Id of the first resource on the last page.
-    first: String,
+    /// Id of the first resource on the previous page.
+    previous_first_id: String,
     /// Position for a server that pages by cursors (RFC 9865).
     cursor: Option<String>,
     pub(super) is_done: bool,
@@ -101,14 +102,15 @@ impl Remote {
 
     /// Whether the target has users, but answers as if groups did not exist.
     pub(super) async fn has_no_groups(&mut self) -> Result<bool, Failure> {
-        let is_unknown = |failure: &Failure| {
+        let is_unsupported = |failure: &Failure| {
             matches!(failure.status.map(u16::from), Some(400 | 404 | 405 | 501))
         };
-        // A proxy answers 404 too while the app restarts.
+        // A proxy also answers 404 while the app restarts. So groups must fail twice, and users
+        // must work after each failure.
         for _ in 0..2 {
             match self.probe(Kind::Group).await {
                 Ok(()) => return Ok(false),
-                Err(failure) if is_unknown(&failure) => self.probe(Kind::User).await?,
+                Err(failure) if is_unsupported(&failure) => self.probe(Kind::User).await?,
                 Err(failure) => return Err(failure),
             }
         }
@@ -219,7 +221,8 @@ impl Remote {
         let feature = filter.feature();
         // Groups often have fewer filters than users, so only those of users are remembered.
         let is_user = kind == Kind::User;
-        // A search by name follows this one, so skipping it wrongly is harmless.
+        // A filter that only seems unsupported is tried again, except that for `externalId`: a
+        // search by name follows it, so skipping it wrongly is harmless.
         let is_skipped =
             is_user && feature == Feature::ExternalIdFilter && self.is_lacking(feature);
         if is_skipped || self.options.missing_features.contains(feature) {
@@ -249,6 +252,8 @@ impl Remote {
                 let returned = page.resources.len();
                 page.resources
                     .retain(|resource| filter.matches(kind, resource));
+                // The target has ignored the filter if it returned other resources. That is
+                // harmless if the page is the whole list, which was filtered above.
                 let is_ignored = page.resources.len() < returned
                     && page
                         .total
@@ -270,6 +275,7 @@ impl Remote {
                 return Err(failure);
             }
             Err(failure) if !may_lack(self, &failure) => return Err(failure),
+            // The filter counts as unsupported if that is known, or if the target otherwise works.
             Err(_) if is_user && self.is_lacking(feature) => {}
             Err(_) => self.probe(kind).await?,
         }
@@ -361,7 +367,7 @@ impl Listing {
         Self {
             kind,
             count: 0,
-            first: String::new(),
+            previous_first_id: String::new(),
             cursor: None,
             is_done: false,
             is_whole: false,
@@ -408,8 +414,9 @@ impl Listing {
             .first()
             .map(|resource| resource.id.clone())
             .unwrap_or_default();
-        // A server that ignores the position repeats its first page.
-        if !first.is_empty() && first == self.first {
+        // A server that ignores the position repeats its first page. Start over with cursors, or
+        // give up if they were already in use.
+        if !first.is_empty() && first == self.previous_first_id {
             let is_done = self.cursor.is_some();
             *self = Self {
                 cursor: Some(String::new()),
@@ -418,7 +425,7 @@ impl Listing {
             };
             return Ok(Vec::new());
         }
-        self.first = first;
+        self.previous_first_id = first;
         self.count += page.resources.len() as u64;
         let has_all = page.total.is_none_or(|total| self.count >= total);
         // Some servers give the size of a full page as the total.

@@ -26,7 +26,7 @@ const LISTS: [&str; 6] = [
 pub(super) struct Message {
     /// The part of the header `webhook-id` that is unique within the cluster.
     pub(super) id: String,
-    /// The cursor after this message.
+    /// The revision up to which the endpoint has all changes once it accepts this message.
     pub(super) revision: Revision,
     pub(super) kind: Kind,
     pub(super) body: String,
@@ -86,6 +86,8 @@ impl Message {
     }
 }
 
+/// A body that names the `previous` revision, so that the endpoint can detect a missing message.
+/// Omits the largest lists of `data` until the body fits [`BODY_BYTES_MAX`].
 fn chained_body(
     name: &str,
     time: Time,
@@ -130,6 +132,7 @@ fn omit_largest_list(data: &mut Value) -> bool {
     true
 }
 
+/// The event's `type` and `data`.
 fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
     let action = match record.change_kind {
         ObjectChangeKind::Created => "created",
@@ -150,6 +153,7 @@ fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value
         |(member, name)| json!({"id": member.member.to_string(), "kind": kind(member.kind), "name": name, "added": member.added}),
     );
     let time = |end: Option<Time>| end.map(|time| time.to_string());
+    // Changes of the times at which memberships expire.
     let ends = record.ends.iter().zip(&change.ends).map(
         |(end, name)| json!({"id": end.member.to_string(), "name": name, "before": time(end.before), "after": time(end.after)}),
     );

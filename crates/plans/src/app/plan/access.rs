@@ -30,10 +30,13 @@ pub(super) fn resolve(
     let before = to_service(stored.account);
     let is_open = access.open_to(stored.account) == OpenTo::Everybody;
     let has_groups = access.groups_of(&stored.account.id).next().is_some();
+    // Without `open_to`, a required scope or a group, a service is open to everybody.
     let becomes_unrestricted = is_unrestricted(after) && !is_unrestricted(&before) && !has_groups;
+    // Whether the request sets `open_to` itself, as `everybody = false` does.
     let is_explicit = spec
         .requested(OPEN_TO)
         .is_some_and(|values| !values.is_empty());
+    // Version 0.3 exported an open app with `groups = []`, so such an entry keeps it open.
     spec.everybody |= spec.is_legacy_export && spec.groups.is_some() && is_open && !is_explicit;
     if spec.everybody {
         if becomes_unrestricted {
@@ -43,6 +46,7 @@ pub(super) fn resolve(
         let why = "a file with `whole` set must specify who has access";
         return Err(Error::input(why).hint(FILE_HINT));
     } else if spec.groups.is_some() && !is_explicit {
+        // The request has `groups = []`: one with groups has returned above.
         if is_open && App::parse(&before).kind != Kind::Machine {
             let why = format!("`{name}` is open to everyone, and `groups = []` would close it");
             return Err(Error::input(why).hint(FILE_HINT));

@@ -54,6 +54,7 @@ impl StoredApp<'_> {
         !values(self.account, attribute).is_empty()
     }
 
+    /// Whether the requested values are added to the stored ones instead of replacing them.
     fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
         // A new SAML entity replaces the redirect URIs. Otherwise the old consumer URL would stay
         // the default and receive the new entity's assertions.
@@ -145,8 +146,8 @@ impl StoredApp<'_> {
             // A value that came from the preset follows the app's URL when that changes.
             let mut urls = values(self.account, APP_ADDRESS).iter();
             let is_default = urls.any(|url| values(self.account, attribute) == [expand(url)]);
-            // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets
-            // only a name.
+            // An app with a redirect URI may be in use and rely on its current token and session
+            // lifetimes, so the only missing default that it gets is the name.
             let is_missing =
                 !self.has(attribute) && (attribute == APP_NAME || !self.has(REDIRECT_URI));
             if is_default || is_missing {
@@ -158,6 +159,7 @@ impl StoredApp<'_> {
         {
             spec.set_default(APP_NAME, Some(preset.title));
         }
+        // When adding, a requested `NAME=VALUE` replaces only the stored one with the same name.
         for attribute in [SAML_ATTRIBUTE, MAPPED_CLAIM] {
             if self.mode == Mode::Add
                 && let Some(requested) = spec.requested(attribute)
@@ -220,6 +222,7 @@ impl StoredApp<'_> {
             let is_same = missing.is_empty()
                 && requested.len() == current.len()
                 && (*name != CLIENT_ALIAS || requested.first() == current.first());
+            // A spec turns a flag off by clearing it, so a stored `false` needs no edit.
             let stays_false = requested.is_empty()
                 && current == ["false"]
                 && syntax_of(name) == AttributeSyntax::Flag;

@@ -31,6 +31,7 @@ pub(super) fn check(
     check_registration(spec, before, after)
 }
 
+/// Whether the spec gives the attribute a value. For a flag, that means turning it on.
 fn requests(spec: &CheckedSpec, attribute: AttributeNumber) -> bool {
     !spec.values(default_name(attribute)).is_empty()
 }
@@ -83,9 +84,12 @@ fn check_registration(
 ) -> Result {
     let name = &spec.name;
     let has_document = spec.document.is_some();
-    let registers = requests(spec, ALLOWS_REGISTRATION);
+    let allows_registration = requests(spec, ALLOWS_REGISTRATION);
     let old = App::parse(before);
-    if (registers || has_document) && old.is_client && !old.is_public && App::parse(after).is_public
+    if (allows_registration || has_document)
+        && old.is_client
+        && !old.is_public
+        && App::parse(after).is_public
     {
         let why =
             format!("`{name}` would become public, and its tokens would work without its secret");
@@ -96,7 +100,7 @@ fn check_registration(
         return Err(Error::invalid(why).hint(hint));
     }
     let already_skips_consent = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
-    if spec.disables_consent && (has_document || (registers && !already_skips_consent)) {
+    if spec.disables_consent && (has_document || (allows_registration && !already_skips_consent)) {
         let why = "an app with registration or a metadata document always asks for consent";
         return Err(Error::invalid(why));
     }

@@ -16,11 +16,11 @@ use crate::{
     names::Names,
 };
 
-/// Rejects a new alias or a new client whose client id belongs to another client. `own` is the
+/// Rejects a new alias or a new client whose client id belongs to another client. `account` is the
 /// stored account.
 pub(super) async fn check(
     spec: &CheckedSpec,
-    own: &Account,
+    account: &Account,
     names: &Names,
     client: &Client,
 ) -> Result {
@@ -29,8 +29,9 @@ pub(super) async fn check(
         Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
     };
     for alias in spec.values(CLIENT_ALIAS) {
+        // An alias can conflict with another app's name only if it is itself a valid name.
         let is_other_name = *alias != spec.name && username(alias).is_ok_and(|name| name == *alias);
-        if !is_other_name || values(own, CLIENT_ALIAS).contains(alias) {
+        if !is_other_name || values(account, CLIENT_ALIAS).contains(alias) {
             continue;
         }
         let name = AccountName::meant_by(alias);
@@ -39,13 +40,14 @@ pub(super) async fn check(
             return taken_error(alias, &other);
         }
     }
-    if is_client(own) {
+    // The name of a new client becomes a client ID, so it must not be another app's alias.
+    if is_client(account) {
         return Ok(());
     }
     let filter = format!("{}={}", names.actual(CLIENT_ALIAS), spec.name);
     let holders = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
     match pin!(holders).try_next().await? {
-        Some(other) if other.id != own.id => taken_error(&spec.name, &other),
+        Some(other) if other.id != account.id => taken_error(&spec.name, &other),
         _ => Ok(()),
     }
 }

@@ -1,4 +1,7 @@
 //! The requests of plans that affect access, collected in a draft.
+//!
+//! A *draft* is a list of requests that are not executed. The server uses it to preview who would
+//! gain or lose access.
 
 use quorid_api::{Client, Draft};
 
@@ -14,6 +17,7 @@ impl Plan {
         let drafting = client.drafting(draft);
         for plan in plans {
             if plan.existing.is_none() {
+                // Omit all attributes here. `draft_changes` sets them once all accounts exist.
                 plan.create(&drafting, |_, _| true).await?;
             }
         }

@@ -33,7 +33,9 @@ pub(super) struct GroupChanges {
     opened: Vec<String>,
     /// Groups whose members lose access to the app.
     closed: Vec<String>,
+    /// Scopes and roles that groups gain.
     granted: GrantsByGroup,
+    /// Scopes and roles that groups lose.
     revoked: GrantsByGroup,
     /// Whether the app is restricted now, and is to be opened to everybody.
     pub(super) opens_to_all: bool,
@@ -156,6 +158,8 @@ impl GroupChanges {
     ) {
         let value_of = |name: &String| grant_value(&spec.name, name);
         let mut change = Change::without_values(GRANTS);
+        // The requested grants: `(group id, value)` with the group's name. The stored ones are
+        // removed below, which leaves those to add.
         let mut missing = BTreeMap::new();
         for grant in spec.scopes.iter().chain(&spec.roles).flatten() {
             let groups = grant.groups.iter().map(|name| &by_name[name.as_str()]);
@@ -175,6 +179,7 @@ impl GroupChanges {
             }
             let was_scope = old_scopes.contains(value);
             let is_scope = new_scopes.contains(value);
+            // Whether the spec has a list for this kind of grant: scopes or roles.
             let is_listed = if was_scope || is_scope {
                 spec.scopes.is_some()
             } else {

@@ -24,6 +24,7 @@ impl StoredApp<'_> {
         spec: &mut CheckedSpec,
         access: &AppGroups,
     ) -> Vec<&'static str> {
+        // The values that a new app with this spec would get.
         let mut defaults = spec.clone();
         let account = &Account::default();
         StoredApp { account, ..self }.add_defaults(&mut defaults);
@@ -45,16 +46,16 @@ impl StoredApp<'_> {
             .copied()
             .filter(is_omitted)
             .collect();
-        let has_roles =
+        let omits_roles =
             spec.roles.is_none() && !Grants::read(self.account, access).roles.is_empty();
         if self.mode != Mode::Whole {
-            let has_groups =
+            let omits_groups =
                 spec.groups.is_none() && access.groups_of(&self.account.id).next().is_some();
-            omitted.extend(has_roles.then_some("roles"));
-            omitted.extend(has_groups.then_some("groups"));
+            omitted.extend(omits_roles.then_some("roles"));
+            omitted.extend(omits_groups.then_some("groups"));
             return omitted;
         }
-        if has_roles {
+        if omits_roles {
             spec.roles = Some(Vec::new());
         }
         if omitted.contains(&API_SCOPE) {

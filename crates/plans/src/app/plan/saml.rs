@@ -97,6 +97,8 @@ fn missing_attributes(
     let mappings = stored.after(spec, SAML_ATTRIBUTE);
     let requested = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
     let scope = stored.after(spec, SAML_SCOPE).concat();
+    // An attribute is sent if it is mapped, if it is a standard claim and nothing is mapped, or if
+    // it is scoped or requested and has a default value.
     let is_sent = |name: &str| {
         let is_chosen =
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);

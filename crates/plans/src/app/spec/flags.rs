@@ -85,6 +85,7 @@ impl Serialize for Flags {
 
 impl Serialize for AppSpec {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // This is not recursion: it calls the inherent function that `remote = "Self"` derives.
         Self::serialize(self, serializer)
     }
 }
@@ -109,6 +110,7 @@ impl<'de> Visitor<'de> for SpecVisitor {
             map,
             flags: BTreeMap::new(),
         };
+        // This calls the derived inherent function, not the trait method above.
         let mut spec = AppSpec::deserialize(MapAccessDeserializer::new(&mut fields))?;
         let values = fields.flags.into_iter();
         spec.flags = values

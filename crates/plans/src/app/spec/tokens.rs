@@ -64,6 +64,7 @@ impl AppSpec {
 
     /// Additional client ids, with the one to print first. `None` keeps the stored ones.
     fn aliases(&self, name: &str) -> Option<Vec<String>> {
+        // `name` is in lower case, so a name that was given with capitals is kept as an alias.
         let spelling = (self.name != name).then_some(&self.name);
         let given = self.client_ids.iter().flatten();
         let all = self.document.iter().chain(given).chain(spelling);
