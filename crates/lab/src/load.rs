@@ -106,6 +106,7 @@ pub struct PreparedLoadTest<S> {
     _threads: LoadTestThreads,
 }
 
+/// Parameters and measurements that all clients of a load test share.
 struct LoadTestPlan {
     options: LoadTestOptions,
     /// Accounts that the load test creates.
@@ -121,6 +122,7 @@ struct LoadTestPlan {
 /// Progress of the load test, shared by all clients.
 #[derive(Default)]
 struct LoadTestProgress {
+    /// Number of requests that were started. It also numbers the accounts that are created.
     started: AtomicU64,
     succeeded: AtomicU64,
     /// Time of the last successful response, in microseconds since the start of the load test.
@@ -164,11 +166,12 @@ impl LoadTestResult {
         })
     }
 
-    fn failed(&mut self, FailedLoadTestRequest { name, error }: FailedLoadTestRequest) {
+    fn record_failure(&mut self, FailedLoadTestRequest { name, error }: FailedLoadTestRequest) {
         *self.errors.entry(name).or_default() += 1;
         self.first_error.get_or_insert(*error);
     }
 
+    /// Adds the duration, latencies and errors of another run. `longest_gap` stays as it is.
     pub(crate) fn add(&mut self, other: Self) -> LabResult {
         self.elapsed += other.elapsed;
         self.latency
@@ -247,7 +250,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         let began = Instant::now();
         let mut tasks = JoinSet::new();
         for (session, thread) in self.sessions {
-            tasks.spawn_on(work(session, Arc::clone(&self.plan), began), &thread);
+            tasks.spawn_on(run_client(session, Arc::clone(&self.plan), began), &thread);
         }
         let mut tick = tokio::time::interval(Duration::from_millis(250));
         loop {
@@ -271,7 +274,9 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
     }
 }
 
-async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Instant) {
+/// Sends one request after the other, until the test's duration is over or all clients together
+/// have started `options.count` requests.
+async fn run_client(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Instant) {
     // Usernames of accounts that this client has created. Mixed lookups choose from them, too.
     let mut created_names: Vec<String> = Vec::new();
     let options = &plan.options;
@@ -303,7 +308,7 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
                 plan.progress.record_success(micros(began.elapsed()));
             }
             Err(failed) => {
-                plan.result.lock().failed(failed);
+                plan.result.lock().record_failure(failed);
                 tokio::time::sleep(PAUSE_AFTER_ERROR).await;
             }
         }
@@ -367,7 +372,7 @@ mod tests {
     fn run_fails_only_if_nothing_succeeded() {
         let down = || {
             let mut result = LoadTestResult::new().expect("the bounds are valid");
-            result.failed(FailedLoadTestRequest {
+            result.record_failure(FailedLoadTestRequest {
                 name: "TLS".to_owned(),
                 error: Box::new(LabError::fault("no certificate")),
             });

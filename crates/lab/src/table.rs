@@ -68,6 +68,7 @@ pub fn bytes(bytes: u64) -> String {
     }
     let mut value = bytes as f64 / 1_024.0;
     let mut unit = 0;
+    // From 1023.95 on, a value would be rounded to `1024.0`, so it gets the next unit.
     while value >= 1_023.95 && unit + 1 < UNITS.len() {
         value /= 1_024.0;
         unit += 1;

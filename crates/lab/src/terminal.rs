@@ -87,7 +87,9 @@ pub fn escape_json(json: String) -> String {
         .collect()
 }
 
-/// Whether a terminal interprets this character or changes how the text around it appears.
+/// Whether a terminal interprets this character or changes how the text around it appears: control
+/// characters, marks and overrides for the writing direction, line and paragraph separators, and
+/// the byte order mark.
 pub fn acts_on_terminals(c: char) -> bool {
     c.is_control()
         || matches!(c,

@@ -1,6 +1,6 @@
 //! A cluster of real servers that can be killed, paused and cut off, for demonstrations, tests and
-//! measurements. The servers are processes on this machine, or run on the hosts or containers of a
-//! stage.
+//! measurements. The servers are processes on this machine, or run on a *stage*: a set of hosts or
+//! containers that a stage file describes and an external driver program controls.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -77,6 +77,7 @@ const START_ATTEMPTS: usize = 5;
 /// A test cluster whose servers can be started, killed, paused and cut off from the network.
 pub struct Testbed {
     placement: Placement,
+    /// Client with the admin's certificate, for the testbed's own requests.
     admin: Client,
 }
 
@@ -122,6 +123,7 @@ impl Placement {
 pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
     let mut ports = ports::ReservedPorts::reserve(count)?;
     ports.release();
+    // `ports` is never dropped, so its claim against other testbeds lasts until the process ends.
     ManuallyDrop::new(ports).numbers()
 }
 
@@ -154,8 +156,8 @@ impl Testbed {
         }
     }
 
-    /// Where the test servers run: `process` for the local machine, or a value such as `host` from
-    /// the file that lists remote servers.
+    /// What each server is, for the texts of the tour: `process` on this machine, or the stage
+    /// file's word, such as `host` or `container`.
     pub fn platform(&self) -> &str {
         match &self.placement {
             Placement::Local(_) => "process",
@@ -250,8 +252,8 @@ impl Testbed {
         self.placement.admin()
     }
 
-    /// Command that runs `quorid` as a client on the network of servers on other hosts or in
-    /// containers. `None` if this program can connect itself.
+    /// Command line that runs the `quorid` CLI inside the network of a stage. `None` if this
+    /// process can connect to the servers itself.
     pub fn command(&self) -> Option<&[String]> {
         match &self.placement {
             Placement::Local(_) => None,
@@ -279,6 +281,8 @@ impl Testbed {
 
     /// Starts all servers that do not run, and waits until the cluster answers requests.
     pub async fn start_all(&mut self) -> TestbedResult {
+        // If a server of a new cluster exits at once, another program may have taken its port, so
+        // the start is repeated with new ports. The last attempt is the one after the loop.
         for _ in 1..START_ATTEMPTS {
             let is_first_start = match &self.placement {
                 Placement::Local(local) => local.holds_ports(),
@@ -306,6 +310,7 @@ impl Testbed {
         if let Placement::Local(local) = &mut self.placement {
             local.reassign_ports()?;
         }
+        // The old client has the old addresses.
         self.admin = self.admin()?;
         Ok(())
     }

@@ -41,7 +41,8 @@ macro_rules! files {
     };
 }
 
-/// All languages. English is the first, and the pseudo-language the last.
+/// All languages. English is the first. The last is the pseudo-language: English with accented
+/// letters, which has no files of its own.
 pub(crate) const SOURCES: &[Source] = &[
     Source::new("en", "ltr", files!("en")),
     Source::new("de", "ltr", files!("de")),
@@ -93,6 +94,8 @@ impl Catalogue {
             bundle.set_transform(Some(pseudo::accented));
         }
         let mut ids = Vec::new();
+        // English is loaded first, so that it remains for messages that the translation does not
+        // override.
         for file in SOURCES[0].files.iter().chain(source.files) {
             let resource = FluentResource::try_new((*file).to_owned());
             let resource = resource.unwrap_or_else(|(valid_part, _)| valid_part);
@@ -107,6 +110,7 @@ impl Catalogue {
             bundle,
             texts: HashMap::new(),
         };
+        // Formatting without values succeeds only for messages without variables. Those are cached.
         for id in ids {
             if let Some(text) = catalogue.format(&id, &FluentArgs::new()) {
                 catalogue.texts.insert(id, text);

@@ -31,7 +31,7 @@ impl Language {
         index: SOURCES.len() - 1,
     };
 
-    /// Returns the languages that users speak, English first.
+    /// Returns all languages except the pseudo-language, English first.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..Self::PSEUDO.index).map(|index| Self { index })
     }
@@ -59,7 +59,8 @@ impl Language {
         SOURCES[self.index].direction
     }
 
-    /// Returns a message without variables.
+    /// Returns a message without variables. An unknown `id` is a bug: a debug build panics, and a
+    /// release build returns the id.
     #[must_use]
     pub fn text(self, id: &'static str) -> &'static str {
         let text = self.catalogue().text(id);

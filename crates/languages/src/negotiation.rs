@@ -23,12 +23,13 @@ impl Preferences<'_> {
     pub fn choose(self) -> Option<Language> {
         let mut tags = self.ui_locales.split(' ').chain([self.account]);
         tags.find_map(Language::find)
-            .or_else(|| accepted(self.browser))
+            .or_else(|| best_accepted(self.browser))
     }
 }
 
-/// Returns the language with the highest weight, or the first of those that tie.
-fn accepted(header: &str) -> Option<Language> {
+/// Returns the supported language with the highest weight in an `Accept-Language` header, or the
+/// first of those that tie.
+fn best_accepted(header: &str) -> Option<Language> {
     let weighted = header.split(',').take(RANGES_MAX).filter_map(|range| {
         let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));
         let weight = weight.trim().strip_prefix(['q', 'Q'])?.strip_prefix('=')?;
@@ -36,6 +37,7 @@ fn accepted(header: &str) -> Option<Language> {
         let language = Language::find(tag.trim())?;
         (weight > 0.0 && weight <= 1.0).then_some((language, weight))
     });
+    // This is `min_by` in reverse order, because `max_by` would return the last of equal weights.
     let best = weighted.min_by(|(_, a), (_, b)| b.total_cmp(a));
     best.map(|(language, _)| language)
 }

@@ -1,4 +1,5 @@
-//! The pseudo-language, which shows the texts that come from no catalogue.
+//! The pseudo-language: English with an accent on every letter. On a page in this language, text
+//! without accents is missing from the catalogues, and so cannot be translated.
 
 use std::borrow::Cow;
 

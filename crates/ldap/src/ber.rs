@@ -26,37 +26,44 @@ pub(super) const ENTRY: u8 = 0x64;
 /// Encodes the tag and length of a BER value. Both together always take six bytes, however short
 /// the value is.
 pub(super) fn encode_header(tag: u8, length: u32) -> [u8; HEAD] {
+    // 0x84 says that the length follows in four bytes.
     let [a, b, c, d] = length.to_be_bytes();
     [tag, 0x84, a, b, c, d]
 }
 
 /// Encodes the message with one entry of a search result.
 pub(super) fn entry_message(id: i32, entry: &LdapSearchResultEntry) -> Vec<u8> {
+    // A length precedes its content, so all sizes are computed first. Each of these sizes is that
+    // of a value's content, without its own tag and length.
     let values_size = |attribute: &LdapPartialAttribute| -> usize {
-        attribute.vals.iter().map(|value| size(value.len())).sum()
+        attribute
+            .vals
+            .iter()
+            .map(|value| encoded_size(value.len()))
+            .sum()
     };
-    let attribute = |attribute: &LdapPartialAttribute| {
-        size(attribute.atype.len()) + size(values_size(attribute))
+    let attribute_size = |attribute: &LdapPartialAttribute| {
+        encoded_size(attribute.atype.len()) + encoded_size(values_size(attribute))
     };
-    let attributes = entry
+    let attributes_size = entry
         .attributes
         .iter()
-        .map(|partial| size(attribute(partial)))
+        .map(|partial| encoded_size(attribute_size(partial)))
         .sum();
-    let content = size(entry.dn.len()) + size(attributes);
+    let entry_size = encoded_size(entry.dn.len()) + encoded_size(attributes_size);
     // The shortest form of an integer keeps one sign bit.
     let sign_bits = id.leading_zeros().max(id.leading_ones());
     let id = &id.to_be_bytes()[(sign_bits as usize - 1) / 8..];
-    let message = size(id.len()) + size(content);
+    let message_size = encoded_size(id.len()) + encoded_size(entry_size);
 
-    let mut bytes = Vec::with_capacity(size(message));
-    put(&mut bytes, SEQUENCE, message, &[]);
+    let mut bytes = Vec::with_capacity(encoded_size(message_size));
+    put(&mut bytes, SEQUENCE, message_size, &[]);
     put(&mut bytes, INTEGER, id.len(), id);
-    put(&mut bytes, ENTRY, content, &[]);
+    put(&mut bytes, ENTRY, entry_size, &[]);
     put(&mut bytes, OCTETS, entry.dn.len(), entry.dn.as_bytes());
-    put(&mut bytes, SEQUENCE, attributes, &[]);
+    put(&mut bytes, SEQUENCE, attributes_size, &[]);
     for partial in &entry.attributes {
-        put(&mut bytes, SEQUENCE, attribute(partial), &[]);
+        put(&mut bytes, SEQUENCE, attribute_size(partial), &[]);
         put(
             &mut bytes,
             OCTETS,
@@ -72,10 +79,12 @@ pub(super) fn entry_message(id: i32, entry: &LdapSearchResultEntry) -> Vec<u8> {
 }
 
 /// Size of a value with its tag and the shortest form of its length.
-fn size(length: usize) -> usize {
+fn encoded_size(length: usize) -> usize {
     2 + extra_length_bytes(length) + length
 }
 
+/// Number of bytes that a length needs after its first byte. A length below 128 fits into the
+/// first.
 fn extra_length_bytes(length: usize) -> usize {
     if length < 0x80 {
         0
@@ -84,10 +93,13 @@ fn extra_length_bytes(length: usize) -> usize {
     }
 }
 
-/// Appends a tag, a length, and the first bytes of the value.
+/// Appends a tag, a length and `content`. For a constructed value, `content` is empty, and the
+/// caller appends the parts.
 fn put(bytes: &mut Vec<u8>, tag: u8, length: usize, content: &[u8]) {
     let digits = length.to_be_bytes();
     let (unused, extra) = digits.split_at(digits.len() - extra_length_bytes(length));
+    // In the long form, the first byte counts the bytes that follow. In the short form, it is the
+    // length itself.
     let first = match u8::try_from(extra.len()) {
         Ok(count @ 1..) => 0x80 | count,
         Ok(0) | Err(_) => unused[unused.len() - 1],
@@ -109,7 +121,7 @@ pub(super) fn text(value: StructureTag) -> Option<String> {
     String::from_utf8(value.expect_primitive()?).ok()
 }
 
-/// Parses a BER integer. Negative numbers become 0.
+/// Parses a BER integer. Negative numbers become 0. `None` if the value is too long for a `usize`.
 pub(super) fn number(value: StructureTag) -> Option<usize> {
     let bytes = value.expect_primitive()?;
     let is_negative = bytes.first().is_some_and(|first| *first >= 0x80);
@@ -180,6 +192,7 @@ pub(super) fn is_tagged(value: &StructureTag, id: u64) -> bool {
 pub(super) fn undefine_binary_conditions(filter: &mut StructureTag) {
     const NOT: u64 = 2;
     const EQUALITY: u64 = 3;
+    // The tags up to `NOT` are those of the operators `and`, `or` and `not`.
     if let (..=NOT, PL::C(filters)) = (filter.id, &mut filter.payload) {
         filters.iter_mut().for_each(undefine_binary_conditions);
     } else if has_binary_text(filter) {

@@ -32,7 +32,7 @@ use super::{
 
 /// Number of attempts at a modification if other changes of the entry intervene. Each failed
 /// attempt means that another change succeeded.
-const TRIES: usize = 64;
+const ATTEMPTS_MAX: usize = 64;
 
 impl LdapServerSession {
     /// Creates an account or group for an LDAP add request. The result names the values that were
@@ -44,14 +44,15 @@ impl LdapServerSession {
     ) -> Result<Response, Failure> {
         let tree = &self.ldap.settings.tree;
         let service = &self.ldap.frontend.service;
-        let (unit, own, changes) = self.new_entry(request)?;
+        let (unit, selector, changes) = self.new_entry(request)?;
         let entry_changes =
             LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
         let mut new = CreateRequest::new(unit.kind(), entry_changes.edits);
         for change in &entry_changes.members {
-            // Some clients make an empty group its own member.
             let members = named_members(tree, change)?.into_iter();
-            new.members.extend(members.filter(|member| *member != own));
+            // Some clients make an empty group its own member. That member is left out.
+            new.members
+                .extend(members.filter(|member| *member != selector));
         }
         // A password in an LDAP add request for a group is ignored, although some schemas allow one
         // (RFC 2307, 2.2).
@@ -64,7 +65,7 @@ impl LdapServerSession {
         }
         let group = self.primary_group(entry_changes.primary_group).await?;
         let created = service.objects().create(&self.caller()?, new).await?.value;
-        self.join(group, &created.object).await?;
+        self.join_primary_group(group, &created.object).await?;
         let result = success_with_warnings(&entry_changes.left_out);
         let before = ReadControlState::new_entry(request_controls);
         let controls = self.response_controls(before, &created.object).await;
@@ -79,7 +80,7 @@ impl LdapServerSession {
     ) -> Result<(OrgUnit, ObjectSelector, Vec<LdapAttributeModification>), LdapError> {
         let tree = &self.ldap.settings.tree;
         let dn = parse(&request.dn)?;
-        let (DnTarget::Object(unit, selector), [own, ..]) = (tree.entry_kind(&dn), dn.parts())
+        let (DnTarget::Object(unit, selector), [rdn, ..]) = (tree.entry_kind(&dn), dn.parts())
         else {
             return Err(match tree.entry_kind(&dn.parent()) {
                 DnTarget::Nowhere { matched } => LdapError::no_such_object(matched),
@@ -95,21 +96,22 @@ impl LdapServerSession {
             .attributes
             .into_iter()
             .map(|attribute| parse_attribute(&schema, attribute));
-        let (names, mut changes): (Vec<_>, Vec<_>) = changes
+        let (rdn_changes, mut changes): (Vec<_>, Vec<_>) = changes
             .collect::<Result<Vec<_>, _>>()?
             .into_iter()
-            .partition(|change| change.name == own.attribute);
-        let names = names.into_iter().flat_map(|change| change.values);
+            .partition(|change| change.name == rdn.attribute);
+        let rdn_values = rdn_changes.into_iter().flat_map(|change| change.values);
         let (mut values, others): (Vec<_>, Vec<_>) =
-            names.partition(|value| eq_normalized(value, &own.value));
+            rdn_values.partition(|value| eq_normalized(value, &rdn.value));
         if values.is_empty() && !others.is_empty() {
-            let message = format!("{} does not match the value in the DN", own.attribute);
+            let message = format!("{} does not match the value in the DN", rdn.attribute);
             return Err(LdapError::new(LdapResultCode::NamingViolation, message));
         }
-        values.resize(1, own.value.clone());
+        // The value in the DN is kept once, or added if the request omits the attribute.
+        values.resize(1, rdn.value.clone());
         values.extend(others);
         changes.push(LdapAttributeModification {
-            name: own.attribute.clone(),
+            name: rdn.attribute.clone(),
             action: LdapModificationKind::Add,
             values,
         });
@@ -141,7 +143,7 @@ impl LdapServerSession {
 
     /// Makes an account a member of its primary group. This is a second change, because it modifies
     /// the group.
-    async fn join(
+    async fn join_primary_group(
         &self,
         group: Option<DirectoryObject>,
         account: &DirectoryObject,
@@ -166,12 +168,14 @@ impl LdapServerSession {
         })
     }
 
+    /// Executes a modify request: reads the entry, computes the edits and proposes them. Returns
+    /// the response controls.
     pub(super) async fn modify(
         &mut self,
         request: LdapModifyRequest,
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let (unit, selector) = self.object(&request.dn)?;
+        let (unit, selector) = self.parse_object_dn(&request.dn)?;
         let schema = self.ldap.frontend.service.objects().schema();
         let changes = request.changes.into_iter().map(|modify| {
             let action = modify.operation.try_into()?;
@@ -179,26 +183,27 @@ impl LdapServerSession {
                 .map(|change| LdapAttributeModification { action, ..change })
         });
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
-        let mut tries = 1;
+        let mut attempts = 1;
         loop {
             let before = self
                 .evaluate_controls(unit, &selector, &request_controls)
                 .await?;
-            let (mut change, group) = self
-                .plan(unit, &selector, &changes, request_controls.is_permissive)
+            let (mut change, gid_number) = self
+                .plan_change(unit, &selector, &changes, request_controls.is_permissive)
                 .await?;
             change.expected_version = before.version.or(change.expected_version);
-            let group = self.primary_group(group).await?;
+            let group = self.primary_group(gid_number).await?;
             match self.change_object(change).await {
                 // Another change intervened, so the modifications are applied to the entry as it is
-                // now. A request with controls leaves that decision to its client.
+                // now. `before.version` is set if the request has an assertion, pre-read or
+                // post-read control. Such a request fails instead, and its client decides.
                 Err(ServiceError::Rejected {
                     rejection: Rejection::VersionMismatch { .. },
                     ..
-                }) if before.version.is_none() && tries < TRIES => tries += 1,
+                }) if before.version.is_none() && attempts < ATTEMPTS_MAX => attempts += 1,
                 changed => {
                     let changed = changed?;
-                    self.join(group, &changed.object).await?;
+                    self.join_primary_group(group, &changed.object).await?;
                     return Ok(self.response_controls(before, &changed.object).await);
                 }
             }
@@ -207,7 +212,7 @@ impl LdapServerSession {
 
     /// Applies modifications to the stored entry. Returns the request for the differences, and the
     /// number of a primary group that the account is to join.
-    async fn plan(
+    async fn plan_change(
         &self,
         unit: OrgUnit,
         selector: &ObjectSelector,
@@ -229,17 +234,20 @@ impl LdapServerSession {
         let replaces = |change: &LdapAttributeModification| {
             change.action == LdapModificationKind::Replace || change.values.is_empty()
         };
+        // `expected_version` makes the change fail if the entry has changed since it was read here.
         let needs_version =
             entry_changes.depends_on_version || entry_changes.members.iter().any(replaces);
-        let group = entry_changes.primary_group.take();
+        let gid_number = entry_changes.primary_group.take();
         let change = ChangeRequest {
             expected_version: needs_version.then_some(object.version),
             members,
             ..entry_changes.into_request(selector.clone())
         };
-        Ok((change, group))
+        Ok((change, gid_number))
     }
 
+    /// Executes a modify DN request. It can change only the value of the naming attribute: an entry
+    /// cannot move to another parent.
     pub(super) async fn rename(
         &mut self,
         request: LdapModifyDNRequest,
@@ -250,12 +258,12 @@ impl LdapServerSession {
         let new_parent = request.new_superior.as_deref().map(parse).transpose()?;
         let keeps_parent = new_parent
             .is_none_or(|new_parent| tree.entry_kind(&new_parent) == DnTarget::Unit(unit));
-        let new = parse(&request.newrdn)?;
+        let new_rdn = parse(&request.newrdn)?;
         let schema = self.ldap.frontend.service.objects().schema();
         let row = schema
             .by_ldap_name(unit.naming_attribute())
             .find(|row| row.kinds.contains(&unit.kind()));
-        let edit = match (new.parts(), row) {
+        let edit = match (new_rdn.parts(), row) {
             ([part], Some(row)) if keeps_parent && part.attribute == unit.naming_attribute() => {
                 let name = row.syntax.parse(&part.value);
                 let name = name.map_err(|error| invalid(&part.attribute, &error))?;
@@ -319,9 +327,10 @@ impl LdapServerSession {
                     return Err(LdapError::new(LdapResultCode::UnwillingToPerform, message).into());
                 }
             },
+            // The identity is a username or a DN, with or without the prefix `u:` or `dn:`.
             Some(identity) => match Username::parse(identity.trim_start_matches("u:")) {
                 Ok(name) => ObjectSelector::Username(name),
-                Err(_) => self.object(identity.trim_start_matches("dn:"))?.1,
+                Err(_) => self.parse_object_dn(identity.trim_start_matches("dn:"))?.1,
             },
         };
         let change = LdapEntryChanges {
@@ -348,7 +357,7 @@ impl LdapServerSession {
 
     /// Returns the organizational unit and name of the account or group to which a DN refers. The
     /// object need not exist.
-    fn object(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), LdapError> {
+    fn parse_object_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), LdapError> {
         let tree = &self.ldap.settings.tree;
         tree.object(tree.entry_kind(&parse(dn)?))
     }
@@ -357,7 +366,7 @@ impl LdapServerSession {
     /// username of a service, or one below `ou=services` that of a user, because users and services
     /// share one set of usernames.
     async fn resolve_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), Failure> {
-        let (unit, selector) = self.object(dn)?;
+        let (unit, selector) = self.parse_object_dn(dn)?;
         if unit != OrgUnit::Groups {
             let found = self.reading().await?.find(&selector)?;
             if found.is_some_and(|object| object.kind != unit.kind()) {

@@ -10,7 +10,7 @@ use super::{
     results::LdapError,
 };
 
-const SSH_KEYS: &str = "ldapPublicKey";
+const SSH_KEY_CLASS: &str = "ldapPublicKey";
 
 /// Classes of an entry.
 pub(super) fn for_object(schema: &Schema, object: &DirectoryObject) -> Vec<&'static str> {
@@ -29,11 +29,12 @@ fn for_kind(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static 
     if has_number {
         classes.extend(posix(kind));
     }
-    classes.extend((has_keys && kind.is_account()).then_some(SSH_KEYS));
+    classes.extend((has_keys && kind.is_account()).then_some(SSH_KEY_CLASS));
     classes
 }
 
-/// Classes that a POSIX number gives to an entry. The first is the one that requires the number.
+/// Classes that an entry has if it has a POSIX number (`uidNumber` or `gidNumber`). The first is
+/// the one that requires the number.
 fn posix(kind: ObjectKind) -> &'static [&'static str] {
     match kind {
         ObjectKind::Group => &["posixGroup"],
@@ -50,8 +51,10 @@ pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModifica
     classes.any(|class| eq_normalized(class, posix(kind)[0]))
 }
 
-/// Rejects changes of `objectClass` that the entry would not show. `after` is the object with the
-/// other changes of the request.
+/// Rejects changes of `objectClass` that the entry would not show afterwards: adding a class that
+/// its kind cannot have, or removing one that still follows from its attributes. `after` is the
+/// object with the other changes of the request. `is_permissive` allows adding a present class and
+/// deleting an absent one.
 pub(super) fn check_changes(
     schema: &Schema,
     before: &DirectoryObject,
@@ -63,8 +66,14 @@ pub(super) fn check_changes(
         |classes: &[&str], class: &str| classes.iter().any(|other| eq_normalized(other, class));
     let classes_before = for_object(schema, before);
     let classes_after = for_object(schema, after);
-    let possible = for_kind(before.kind, true, true);
+    let possible = for_kind(
+        before.kind,
+        /* has_number */ true,
+        /* has_keys */ true,
+    );
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
+    // `requested` becomes the list of classes that the client expects afterwards, and `dropped`
+    // collects the classes that it may have meant to remove.
     let mut requested = classes_before.clone();
     let mut dropped = Vec::new();
     for LdapAttributeModification { action, values, .. } in changes {
@@ -84,9 +93,10 @@ pub(super) fn check_changes(
                 dropped.extend(values);
             }
             LdapModificationKind::Delete | LdapModificationKind::Replace => {
-                // Clients list only the classes that they know. Only omitting one of these two
-                // means that attributes are to be removed.
-                dropped.extend([posix(before.kind)[0], SSH_KEYS]);
+                // Clients list only the classes that they know, so an omitted class is usually not
+                // meant to be removed. The POSIX class and the class for SSH keys are the
+                // exceptions.
+                dropped.extend([posix(before.kind)[0], SSH_KEY_CLASS]);
                 requested = values;
             }
         }
@@ -108,8 +118,8 @@ pub(super) fn check_changes(
     match dropped.iter().find(is_still_derived) {
         Some(class) => violation(format!(
             "the class {class} is derived from the entry's kind and attributes; to remove a POSIX \
-             class or {SSH_KEYS}, also delete the corresponding attribute (uidNumber, gidNumber or \
-             sshPublicKey)"
+             class or {SSH_KEY_CLASS}, also delete the corresponding attribute (uidNumber, \
+             gidNumber or sshPublicKey)"
         )),
         None => Ok(()),
     }

@@ -29,8 +29,8 @@ use super::{ber, controls::UndecodedLdapControl, results::LdapError, session::Fa
 /// Maximum nesting depth of the BER values in an LDAP message. Each level of a search filter adds
 /// one.
 pub(super) const DEPTH_MAX: usize = 64;
-/// Maximum size in bytes of an LDAP message from an unauthenticated client. Larger messages, which
-/// need a login, first wait for a memory reservation.
+/// Maximum size in bytes of an LDAP message from an unauthenticated client. A larger message is
+/// called *long*: it needs a login, and waits for a memory reservation before it is read.
 const SHORT_BYTES_MAX: usize = 32 * 1024;
 /// Maximum size in bytes of an LDAP message from an authenticated client. A large group with all
 /// its members fits.
@@ -47,16 +47,16 @@ const NOTICE_OF_DISCONNECTION: &str = "1.3.6.1.4.1.1466.20036";
 /// BER tags of all LDAP request types (RFC 4511, 4.2 to 4.14), and whether the request's value is
 /// constructed.
 const REQUESTS: [(u64, bool); 10] = [
-    (0, true),
-    (2, false),
-    (3, true),
-    (6, true),
-    (8, true),
-    (10, false),
-    (12, true),
-    (14, true),
-    (16, false),
-    (23, true),
+    (0, true),   // bind
+    (2, false),  // unbind
+    (3, true),   // search
+    (6, true),   // modify
+    (8, true),   // add
+    (10, false), // delete
+    (12, true),  // modify DN
+    (14, true),  // compare
+    (16, false), // abandon
+    (23, true),  // extended
 ];
 
 /// Reads requests from an LDAP connection and writes responses to it.
@@ -66,7 +66,8 @@ pub(super) struct LdapMessageStream {
     memory_limit: LargeResponseLimit,
     /// Memory reservation for the current LDAP request, if the request or its response is long.
     reservation: Option<LargeResponsePermits>,
-    /// Maximum time to wait for the next request of the LDAP client.
+    /// Maximum time to wait for the client's next request: `OPENING_TIMEOUT` for the first one,
+    /// then `IDLE`.
     idle_timeout: Duration,
 }
 
@@ -115,7 +116,7 @@ impl LdapMessageStream {
                 Ok(LdapDecodeProgress::Started) => deadline = Instant::now() + RECEIVE_TIMEOUT,
                 Ok(LdapDecodeProgress::Long) => {
                     self.reserve_memory().await;
-                    self.io.codec_mut().has_room = true;
+                    self.io.codec_mut().has_reservation = true;
                 }
                 Ok(LdapDecodeProgress::Whole(request)) => {
                     self.idle_timeout = IDLE;
@@ -144,6 +145,7 @@ impl LdapMessageStream {
     /// closed side may go unnoticed.
     pub(super) fn has_hung_up(&self) -> bool {
         match self.io.get_ref() {
+            // `MaybeTlsStream` is an `Either`: `Left` has TLS, and `Right` does not.
             MaybeTlsStream::Left(encrypted) => encrypted.get_ref().0.has_hung_up(),
             MaybeTlsStream::Right(plain) => plain.has_hung_up(),
         }
@@ -222,7 +224,7 @@ pub(super) struct LdapRequestDecoder {
     /// Whether the decoder has already reported the start of the current LDAP message.
     has_started: bool,
     /// Whether memory is reserved for the current LDAP message.
-    has_room: bool,
+    has_reservation: bool,
 }
 
 impl LdapRequestDecoder {
@@ -231,7 +233,7 @@ impl LdapRequestDecoder {
         Self {
             bytes_max,
             has_started: false,
-            has_room: false,
+            has_reservation: false,
         }
     }
 }
@@ -241,22 +243,24 @@ impl Decoder for LdapRequestDecoder {
     type Error = io::Error;
 
     fn decode(&mut self, bytes: &mut BytesMut) -> io::Result<Option<LdapDecodeProgress>> {
-        let size = size(bytes)?;
+        let size = message_size(bytes)?;
         if size.is_some_and(|size| size > self.bytes_max) {
             let why = format!("a message can be at most {} bytes", self.bytes_max);
             return Err(io::Error::other(why));
         }
-        if size.is_some_and(|size| size > SHORT_BYTES_MAX) && !self.has_room {
+        if size.is_some_and(|size| size > SHORT_BYTES_MAX) && !self.has_reservation {
             return Ok(Some(LdapDecodeProgress::Long));
         }
         let Some(size) = size.filter(|size| *size <= bytes.len()) else {
+            // The message is incomplete. Its start is reported once, which starts
+            // `RECEIVE_TIMEOUT`.
             let is_new = !bytes.is_empty() && !std::mem::replace(&mut self.has_started, true);
             return Ok(is_new.then_some(LdapDecodeProgress::Started));
         };
         self.has_started = false;
-        self.has_room = false;
+        self.has_reservation = false;
         let mut message = bytes.split_to(size);
-        let request = ber::read(&message).and_then(request);
+        let request = ber::read(&message).and_then(parse_request);
         // The raw LDAP message is wiped, because it may contain a password and its buffer lives as
         // long as the connection.
         message.zeroize();
@@ -284,7 +288,7 @@ impl Encoder<Vec<u8>> for LdapRequestDecoder {
 }
 
 /// Total size of the next LDAP message in bytes. `None` if its length field is still incomplete.
-fn size(bytes: &[u8]) -> io::Result<Option<usize>> {
+fn message_size(bytes: &[u8]) -> io::Result<Option<usize>> {
     let [tag, rest @ ..] = bytes else {
         return Ok(None);
     };
@@ -296,21 +300,25 @@ fn size(bytes: &[u8]) -> io::Result<Option<usize>> {
     let Some((first, rest)) = rest.split_first() else {
         return Ok(None);
     };
-    let long = usize::from(first & 0x7f);
+    // In the short form of a length, these bits are the length. In the long form, they count the
+    // bytes that hold it. The 2 below is for the tag and the byte `first`.
+    let low_bits = usize::from(first & 0x7f);
     match first {
-        0..=0x7f => Ok(Some(2 + long)),
+        0..=0x7f => Ok(Some(2 + low_bits)),
         // The length byte 0x80 means an indefinite length, which LDAP forbids (RFC 4511, 5.1).
-        0x81..=0x88 => Ok(rest.get(..long).map(|length| {
+        0x81..=0x88 => Ok(rest.get(..low_bits).map(|length| {
             let length = length.iter().fold(0_usize, |length, byte| {
                 length.saturating_mul(256).saturating_add((*byte).into())
             });
-            length.saturating_add(2 + long)
+            length.saturating_add(2 + low_bits)
         })),
         _ => Err(malformed()),
     }
 }
 
-fn request(message: StructureTag) -> Option<LdapRequest> {
+/// Parses a message: an id, an operation and optional controls. `None` if it is malformed or not a
+/// request. The controls are taken off first, because this crate decodes them itself.
+fn parse_request(message: StructureTag) -> Option<LdapRequest> {
     let mut parts = message.expect_constructed()?;
     let controls = match parts.len() {
         3 => parts.pop().and_then(UndecodedLdapControl::all)?,
@@ -337,8 +345,9 @@ fn request(message: StructureTag) -> Option<LdapRequest> {
     })
 }
 
-/// Replaces values that LDAP defines as octets, but `ldap3_proto` reads as UTF-8, by texts with the
-/// same result.
+/// Replaces bind passwords and filter values that are not UTF-8. LDAP allows any octets there, but
+/// `ldap3_proto` would reject the whole message. The replacements give the correct outcome: the
+/// bind fails, and the filter condition is undefined.
 fn replace_binary_values(request: &mut StructureTag) {
     const BIND: u64 = 0;
     const SEARCH: u64 = 3;
@@ -349,7 +358,8 @@ fn replace_binary_values(request: &mut StructureTag) {
         (BIND, [_, _, password])
             if ber::is_tagged(password, 0) && ber::has_binary_text(password) =>
         {
-            // No password has a control character, so this one is wrong for every account.
+            // The password becomes a single NUL. No password has a control character, so this one
+            // is wrong for every account.
             if let PL::P(bytes) = &mut password.payload {
                 bytes.zeroize();
                 bytes.push(0);
@@ -443,7 +453,7 @@ mod tests {
             matches!(incoming, Some(LdapDecodeProgress::Long)),
             "{incoming:?}"
         );
-        requests.has_room = true;
+        requests.has_reservation = true;
         let incoming = decoded(&mut requests, &message).expect("taken");
         assert!(
             matches!(incoming, Some(LdapDecodeProgress::Started)),

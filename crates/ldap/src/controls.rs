@@ -19,6 +19,7 @@ use super::{
 const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 /// OID of the LDAP control for server-side sorting (RFC 2891).
 const SORT: &str = "1.2.840.113556.1.4.473";
+/// OID of the control in the response to a sorted search.
 const SORTED: &str = "1.2.840.113556.1.4.474";
 /// OID of the LDAP assertion control: the request fails unless the entry matches a filter (RFC
 /// 4528).
@@ -75,6 +76,7 @@ pub(super) struct UndecodedLdapControl {
 #[derive(Debug, Default)]
 pub(super) struct LdapRequestControls {
     pub(super) page: Option<LdapPagedResultsControl>,
+    /// Order that the sort control requests.
     pub(super) order: Option<LdapSortControl>,
     /// Filter of the LDAP assertion control. The request fails unless the entry matches this
     /// filter.
@@ -137,6 +139,7 @@ impl UndecodedLdapControl {
     fn read(control: StructureTag) -> Option<Self> {
         let mut parts = control.expect_constructed()?.into_iter().peekable();
         let oid = ber::text(parts.next()?)?;
+        // The criticality is optional. It is recognized by the tag of a BER boolean, which is 1.
         let is_flag = |part: &StructureTag| part.class == TagClass::Universal && part.id == 1;
         let flag = parts.next_if(is_flag);
         let value = parts.next().map(StructureTag::expect_primitive);
@@ -193,8 +196,8 @@ impl LdapRequestControls {
         let mut request_controls = Self::default();
         for control in controls {
             if control.is_supported_for(op) {
-                let understood = request_controls.add(schema, control);
-                understood.ok_or_else(|| {
+                let decoded = request_controls.decode(schema, control);
+                decoded.ok_or_else(|| {
                     let why = format!("the value of the control {} is malformed", control.oid);
                     LdapError::new(LdapResultCode::ProtocolError, why)
                 })?;
@@ -229,8 +232,9 @@ impl LdapRequestControls {
         Ok(request_controls)
     }
 
-    /// Decodes the value of one LDAP control. `None` if the value is invalid.
-    fn add(&mut self, schema: &Schema, control: &UndecodedLdapControl) -> Option<()> {
+    /// Decodes the value of one LDAP control into its field. `None` if the value is missing or
+    /// invalid.
+    fn decode(&mut self, schema: &Schema, control: &UndecodedLdapControl) -> Option<()> {
         // The outer `None` is a control without a value, the inner one an invalid value.
         let value = control.value.as_deref().map(ber::read);
         match control.oid.as_str() {

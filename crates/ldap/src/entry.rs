@@ -111,7 +111,9 @@ impl AttributeSelection {
     }
 
     fn has_name(&self, name: &str) -> bool {
-        self.names.iter().any(|own| own.eq_ignore_ascii_case(name))
+        self.names
+            .iter()
+            .any(|requested| requested.eq_ignore_ascii_case(name))
     }
 }
 
@@ -140,22 +142,27 @@ impl<'a> LdapEntryBuilder<'a> {
         V: IntoIterator<Item: Into<Vec<u8>>>,
     {
         if self.selection.has_user(name) {
-            self.add(name, values());
+            self.add_selected(name, values());
         }
     }
 
-    /// Like [`Self::user`], for an operational attribute.
+    /// Adds an operational attribute. Its values are computed only if the client selected it.
     pub(super) fn operational<V>(&mut self, name: &str, values: impl FnOnce() -> V)
     where
         V: IntoIterator<Item: Into<Vec<u8>>>,
     {
         if self.selection.has_operational(name) {
-            self.add(name, values());
+            self.add_selected(name, values());
         }
     }
 
-    /// Adds an attribute that the client selected, unless it has no values.
-    pub(super) fn add(&mut self, name: &str, values: impl IntoIterator<Item: Into<Vec<u8>>>) {
+    /// Adds an attribute, unless it has no values. The caller has checked that the client selected
+    /// it.
+    pub(super) fn add_selected(
+        &mut self,
+        name: &str,
+        values: impl IntoIterator<Item: Into<Vec<u8>>>,
+    ) {
         let mut vals: Vec<Vec<u8>> = values.into_iter().map(Into::into).collect();
         if vals.is_empty() {
             return;
@@ -174,7 +181,7 @@ impl<'a> LdapEntryBuilder<'a> {
 
     /// Adds an attribute with the members of a group to its LDAP entry. `loaded` has all members,
     /// or is `None` for a large group, whose members are sent later.
-    fn list(
+    fn add_member_list(
         &mut self,
         tree: &LdapTreeLayout,
         name: &'static str,
@@ -184,7 +191,7 @@ impl<'a> LdapEntryBuilder<'a> {
         match loaded {
             Some(loaded) => {
                 let values = loaded.iter().map(|member| member_value(tree, name, member));
-                self.add(name, values);
+                self.add_selected(name, values);
             }
             None if self.selection.only_types => self.entry.attributes.push(LdapPartialAttribute {
                 atype: name.to_owned(),
@@ -199,8 +206,7 @@ impl<'a> LdapEntryBuilder<'a> {
 
     pub(super) fn finish(mut self) -> LdapSearchResultEntry {
         if !self.selection.only_types {
-            // Attributes whose values were all filtered out by the LDAP matched values control are
-            // removed last. Removed earlier, they would count as missing and get a computed value.
+            // The matched values control may have left an attribute without values.
             self.entry
                 .attributes
                 .retain(|attribute| !attribute.vals.is_empty());
@@ -240,18 +246,23 @@ impl MemberList {
     }
 }
 
-/// Converts an account or group to an LDAP entry.
+/// Converts an account or group to an LDAP entry. The members of a large group, which has more than
+/// `LOADED_MEMBERS_MAX`, are not loaded, but returned in [`ObjectEntry::lists`].
 pub(super) fn entry(
     reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
     selection: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
-    build_entry(reader, tree, object, selection, false)
+    build_entry(
+        reader, tree, object, selection, /* streams_unsettled */ false,
+    )
 }
 
-/// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in
-/// steps, which matters if many of them were removed.
+/// Like [`entry`], but a group with *unsettled* members is treated as large, whatever its size.
+/// Members are unsettled from the commit of a large membership change until the server has finished
+/// it in the background. Listing them must then skip the rows of removed members, which can take
+/// long, so they are read in steps while the entry is sent.
 pub(super) fn entry_to_stream(
     reader: &Reader,
     tree: &LdapTreeLayout,
@@ -262,6 +273,8 @@ pub(super) fn entry_to_stream(
     build_entry(reader, tree, object, selection, !selection.only_types)
 }
 
+/// Builds the entry for [`entry`] and [`entry_to_stream`]. `streams_unsettled` selects the latter's
+/// treatment of unsettled members.
 fn build_entry(
     reader: &Reader,
     tree: &LdapTreeLayout,
@@ -280,13 +293,15 @@ fn build_entry(
     });
     add_stored_attributes(reader, tree, object, &mut builder)?;
     match object.kind {
-        ObjectKind::Group => members(reader, tree, object, streams_unsettled, &mut builder)?,
-        ObjectKind::User | ObjectKind::Service => account(reader, object, &mut builder),
+        ObjectKind::Group => add_members(reader, tree, object, streams_unsettled, &mut builder)?,
+        ObjectKind::User | ObjectKind::Service => {
+            add_account_attributes(reader, object, &mut builder)
+        }
     }
     if selection.has_operational("memberOf") {
         let groups = reader.groups_of(&object.id)?.into_iter();
         let dns = groups.map(|name| tree.entry(ObjectKind::Group, &name));
-        builder.add("memberOf", dns);
+        builder.add_selected("memberOf", dns);
     }
     builder.operational("entryUUID", || [object.id.to_string()]);
     builder.operational("entryDN", || [dn()]);
@@ -300,7 +315,7 @@ fn build_entry(
     ] {
         builder.operational(time_attribute, || [values::time(stamp.time)]);
         if selection.has_operational(author_attribute) {
-            builder.add(author_attribute, actor(reader, tree, stamp)?);
+            builder.add_selected(author_attribute, author_dn(reader, tree, stamp)?);
         }
     }
     let lists = std::mem::take(&mut builder.lists);
@@ -318,13 +333,17 @@ fn add_stored_attributes(
     builder: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
     for (number, values) in &object.attributes {
+        // `row` is the attribute's definition in the schema.
         let Some(row) = reader.schema().by_number(*number) else {
             continue;
         };
         for name in row.ldap_names() {
+            // One stored number has the LDAP names `uidNumber` and `gidNumber`. An account shows
+            // both, but a group only has a `gidNumber`.
             if *number == POSIX_NUMBER && object.kind == ObjectKind::Group && name == "uidNumber" {
                 continue;
             }
+            // Read-only attributes, which the servers maintain, are operational in LDAP.
             let is_selected = if row.is_read_only() {
                 builder.selection.has_operational(&name)
             } else {
@@ -333,7 +352,7 @@ fn add_stored_attributes(
             if is_selected {
                 let format = |value| values::format_value(reader, tree, row, value);
                 let values: Vec<_> = values.iter().map(format).collect::<Result<_, _>>()?;
-                builder.add(&name, values.into_iter().flatten());
+                builder.add_selected(&name, values.into_iter().flatten());
             }
         }
     }
@@ -342,7 +361,11 @@ fn add_stored_attributes(
 
 /// Adds the LDAP attributes that an account's object classes require but the account does not have,
 /// with computed values. Also adds the attributes that mark a locked account.
-fn account(reader: &Reader, object: &DirectoryObject, builder: &mut LdapEntryBuilder<'_>) {
+fn add_account_attributes(
+    reader: &Reader,
+    object: &DirectoryObject,
+    builder: &mut LdapEntryBuilder<'_>,
+) {
     for name in ["givenName", "sn", "homeDirectory"] {
         builder.user(name, || default_value(object, name));
     }
@@ -363,23 +386,25 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
     let is_missing = |attribute| object.values(attribute).is_empty();
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     let is_posix_account = || object.kind.is_account() && !is_missing(POSIX_NUMBER);
-    let (attribute, rule) = if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME)
-    {
-        // A stored family name may have several words, so the rest of the full name is not the
-        // given name then.
-        DEFAULT_GIVEN_NAME
-    } else if is("sn") && is_missing(FAMILY_NAME) {
-        DEFAULT_SURNAME
-    } else if is("homeDirectory") && is_missing(HOME) && is_posix_account() {
-        DEFAULT_HOME
-    } else {
-        return None;
-    };
-    let value = rule.apply(object.text(attribute));
+    let (source, derivation) =
+        if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME) {
+            // A stored family name may have several words, so the rest of the full name is not the
+            // given name then.
+            DEFAULT_GIVEN_NAME
+        } else if is("sn") && is_missing(FAMILY_NAME) {
+            DEFAULT_SURNAME
+        } else if is("homeDirectory") && is_missing(HOME) && is_posix_account() {
+            DEFAULT_HOME
+        } else {
+            return None;
+        };
+    let value = derivation.apply(object.text(source));
     (!value.is_empty()).then(|| value.into_owned())
 }
 
-fn members(
+/// Adds the selected member attributes. `member` and `uniqueMember` list the direct members, and
+/// `memberUid` lists all accounts, including those of nested groups.
+fn add_members(
     reader: &Reader,
     tree: &LdapTreeLayout,
     group: &DirectoryObject,
@@ -402,13 +427,13 @@ fn members(
         let direct = reader.members(&group.id);
         let loaded = load_if_small(&direct)?;
         for name in dn_attributes {
-            builder.list(tree, name, &direct, loaded.as_deref());
+            builder.add_member_list(tree, name, &direct, loaded.as_deref());
         }
     }
     if wants_member_uid {
         let accounts = reader.accounts_in(&group.id)?;
         let loaded = load_if_small(&accounts)?;
-        builder.list(tree, "memberUid", &accounts, loaded.as_deref());
+        builder.add_member_list(tree, "memberUid", &accounts, loaded.as_deref());
     }
     Ok(())
 }
@@ -429,7 +454,7 @@ fn all_if_few(
 }
 
 /// DN of the author of a change. `None` if the author has none that the client may see.
-fn actor(
+fn author_dn(
     reader: &Reader,
     tree: &LdapTreeLayout,
     stamp: &ChangeMetadata,
@@ -444,6 +469,7 @@ fn actor(
     Ok(account.map(|(kind, name)| tree.entry(kind, &name)))
 }
 
+/// The structural object class of an entry of this kind.
 pub(super) fn structural(kind: ObjectKind) -> &'static str {
     match kind {
         ObjectKind::User => "inetOrgPerson",

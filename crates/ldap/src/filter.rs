@@ -1,4 +1,9 @@
 //! Conversion of LDAP search filters to the directory's own filter type.
+//!
+//! A condition is true, false or undefined (RFC 4511, 4.5.1.7). The negation of an undefined
+//! condition is undefined too, so `SearchFilter::Undefined` differs from `match_none()`. An empty
+//! `SearchFilter::And` matches every object. A `row` is the definition of an attribute in the
+//! schema.
 
 use std::ops::RangeInclusive;
 
@@ -46,7 +51,8 @@ enum Comparison {
 }
 
 impl Comparison {
-    /// The range that matches a value which spans `first` to `last`, within all possible values.
+    /// Returns the values that satisfy the comparison. The asserted value spans `first` to `last`,
+    /// as a second spans many milliseconds. `lowest` and `highest` are the bounds of the type.
     fn range<T: Copy>(self, (first, last): (T, T), (lowest, highest): (T, T)) -> RangeInclusive<T> {
         match self {
             Self::Equal => first..=last,
@@ -74,6 +80,7 @@ impl LdapFilterConverter<'_> {
         Self { kinds, ..self }
     }
 
+    /// Converts an LDAP filter, with all filters nested in it.
     pub(super) fn condition(&self, filter: &LdapFilter) -> Result<SearchFilter, ServiceError> {
         Ok(match filter {
             LdapFilter::And(filters) => {
@@ -111,7 +118,7 @@ impl LdapFilterConverter<'_> {
 
     /// Applies a filter condition to every stored attribute with the LDAP name `name`. There can be
     /// several: `cn` is a different attribute for accounts and groups.
-    fn any(
+    fn any_attribute(
         &self,
         name: &str,
         condition: impl Fn(&SchemaAttribute) -> SearchFilter,
@@ -121,6 +128,7 @@ impl LdapFilterConverter<'_> {
         let mut conditions: Vec<_> = rows()
             .filter(|row| row.kinds.iter().any(|kind| self.kinds.contains(kind)))
             .map(|row| match row.number {
+                // Groups store their `gidNumber` in the same attribute, but have no `uidNumber`.
                 POSIX_NUMBER if name.eq_ignore_ascii_case("uidNumber") => {
                     let accounts = SearchFilter::Kinds(ObjectKind::ACCOUNTS);
                     SearchFilter::And(vec![condition(row), accounts])
@@ -129,6 +137,8 @@ impl LdapFilterConverter<'_> {
             })
             .collect();
         match conditions.len() {
+            // A known attribute that these kinds of objects do not have is false. Only an unknown
+            // attribute is undefined.
             0 if rows().next().is_some() => match_none(),
             0 if WITHOUT_VALUES.contains(&name.to_ascii_lowercase().as_str()) => match_none(),
             0 => SearchFilter::Undefined,
@@ -139,11 +149,12 @@ impl LdapFilterConverter<'_> {
 
     /// Filter that matches objects with a stored value of an LDAP attribute.
     fn has_stored(&self, name: &str) -> SearchFilter {
-        self.any(name, |row| SearchFilter::Present {
+        self.any_attribute(name, |row| SearchFilter::Present {
             attribute: row.number,
         })
     }
 
+    /// Converts a presence condition, such as `(mail=*)`.
     fn present(&self, name: &str) -> SearchFilter {
         match resolve(self.schema, name).to_ascii_lowercase().as_str() {
             "objectclass"
@@ -177,15 +188,16 @@ impl LdapFilterConverter<'_> {
 
     fn substring_filter(&self, name: &str, parts: &LdapSubstringFilter) -> SearchFilter {
         let like = pattern(parts);
-        let stored = self.any(name, |row| SearchFilter::Like {
+        let stored = self.any_attribute(name, |row| SearchFilter::Like {
             attribute: row.number,
             like: like.clone(),
         });
         self.or_computed(name, stored, || like)
     }
 
-    /// Extends a filter condition to the computed values of the LDAP attributes `givenName`, `sn`
-    /// and `homeDirectory`.
+    /// Extends `stored`, a condition for the stored values of the attribute `name`, to the values
+    /// that the server computes for `givenName`, `sn` and `homeDirectory`. `like` returns the same
+    /// condition as a text pattern. For other attributes, `stored` is returned unchanged.
     fn or_computed(
         &self,
         name: &str,
@@ -210,6 +222,8 @@ impl LdapFilterConverter<'_> {
                 "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
                 _ => return stored,
             };
+        // A computed value is not stored, so the pattern is applied to the attribute from which it
+        // is derived.
         let like = like().derived_by(rule);
         let matches_source = SearchFilter::Like { attribute, like };
         let has_none_stored = SearchFilter::Not(Box::new(self.has_stored(name)));
@@ -224,7 +238,8 @@ impl LdapFilterConverter<'_> {
         comparison: Comparison,
     ) -> Result<SearchFilter, ServiceError> {
         let value = value.trim();
-        let seconds = || {
+        // An LDAP time is compared as a whole second, but stored times are in milliseconds.
+        let time_range = || {
             let time = quorid_formats::ldap::parse_time(value)?;
             let within = (time, Time(time.0 + 999));
             Some(comparison.range(within, (Time(0), Time(u64::MAX))))
@@ -232,10 +247,10 @@ impl LdapFilterConverter<'_> {
         let lower = resolve(self.schema, name).to_ascii_lowercase();
         Ok(match (lower.as_str(), comparison) {
             ("createtimestamp", _) => {
-                seconds().map_or(SearchFilter::Undefined, SearchFilter::Created)
+                time_range().map_or(SearchFilter::Undefined, SearchFilter::Created)
             }
             ("modifytimestamp", _) => {
-                seconds().map_or(SearchFilter::Undefined, SearchFilter::Changed)
+                time_range().map_or(SearchFilter::Undefined, SearchFilter::Changed)
             }
             ("entryusn", _) => match value.parse().map(Revision) {
                 Ok(usn) => SearchFilter::Version(
@@ -248,7 +263,7 @@ impl LdapFilterConverter<'_> {
                 value.parse().map_or(SearchFilter::Undefined, match_id)
             }
             ("entrydn", Comparison::Equal) => self
-                .object(value)?
+                .find_by_dn(value)?
                 .map_or(match_none(), |object| match_id(object.id)),
             ("memberof", Comparison::Equal) => self.member_of(value)?,
             ("pwdaccountlockedtime", Comparison::Equal) if value == PERMANENT_LOCK => {
@@ -259,12 +274,16 @@ impl LdapFilterConverter<'_> {
             {
                 self.locked_accounts()
             }
+            // A locked POSIX account shows a `shadowExpire` of 1, and no other entry has the
+            // attribute.
             ("shadowexpire", Comparison::Equal) if value == "1" => self.present(name),
             (
                 "pwdaccountlockedtime" | "nsaccountlock" | "logindisabled" | "shadowexpire",
                 Comparison::Equal,
             ) => match_none(),
-            ("member" | "uniquemember", Comparison::Equal) => self.has_member(value, false)?,
+            ("member" | "uniquemember", Comparison::Equal) => {
+                self.has_member(value, /* at_any_depth */ false)?
+            }
             ("memberuid", Comparison::Equal) => {
                 let Ok(username) = Username::parse(value) else {
                     return Ok(match_none());
@@ -276,10 +295,10 @@ impl LdapFilterConverter<'_> {
                 })
             }
             (_, Comparison::Equal) => {
-                let stored = self.any(name, |row| self.equality_filter(row, value));
+                let stored = self.any_attribute(name, |row| self.equality_filter(row, value));
                 self.or_computed(name, stored, || WildcardTextPattern::ldap_equality(value))
             }
-            _ => self.any(name, |row| self.value_filter(row, value, comparison)),
+            _ => self.any_attribute(name, |row| self.value_filter(row, value, comparison)),
         })
     }
 
@@ -294,6 +313,8 @@ impl LdapFilterConverter<'_> {
                 like: WildcardTextPattern::ldap_equality(text),
             };
         }
+        // The text is tried as the client sent it. If it is invalid or has whitespace, its
+        // normalized form is tried too.
         let as_typed = self.value_filter(row, text, Comparison::Equal);
         let is_valid = matches!(as_typed, SearchFilter::Equal { .. });
         if is_valid && !text.contains(char::is_whitespace) {
@@ -329,6 +350,8 @@ impl LdapFilterConverter<'_> {
         match values::parse_value(self.tree, row, text).or_else(|error| error.or_search_value(text))
         {
             Ok(value) => operator_filter(row, value, comparison),
+            // The text is not a valid value of the attribute. For a flag or a time, the condition
+            // is then undefined. Other values never equal it, but can be ordered against it.
             Err(_) if [AttributeSyntax::Flag, AttributeSyntax::Time].contains(&row.syntax) => {
                 SearchFilter::Undefined
             }
@@ -342,13 +365,13 @@ impl LdapFilterConverter<'_> {
         let now = || values::time_value(self.now);
         let disabled = || AttributeValue::Text("true".to_owned());
         SearchFilter::Or(vec![
-            self.any("disabled", |row| {
+            self.any_attribute("disabled", |row| {
                 operator_filter(row, disabled(), Comparison::Equal)
             }),
-            self.any("valid-from", |row| {
+            self.any_attribute("valid-from", |row| {
                 operator_filter(row, now(), Comparison::AtLeast)
             }),
-            self.any("expires", |row| {
+            self.any_attribute("expires", |row| {
                 operator_filter(row, now(), Comparison::AtMost)
             }),
         ])
@@ -384,7 +407,9 @@ impl LdapFilterConverter<'_> {
         let rule = rule.unwrap_or_default().to_ascii_lowercase();
         let attribute = resolve(self.schema, name).to_ascii_lowercase();
         match (attribute.as_str(), rule.as_str()) {
-            ("member" | "uniquemember", IN_CHAIN) => self.has_member(value, true),
+            ("member" | "uniquemember", IN_CHAIN) => {
+                self.has_member(value, /* at_any_depth */ true)
+            }
             ("memberof", IN_CHAIN) => self.member_of(value),
             // All comparisons of this server ignore case, so each of these LDAP matching rules is
             // the same as a test for equality.
@@ -404,7 +429,7 @@ impl LdapFilterConverter<'_> {
 
     fn member_of(&self, group: &str) -> Result<SearchFilter, ServiceError> {
         let group = self
-            .object(group)?
+            .find_by_dn(group)?
             .filter(|object| object.kind == ObjectKind::Group);
         Ok(group.map_or(match_none(), |group| SearchFilter::MemberOf {
             group: group.id,
@@ -413,7 +438,7 @@ impl LdapFilterConverter<'_> {
     }
 
     fn has_member(&self, member: &str, at_any_depth: bool) -> Result<SearchFilter, ServiceError> {
-        let member = self.object(member)?;
+        let member = self.find_by_dn(member)?;
         Ok(
             member.map_or(match_none(), |member| SearchFilter::HasMember {
                 member: member.id,
@@ -423,12 +448,12 @@ impl LdapFilterConverter<'_> {
     }
 
     /// Returns the account or group to which a DN refers. `None` if the object does not exist.
-    fn object(&self, dn: &str) -> Result<Option<DirectoryObject>, ServiceError> {
-        let place = Dn::parse(dn).map(|dn| self.tree.entry_kind(&dn));
-        let Ok(DnTarget::Object(unit, named)) = place else {
+    fn find_by_dn(&self, dn: &str) -> Result<Option<DirectoryObject>, ServiceError> {
+        let target = Dn::parse(dn).map(|dn| self.tree.entry_kind(&dn));
+        let Ok(DnTarget::Object(unit, selector)) = target else {
             return Ok(None);
         };
-        let found = (self.find)(&named)?;
+        let found = (self.find)(&selector)?;
         Ok(found.filter(|object| object.kind == unit.kind()))
     }
 }
@@ -447,7 +472,8 @@ fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
     }
 }
 
-/// Whether an attribute holds names or other text that identifies no entry.
+/// Whether an attribute holds free text, such as a full name or a description. A unique attribute
+/// does not count, because it identifies an entry.
 pub(super) fn is_free_text(row: &SchemaAttribute) -> bool {
     use AttributeSyntax::{Gecos, Line, RealName, Text};
     !row.unique && matches!(row.syntax, RealName | Line { .. } | Text { .. } | Gecos)

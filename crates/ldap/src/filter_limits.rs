@@ -6,8 +6,8 @@ use quorid_formats::ldap::canonical_name;
 /// Maximum cost of a filter. An operator and a comparison of a stored value for equality cost 1
 /// each.
 const COST_MAX: usize = 20_000;
-/// Cost of any other condition, which searches within texts or looks up another entry. So a filter
-/// can have 1,000.
+/// Cost of any other condition, which searches within texts or looks up another entry. A filter can
+/// have about 1,000 such conditions.
 const EXPENSIVE: usize = 20;
 /// Attributes whose values refer to other entries, in lower case.
 const REFERENCES: [&str; 6] = [
@@ -64,7 +64,9 @@ pub(super) fn factor(filter: &mut LdapFilter) {
     };
     let is_shared = |condition: &&LdapFilter| {
         let mut others = others.iter();
-        others.all(|other| matches!(other, LdapFilter::And(all) if all.contains(condition)))
+        others.all(
+            |other| matches!(other, LdapFilter::And(conditions) if conditions.contains(condition)),
+        )
     };
     let shared = first.iter().take(SHARED_MAX).filter(is_shared);
     let mut shared: Vec<_> = shared.cloned().collect();
@@ -72,8 +74,8 @@ pub(super) fn factor(filter: &mut LdapFilter) {
         return;
     }
     for alternative in alternatives.iter_mut() {
-        if let LdapFilter::And(all) = alternative {
-            all.retain(|condition| !shared.contains(condition));
+        if let LdapFilter::And(conditions) = alternative {
+            conditions.retain(|condition| !shared.contains(condition));
         }
     }
     shared.insert(0, LdapFilter::Or(std::mem::take(alternatives)));

@@ -49,12 +49,14 @@ pub(super) fn is_equal(schema: &Schema, name: &str, value: &str, asserted: &str)
     if eq_normalized(value, asserted) {
         return true;
     }
+    // Free text outside ASCII can also be equal by the rules of RFC 4518, as in search filters.
     let is_ascii = value.is_ascii() && asserted.is_ascii();
     !is_ascii
         && schema.by_ldap_name(name).any(is_free_text)
         && WildcardTextPattern::ldap_equality(asserted).matches(value)
 }
 
+/// Whether `value` sorts before `other`: as numbers if both are, otherwise as text, ignoring case.
 fn is_before(value: &str, other: &str) -> bool {
     match (value.parse::<u64>(), other.parse::<u64>()) {
         (Ok(value), Ok(other)) => value < other,

@@ -59,7 +59,7 @@ pub(super) fn named_members(
         let is_placeholder_name = |name: &str| {
             PLACEHOLDERS
                 .iter()
-                .any(|own| own.eq_ignore_ascii_case(name))
+                .any(|placeholder| placeholder.eq_ignore_ascii_case(name))
         };
         let is_placeholder = matches!(entry, DnTarget::Nowhere { .. })
             && matches!(dn.parts(), [rdn] if rdn.attribute == "cn" && is_placeholder_name(&rdn.value));
@@ -77,7 +77,7 @@ pub(super) struct LdapMembersDraft<'a> {
     group: ObjectId,
     /// Whether adding an existing member or deleting a missing one is allowed.
     is_permissive: bool,
-    /// Whether each changed member is a direct member afterwards.
+    /// The edits so far: `true` makes an account or group a direct member, and `false` removes it.
     direct: BTreeMap<ObjectSelector, bool>,
     /// For each attribute value that the request has changed, whether it is now present. A client
     /// may send the same change in several attributes, so each attribute is checked separately.
@@ -131,7 +131,7 @@ impl<'a> LdapMembersDraft<'a> {
                 }
             };
             for (index, member) in members.into_iter().enumerate() {
-                self.change(name, member, is_added, keeps_groups)?;
+                self.change_value(name, member, is_added, keeps_groups)?;
                 if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
                     self.reader.wait_for_turn().await;
                 }
@@ -157,8 +157,9 @@ impl<'a> LdapMembersDraft<'a> {
         Ok(stored.unwrap_or(member))
     }
 
-    /// Adds or deletes one value.
-    fn change(
+    /// Adds or deletes one value of the attribute `name`. `keeps_groups` is true if the request
+    /// cannot remove a nested group, because it changes only `memberUid`.
+    fn change_value(
         &mut self,
         name: &'a str,
         member: ObjectSelector,
@@ -166,6 +167,7 @@ impl<'a> LdapMembersDraft<'a> {
         keeps_groups: bool,
     ) -> Result<(), LdapError> {
         let stored = self.membership(&member)?;
+        // Only `memberUid` shows the accounts of nested groups.
         let nested_group = if name == MEMBER_UID {
             stored.nested_group
         } else {
@@ -173,6 +175,7 @@ impl<'a> LdapMembersDraft<'a> {
         };
         let was_present =
             !self.replaced.contains(name) && (stored.is_direct || nested_group.is_some());
+        // An earlier modification of this value in the request overrides the stored state.
         let is_present = self
             .changed_values
             .insert((name, member.clone()), is_added)
@@ -187,20 +190,26 @@ impl<'a> LdapMembersDraft<'a> {
             (false, Some(group)) if keeps_groups => {
                 return Err(nested_member_error(&member, &group));
             }
+            // A nested group already provides this `memberUid`, so no direct member is added.
             (true, Some(_)) if !stored.is_direct => {}
+            // No direct membership is stored, so only an earlier addition in this request is
+            // undone.
             (false, _) if !stored.is_direct => drop(self.direct.remove(&member)),
             _ => drop(self.direct.insert(member, is_added)),
         }
         Ok(())
     }
 
-    /// Replaces all values of an attribute.
+    /// Replaces all values of the attribute `name` by `members`. `keeps_groups` is as in
+    /// [`Self::change_value`].
     async fn replace(
         &mut self,
         name: &'a str,
         members: Vec<ObjectSelector>,
         keeps_groups: bool,
     ) -> Result<(), LdapError> {
+        // `missing` starts with all listed members. Those that the group already has are taken out
+        // below.
         let mut missing: BTreeSet<_> = members.into_iter().collect();
         self.replaced.insert(name);
         self.changed_values.retain(|(other, _), _| *other != name);
@@ -213,11 +222,12 @@ impl<'a> LdapMembersDraft<'a> {
             .direct
             .iter()
             .any(|(member, is_member)| member.kind() == ObjectKind::Group && !is_member);
-        let is_direct = |member: &&ObjectSelector| {
+        let must_be_direct = |member: &&ObjectSelector| {
             is_member_uid && (removes_group || self.direct.get(member) == Some(&true))
         };
-        let direct: Vec<_> = missing.iter().filter(is_direct).cloned().collect();
-        // Earlier changes of this request are replaced too. `memberUid` says nothing about groups.
+        let required_direct: Vec<_> = missing.iter().filter(must_be_direct).cloned().collect();
+        // The earlier edits of this request are discarded. `memberUid` lists no groups, so its
+        // replacement keeps the edits of groups.
         self.direct
             .retain(|member, _| is_member_uid && member.kind() == ObjectKind::Group);
         let mut stored = if is_member_uid {
@@ -225,6 +235,7 @@ impl<'a> LdapMembersDraft<'a> {
         } else {
             self.reader.members(&self.group)
         };
+        // Stored members that are not listed are removed.
         while !stored.has_ended() {
             for (kind, name) in self.reader.next_members(&mut stored, MEMBERS_PER_YIELD)? {
                 let Some(member) = selector(kind, name).filter(|member| !missing.remove(member))
@@ -241,12 +252,14 @@ impl<'a> LdapMembersDraft<'a> {
             }
             self.reader.wait_for_turn().await;
         }
-        for member in missing.into_iter().chain(direct) {
+        for member in missing.into_iter().chain(required_direct) {
             self.direct.insert(member, true);
         }
         Ok(())
     }
 
+    /// Returns how an account or group belongs to this group in the stored state, before the
+    /// request.
     fn membership(&mut self, member: &ObjectSelector) -> Result<Membership, ServiceError> {
         let mut membership = Membership::default();
         let Some(member) = self.reader.find(member)? else {

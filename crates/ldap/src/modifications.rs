@@ -2,6 +2,9 @@
 //!
 //! The modifications of a request are applied in their order to a draft of the entry (RFC 4511,
 //! 4.6). Then the differences from the stored object become edits.
+//!
+//! A `row` is the definition of an attribute in the schema. An account stores one *POSIX number*,
+//! which LDAP shows as both `uidNumber` and `gidNumber`.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +57,7 @@ impl TryFrom<LdapModifyType> for LdapModificationKind {
 /// Requested change to one attribute of an LDAP entry.
 #[derive(Clone)]
 pub(super) struct LdapAttributeModification {
-    /// Usual name of the attribute, in lower case.
+    /// Canonical LDAP name of the attribute, with aliases resolved, in lower case.
     pub(super) name: String,
     pub(super) action: LdapModificationKind,
     pub(super) values: Vec<String>,
@@ -71,7 +74,8 @@ pub(super) struct LdapEntryChanges {
     /// The `gidNumber` of an account that gets its POSIX number now, if it is the number of another
     /// group.
     pub(super) primary_group: Option<AttributeValue>,
-    /// Descriptions of the values that a new entry does not get.
+    /// Descriptions of the invalid or surplus values that are not stored for a new entry. The
+    /// client gets them as a warning.
     pub(super) left_out: Vec<String>,
     /// Whether the edits are valid only while the object has the version that was read.
     pub(super) depends_on_version: bool,
@@ -90,6 +94,7 @@ pub(super) struct LdapEntryDraft<'a> {
     /// attribute, such as `cn` and `displayName`, are two attributes for a client, and so have an
     /// item each.
     attributes: Vec<DraftAttribute<'a>>,
+    /// Modifications of `objectClass`. Classes are not stored, so these are evaluated at the end.
     classes: Vec<LdapAttributeModification>,
     changes: LdapEntryChanges,
 }
@@ -135,9 +140,9 @@ impl<'a> LdapEntryDraft<'a> {
     /// Applies the modifications of a request, and returns the changes of the object.
     pub(super) fn apply_all(
         mut self,
-        all: &[LdapAttributeModification],
+        modifications: &[LdapAttributeModification],
     ) -> Result<LdapEntryChanges, LdapError> {
-        for change in all {
+        for change in modifications {
             match change.name.as_str() {
                 "objectclass" => self.classes.push(change.clone()),
                 "userpassword" => self.changes.add_password_change(change)?,
@@ -154,19 +159,22 @@ impl<'a> LdapEntryDraft<'a> {
         self.finish()
     }
 
+    /// Applies a modification of a stored attribute to the draft.
     fn apply(&mut self, change: &LdapAttributeModification) -> Result<(), LdapError> {
         let LdapAttributeModification {
             name,
             action,
             values: texts,
         } = change;
-        let mut attribute = self.take(name)?;
+        let mut attribute = self.take_attribute(name)?;
         let row = attribute.row;
         let mut requested = Vec::new();
         // Keycloak sends a space for an attribute that has no value.
         for text in texts.iter().filter(|text| !text.trim().is_empty()) {
             match self.parse(row, text) {
                 Ok(value) => requested.push(value),
+                // A new entry is not rejected for an invalid value that only describes the user,
+                // such as a phone number. The value is left out.
                 Err(why)
                     if self.before.is_none() && row.is_descriptive() && why.code == INVALID =>
                 {
@@ -176,6 +184,7 @@ impl<'a> LdapEntryDraft<'a> {
             }
         }
         let is_blank = requested.is_empty() && !texts.is_empty();
+        // Finds a value in a list. Case is ignored, except in paths and SSH keys.
         let position = |values: &[AttributeValue], value: &AttributeValue| {
             let same = |other: &AttributeValue| {
                 other.to_string().to_lowercase() == value.to_string().to_lowercase()
@@ -185,6 +194,7 @@ impl<'a> LdapEntryDraft<'a> {
                 .iter()
                 .position(|other| other == value || (!is_exact && same(other)))
         };
+        // For a new entry, surplus values of a descriptive or required attribute are left out too.
         if requested.len() > row.values_max
             && self.before.is_none()
             && (row.is_descriptive() || row.required)
@@ -198,8 +208,10 @@ impl<'a> LdapEntryDraft<'a> {
         if requested.len().max(attribute.values.len()) > VALUES_MAX {
             return Err(too_many(name, row));
         }
+        // An addition or deletion builds on the values that were read; a replacement does not.
         self.changes.depends_on_version |= *action != LdapModificationKind::Replace;
         match action {
+            // A required attribute keeps its value if the client sends only blank ones.
             LdapModificationKind::Replace if is_blank && row.required => {}
             LdapModificationKind::Replace => {
                 attribute.values = requested;
@@ -225,6 +237,7 @@ impl<'a> LdapEntryDraft<'a> {
                 for value in requested {
                     match position(&attribute.values, &value) {
                         Some(at) => drop(attribute.values.remove(at)),
+                        // Deleting the computed default value succeeds, although nothing is stored.
                         None if position(attribute.default.take().as_slice(), &value).is_some() => {
                         }
                         None if self.is_permissive => {}
@@ -239,7 +252,7 @@ impl<'a> LdapEntryDraft<'a> {
 
     /// Takes an attribute out of the draft in order to change it. On first use, it has the stored
     /// values.
-    fn take(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
+    fn take_attribute(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
         let has_name = |attribute: &DraftAttribute<'_>| attribute.name == name;
         if let Some(at) = self.attributes.iter().position(has_name) {
             return Ok(self.attributes.remove(at));
@@ -278,6 +291,8 @@ impl<'a> LdapEntryDraft<'a> {
         if row.syntax != AttributeSyntax::Reference {
             return Ok(value);
         }
+        // An unknown account is an invalid value for a new entry, which `apply` may leave out. For
+        // an existing entry, the value is passed on unresolved.
         match (self.reader.resolve_reference(&value)?, self.before) {
             (Some(id), _) => Ok(id),
             (None, None) => Err(invalid(&name, &format!("there is no account `{value}`"))),
@@ -293,6 +308,7 @@ impl<'a> LdapEntryDraft<'a> {
                 return Err(too_many(&attribute.name, attribute.row));
             }
         }
+        // An account's `gidNumber` is set aside: it is checked below, and never becomes an edit.
         let is_group_number = |attribute: &DraftAttribute<'_>| {
             self.kind.is_account() && attribute.name == "gidnumber"
         };
@@ -309,16 +325,20 @@ impl<'a> LdapEntryDraft<'a> {
             }
         }
         self.complete_names(&mut values);
-        let number = values
+        let posix_number = values
             .get(&POSIX_NUMBER)
             .map_or(self.stored_values(POSIX_NUMBER), Vec::as_slice);
         let had_number = !self.stored_values(POSIX_NUMBER).is_empty();
-        let assigns_number =
-            !had_number && number.is_empty() && classes::asks_for_number(self.kind, &self.classes);
+        // The server assigns a number if the request adds a POSIX class without giving one.
+        let assigns_number = !had_number
+            && posix_number.is_empty()
+            && classes::asks_for_number(self.kind, &self.classes);
+        // A `gidNumber` other than the account's own number is allowed only in the request that
+        // gives the account its number. It then names a group that the account joins.
         if let Some(mut gid_number) = group_number
-            && gid_number != number
+            && gid_number != posix_number
         {
-            let gets_number = !had_number && (!number.is_empty() || assigns_number);
+            let gets_number = !had_number && (!posix_number.is_empty() || assigns_number);
             if !gets_number || gid_number.is_empty() {
                 let why = "an account's gidNumber always equals its uidNumber; add the account \
                            to the group instead";
@@ -334,6 +354,7 @@ impl<'a> LdapEntryDraft<'a> {
             let schema = self.reader.schema();
             classes::check_changes(schema, before, &after, &self.classes, self.is_permissive)?;
         }
+        // Each changed attribute becomes one edit. A new entry has nothing to clear.
         let edits = values.into_iter().map(|(attribute, values)| AttributeEdit {
             attribute,
             action: if values.is_empty() {
@@ -374,8 +395,13 @@ impl<'a> LdapEntryDraft<'a> {
         Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
     }
 
-    /// Gives a new user whose `cn` is blank a full name. Stores the given name that an entry shows,
-    /// if a new family name would hide it.
+    /// Fills in names that the request leaves open.
+    ///
+    /// A new user whose `cn` is blank gets the given and family name as the full name, or else the
+    /// username.
+    ///
+    /// An entry shows a computed `givenName` only while no family name is stored. So if a request
+    /// stores a family name and keeps the full name, that given name is stored too.
     fn complete_names(&self, values: &mut BTreeMap<AttributeNumber, Vec<AttributeValue>>) {
         let text = |attribute| Some(values.get(&attribute)?.first()?.to_string());
         let (attribute, text) = match self.before {

@@ -24,7 +24,9 @@ pub(super) struct ReadControlState {
     /// refused if the entry has another version by then. `None` if the request has no controls that
     /// need the version.
     pub(super) version: Option<Revision>,
+    /// The pre-read control for the response, if the client requested it.
     controls: Vec<LdapControl>,
+    /// Attributes that the post-read control returns, if the client requested it.
     after: Option<AttributeSelection>,
 }
 
@@ -61,8 +63,8 @@ impl LdapServerSession {
         let mut controls = Vec::new();
         for (oid, selection) in [(PRE_READ, before), (POST_READ, after)] {
             let Some(selection) = selection else { continue };
-            // The server also tries the post-read control before the change, because an error after
-            // the change could no longer stop the change.
+            // The post-read control is built here only as a trial: if the entry is too large for
+            // it, the request must fail before the change is made.
             let control = self.entry_control(&reader, &object, selection, oid)?;
             let control = control.ok_or_else(|| {
                 let why =

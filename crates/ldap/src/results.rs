@@ -84,7 +84,7 @@ pub(super) fn success() -> LdapResult {
 impl From<ServiceError> for LdapError {
     fn from(error: ServiceError) -> Self {
         let code = match &error {
-            ServiceError::Rejected { rejection, .. } => rejected(rejection),
+            ServiceError::Rejected { rejection, .. } => rejection_code(rejection),
             ServiceError::Denied(denied) => match denied {
                 AccessDenied::LoginNeeded
                 | AccessDenied::AdminNeeded { .. }
@@ -110,6 +110,7 @@ impl From<ServiceError> for LdapError {
             ServiceError::Password(PasswordHashingError::Busy { .. })
             | ServiceError::Overloaded(_)
             | ServiceError::TooManyWatchers { .. } => LdapResultCode::Busy,
+            // The change may have been applied, so the code must not invite a retry.
             ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => LdapResultCode::Other,
             ServiceError::Unavailable(_) | ServiceError::SourceUnavailable => {
                 LdapResultCode::Unavailable
@@ -132,16 +133,17 @@ impl From<ServiceError> for LdapError {
             error.to_string()
         };
         Self {
-            policy: policy(&error),
+            policy: policy_error(&error),
             ..Self::new(code, message)
         }
     }
 }
 
 /// Chooses the error code of the LDAP password policy control. Disabled, expired and missing
-/// accounts have no code, so that a failed login does not reveal which accounts exist. Neither does
-/// a password that has expired at a source: PAM modules would offer to change it here.
-fn policy(error: &ServiceError) -> Option<PolicyError> {
+/// accounts have no code, so that a failed login does not reveal which accounts exist. A password
+/// that has expired at a source (an upstream LDAP server that checks it) has no code either,
+/// because PAM modules would offer to change it here.
+fn policy_error(error: &ServiceError) -> Option<PolicyError> {
     Some(match error {
         ServiceError::TooManyFailures { .. } => PolicyError::AccountLocked,
         ServiceError::Password(PasswordHashingError::Weak(WeakPasswordReason::Short {
@@ -189,8 +191,8 @@ fn policy(error: &ServiceError) -> Option<PolicyError> {
     })
 }
 
-fn rejected(rejection: &Rejection) -> LdapResultCode {
-    // These two attributes are part of an entry's DN.
+fn rejection_code(rejection: &Rejection) -> LdapResultCode {
+    // These two attributes are part of an entry's DN, so a duplicate means that the entry exists.
     if let Rejection::ValueTaken { attribute, .. } = rejection
         && [LOGIN_NAME, GROUP_NAME].contains(&attribute.number)
     {

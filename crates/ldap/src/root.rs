@@ -45,7 +45,7 @@ pub(super) fn root(
         // The LDAP standard defines the attributes of the root DSE as operational, but many clients
         // only request `*`.
         if selection.has_operational(name) || selection.has_user(name) {
-            entry.add(name, values);
+            entry.add_selected(name, values);
         }
     }
     for name in ["lastUSN", "highestCommittedUSN"] {
@@ -55,14 +55,11 @@ pub(super) fn root(
 }
 
 /// The entries that contain others, in the order of search results. `None` is the base entry.
-pub(super) const CONTAINERS: &[Option<OrgUnit>] = &[
-    None,
-    Some(OrgUnit::People),
-    Some(OrgUnit::Services),
-    Some(OrgUnit::Groups),
-];
+pub(super) fn containers() -> impl Iterator<Item = Option<OrgUnit>> {
+    std::iter::once(None).chain(OrgUnit::ALL.map(Some))
+}
 
-/// Creates the LDAP entry of one of the [`CONTAINERS`].
+/// Creates the LDAP entry of one of the [`containers`].
 pub(super) fn container(
     reader: &Reader,
     tree: &LdapTreeLayout,
@@ -108,8 +105,9 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
         let mut texts = values(name).iter();
         is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(is_match)))
     };
-    // Three-valued `and` (`decisive` is false) or `or` (true). Without a decisive result, any
-    // undefined result makes the combination undefined.
+    // Three-valued `and` or `or`. `decisive` is the result of one filter that decides the whole:
+    // false for `and`, true for `or`. Without such a result, any undefined result makes the
+    // combination undefined.
     let combine = |filters: &[LdapFilter], decisive: bool| {
         let mut combined = Some(!decisive);
         for filter in filters {

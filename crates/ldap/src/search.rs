@@ -37,9 +37,9 @@ const ENTRIES_MAX: usize = 100_000;
 
 /// Entries that an LDAP search covers.
 struct EntriesInScope {
-    /// Matching LDAP entries that are neither accounts nor groups, such as the base and the
-    /// organizational units.
-    others: Vec<LdapSearchResultEntry>,
+    /// The matching entries among the base and the organizational units.
+    containers: Vec<LdapSearchResultEntry>,
+    /// Filter for the accounts and groups. `None` if the scope includes none.
     objects: Option<SearchFilter>,
 }
 
@@ -74,6 +74,8 @@ impl LdapServerSession {
             }
             _ => None,
         };
+        // Filters are evaluated on the entry with all attributes, but only the selected ones are
+        // sent.
         if let Some(selected) = metadata_entry(&selection)
             && let Some(full_entry) = metadata_entry(&AttributeSelection::everything())
         {
@@ -91,7 +93,7 @@ impl LdapServerSession {
         if let Some(assertion) = request_controls.assertion {
             assert(&reader, tree, &target, assertion).await?;
         }
-        let scope = scope(
+        let scope = entries_in_scope(
             &reader,
             tree,
             &target,
@@ -148,9 +150,8 @@ impl LdapServerSession {
                 is_large = !found.lists.is_empty();
                 Some(found.entry)
             }
-            DnTarget::Base | DnTarget::Unit(_) => root::CONTAINERS
-                .iter()
-                .map(|unit| root::container(&reader, tree, *unit, &selection))
+            DnTarget::Base | DnTarget::Unit(_) => root::containers()
+                .map(|unit| root::container(&reader, tree, unit, &selection))
                 .find(|container| same_dn(&container.dn, &request.dn)),
             DnTarget::Root => Some(root::root(tree, &selection, reader.revision().0)),
             DnTarget::Schema => Some(subschema::schema(reader.schema(), &selection, reader.now())),
@@ -165,6 +166,7 @@ impl LdapServerSession {
             let condition = LdapFilter::Equality(request.atype, text);
             target_matches(&reader, tree, &target, condition).await?
         } else if let Some(attribute) = found.as_ref().and_then(|entry| entry.attributes.first()) {
+            // A value that ends with the base DN is also compared as a DN.
             attribute.vals.iter().any(|value| {
                 let value = String::from_utf8_lossy(value);
                 is_equal(reader.schema(), &attribute.atype, &value, &text)
@@ -195,10 +197,11 @@ impl LdapSearchResponder<'_> {
         let limit = page
             .as_ref()
             .map_or(size_limit, |page| page.size.min(size_limit));
-        // The base and the organizational units come first. A cookie of one byte counts those that
-        // were sent, and a longer one is the id of the last object. At id zero the search is before
-        // the first object, so a page can return a cookie even if it has no objects.
-        let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
+        // The containers (the base and the organizational units) come first. A cookie of one byte
+        // counts those that were sent, and a longer one is the id of the last object. A paged
+        // search starts after id zero, which precedes all objects, so that a page can return a
+        // cookie even if it has no objects. `u8::MAX` skips all containers.
+        let (containers_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None => (0, None),
             Some([]) => (0, Some([0; 16])),
             Some([count]) => (*count, Some([0; 16])),
@@ -211,8 +214,16 @@ impl LdapSearchResponder<'_> {
             Some(_) => vec![next_page(cookie)],
             None => Vec::new(),
         };
-        let mut sent = scope.others.len().saturating_sub(others_sent.into());
-        match self.send_others(scope.others, others_sent, limit).await? {
+        // If this is more than `limit`, `send_containers` returns a cookie, and the page ends
+        // there.
+        let mut sent = scope
+            .containers
+            .len()
+            .saturating_sub(containers_sent.into());
+        match self
+            .send_containers(scope.containers, containers_sent, limit)
+            .await?
+        {
             Some(_) if page.is_none() => return Err(size_limit_error(limit).into()),
             Some(cookie) => return Ok(paged(cookie)),
             None => {}
@@ -221,7 +232,7 @@ impl LdapSearchResponder<'_> {
             return Ok(paged(Vec::new()));
         };
         let after = after.map(ObjectId::from_bytes);
-        let mut search = self.begin(filter, after).await?;
+        let mut search = self.start_search(filter, after).await?;
         while !search.has_ended() && (page.is_none() || sent < limit) {
             let room = limit.saturating_sub(sent);
             // Even if the size limit is reached, the server reads one more object, to find out
@@ -245,26 +256,26 @@ impl LdapSearchResponder<'_> {
         Ok(paged(after.unwrap_or_default()))
     }
 
-    /// Sends up to `room` entries that are neither accounts nor groups, without the first
-    /// `skipped`. Returns the cookie for the rest, if there is one.
-    async fn send_others(
+    /// Sends up to `room` of the `containers`, without the first `skipped`. Returns the cookie for
+    /// the rest, if any remain.
+    async fn send_containers(
         &mut self,
-        others: Vec<LdapSearchResultEntry>,
+        containers: Vec<LdapSearchResultEntry>,
         skipped: u8,
         room: usize,
     ) -> Result<Option<Vec<u8>>, Failure> {
-        for (other, position) in others.into_iter().zip(0_u8..).skip(skipped.into()) {
+        for (container, position) in containers.into_iter().zip(0_u8..).skip(skipped.into()) {
             if usize::from(position - skipped) == room {
                 return Ok(Some(vec![position]));
             }
-            self.send(other).await?;
+            self.send(container).await?;
         }
         Ok(None)
     }
 
     /// Starts a search of the directory for an LDAP client. A search that holds the ids of a large
     /// group's members first waits for a memory reservation.
-    async fn begin(
+    async fn start_search(
         &mut self,
         filter: SearchFilter,
         after: Option<ObjectId>,
@@ -328,9 +339,9 @@ impl LdapSearchResponder<'_> {
         let limit = page
             .as_ref()
             .map_or(size_limit, |page| page.size.min(size_limit));
-        // A cookie of one byte means that all objects were sent, and counts the other entries that
+        // A cookie of one byte means that all objects were sent, and counts the containers that
         // were. A longer one is the sort position of the last object.
-        let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
+        let (containers_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None | Some([]) => (0, None),
             Some([count]) => {
                 scope.objects = None;
@@ -344,9 +355,13 @@ impl LdapSearchResponder<'_> {
         self.wire.reserve_memory().await;
         let count = limit.min(SORTED_MAX);
         let (cursors, has_more) = match scope.objects.clone() {
-            Some(filter) => self.first(filter, order, after.as_ref(), count).await?,
+            Some(filter) => {
+                self.first_sorted(filter, order, after.as_ref(), count)
+                    .await?
+            }
             None => (Vec::new(), false),
         };
+        // It is `SORTED_MAX`, not the size limit, that cuts this unpaged result short.
         if has_more && page.is_none() && count < size_limit {
             return Ok(Err(LdapSortError {
                 code: LdapResultCode::AdminLimitExceeded,
@@ -371,9 +386,9 @@ impl LdapSearchResponder<'_> {
         if !has_more {
             // The LDAP entries of the base and the organizational units have no sort attributes, so
             // they follow all other entries.
-            let others = std::mem::take(&mut scope.others);
+            let containers = std::mem::take(&mut scope.containers);
             cookie = self
-                .send_others(others, others_sent, limit - ids.len())
+                .send_containers(containers, containers_sent, limit - ids.len())
                 .await?;
         }
         if cookie.is_some() && page.is_none() {
@@ -405,7 +420,7 @@ async fn target_matches(
     filter: LdapFilter,
 ) -> Result<bool, LdapError> {
     let selection = AttributeSelection::default();
-    let scope = scope(
+    let scope = entries_in_scope(
         reader,
         tree,
         target,
@@ -414,7 +429,7 @@ async fn target_matches(
         &selection,
     )?;
     let Some(condition) = scope.objects else {
-        return Ok(!scope.others.is_empty());
+        return Ok(!scope.containers.is_empty());
     };
     let mut search = reader.search(condition, None).await?;
     while !search.has_ended() {
@@ -468,7 +483,7 @@ pub(super) fn find_object(
 }
 
 /// Determines the entries that a search with the base `target` covers.
-fn scope(
+fn entries_in_scope(
     reader: &Reader,
     tree: &LdapTreeLayout,
     target: &DnTarget,
@@ -506,21 +521,30 @@ fn scope(
         (DnTarget::Nowhere { matched }, _) => {
             return Err(LdapError::no_such_object(matched.clone()));
         }
-        _ => None,
+        (DnTarget::Root | DnTarget::Base, Base | OneLevel)
+        | (DnTarget::Unit(_), Base)
+        | (DnTarget::Schema, _) => None,
     };
+    // A `container` of `None` is the base entry.
     let is_in_scope = |container: Option<OrgUnit>| match (target, scope) {
         (DnTarget::Base, Base) => container.is_none(),
         (DnTarget::Root | DnTarget::Base, OneLevel | Children) => container.is_some(),
         (DnTarget::Root | DnTarget::Base, Subtree) => true,
         (DnTarget::Unit(unit), Base | Subtree) => container == Some(*unit),
-        _ => false,
+        (DnTarget::Root, Base)
+        | (DnTarget::Unit(_), OneLevel | Children)
+        | (DnTarget::Schema | DnTarget::Object(..) | DnTarget::Nowhere { .. }, _) => false,
     };
-    let mut others = Vec::new();
-    for &unit in root::CONTAINERS.iter().filter(|unit| is_in_scope(**unit)) {
+    let mut containers = Vec::new();
+    for unit in root::containers().filter(|unit| is_in_scope(*unit)) {
+        // The filter may test attributes that the client did not select.
         let full_entry = root::container(reader, tree, unit, &AttributeSelection::everything());
         if root::entry_matches(&full_entry, filter) == Some(true) {
-            others.push(root::container(reader, tree, unit, selection));
+            containers.push(root::container(reader, tree, unit, selection));
         }
     }
-    Ok(EntriesInScope { others, objects })
+    Ok(EntriesInScope {
+        containers,
+        objects,
+    })
 }

@@ -27,11 +27,14 @@ const DEREF_BYTES_MAX: usize = 1024 * 1024;
 /// State of an LDAP search while the server sends the results.
 pub(super) struct LdapSearchResponder<'a> {
     pub(super) wire: &'a mut LdapMessageStream,
+    /// Message id of the search request.
     pub(super) id: i32,
     pub(super) reader: Reader,
     pub(super) tree: &'a LdapTreeLayout,
     pub(super) selection: AttributeSelection,
+    /// What the dereference control requests: attributes of the entries to which a result refers.
     pub(super) derefs: Vec<LdapDereferenceSpec>,
+    /// Whether that control is critical, so that too many references fail the search.
     pub(super) needs_derefs: bool,
     pub(super) deadline: Instant,
 }
@@ -77,7 +80,8 @@ impl LdapSearchResponder<'_> {
             }
             None => Vec::new(),
         };
-        // An entry that is sent in pieces has no controls.
+        // An entry that is sent in pieces has no controls, so `entry_to_stream` is used only if
+        // there is no dereference control to attach.
         let found = if derefs.is_empty() {
             entry_to_stream(&self.reader, self.tree, object, &self.selection)?
         } else {
@@ -100,6 +104,7 @@ impl LdapSearchResponder<'_> {
         let ObjectEntry { entry, lists } = found;
         let short_attributes = entry.attributes.into_iter().map(Tag::from);
         let short_attributes: Vec<_> = short_attributes.flat_map(ber::to_bytes).collect();
+        // First pass: measure each list. Every BER value takes `HEAD` bytes for its tag and length.
         let mut sent_lists = Vec::new();
         let mut attributes_bytes = short_attributes.len();
         for list in &lists {
@@ -113,10 +118,12 @@ impl LdapSearchResponder<'_> {
             }
             // An attribute without values is left out, as in an entry that is sent whole.
             if length > 0 {
+                // An attribute is a sequence of its name and the set of its values.
                 attributes_bytes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
                 sent_lists.push((list, length));
             }
         }
+        // Send the start of the message, up to the end of the short attributes.
         let dn_bytes = HEAD + entry.dn.len();
         let id = ber::to_bytes(Tag::Integer(Integer {
             inner: self.id.into(),
@@ -133,10 +140,12 @@ impl LdapSearchResponder<'_> {
             &short_attributes,
         ];
         self.wire.feed(prefix.concat()).await?;
+        // Second pass: send each list. `reader` reads one fixed revision, so the lengths still
+        // hold.
         for (list, length) in sent_lists {
-            let attribute = (HEAD + list.name.len()) + (HEAD + length);
+            let attribute_bytes = (HEAD + list.name.len()) + (HEAD + length);
             let prefix = [
-                &head(SEQUENCE, attribute)?[..],
+                &head(SEQUENCE, attribute_bytes)?[..],
                 &head(OCTETS, list.name.len())?,
                 list.name.as_bytes(),
                 &head(SET, length)?,
@@ -170,19 +179,19 @@ impl LdapSearchResponder<'_> {
             selection,
         } in &self.derefs
         {
-            let only =
+            let reference_attribute =
                 AttributeSelection::new(self.reader.schema(), std::slice::from_ref(attribute));
-            let own = entry(&self.reader, self.tree, object, &only)?;
-            let attributes = own.entry.attributes.into_iter();
-            let names: Vec<_> = attributes.flat_map(|attribute| attribute.vals).collect();
-            if !own.lists.is_empty() || names.len() + values.len() > DEREFS_MAX {
+            let referrer = entry(&self.reader, self.tree, object, &reference_attribute)?;
+            let attributes = referrer.entry.attributes.into_iter();
+            let dns: Vec<_> = attributes.flat_map(|attribute| attribute.vals).collect();
+            if !referrer.lists.is_empty() || dns.len() + values.len() > DEREFS_MAX {
                 return Ok(None);
             }
-            for name in names {
-                let Some(attributes) = self.attributes_of(&name, selection)? else {
+            for dn in dns {
+                let Some(attributes) = self.attributes_of(&dn, selection)? else {
                     continue;
                 };
-                let mut parts = vec![ber::octets(attribute.as_str()), ber::octets(name)];
+                let mut parts = vec![ber::octets(attribute.as_str()), ber::octets(dn)];
                 if !attributes.is_empty() {
                     parts.push(ber::tagged(0, ber::sequence(attributes)));
                 }
@@ -219,6 +228,7 @@ impl LdapSearchResponder<'_> {
     }
 }
 
+/// Encodes the tag and length of a BER value. Fails if the length does not fit into four bytes.
 fn head(tag: u8, length: usize) -> Result<[u8; HEAD], LdapError> {
     let length = u32::try_from(length).map_err(|_| {
         let why = "the entry is too large: request fewer attributes";

@@ -82,8 +82,9 @@ pub(super) struct LdapServerSession {
     remote: Remote,
     is_encrypted: bool,
     identity: LdapBindIdentity,
-    /// The caller of the current LDAP request, if the request has passed a read barrier. Its later
-    /// reads then need no other barrier.
+    /// The caller of the current request, if that is an add, modify, modify DN or delete. Such a
+    /// request begins with a read barrier, a wait until this server has applied all acknowledged
+    /// changes. The `Caller` records that, so that its later reads do not wait again.
     current_caller: Option<Caller>,
 }
 
@@ -110,7 +111,7 @@ impl Response {
 
 /// Next step of an LDAP connection after a response.
 enum NextStep {
-    Next,
+    Continue,
     End,
     StartTls,
 }
@@ -154,7 +155,8 @@ pub(super) async fn serve(
             }
         };
         // The server finishes each LDAP request before it reads the next one, so an `Abandon`
-        // request has no effect.
+        // request has no effect. It also bypasses the limits for requests, so a budget stops a
+        // flood of them.
         if !matches!(request.op, LdapOp::AbandonRequest(_)) {
             abandon_budget += 1;
         } else if abandon_budget > 0 {
@@ -165,8 +167,8 @@ pub(super) async fn serve(
             wire.notice(LdapResultCode::Busy, why).await;
             return None;
         }
-        match session.answer(&mut wire, request).await {
-            Ok(NextStep::Next) => {}
+        match session.handle_request(&mut wire, request).await {
+            Ok(NextStep::Continue) => {}
             Ok(NextStep::StartTls) => return wire.into_stream(),
             Ok(NextStep::End) | Err(_) => return None,
         }
@@ -224,14 +226,15 @@ fn describe_request(op: &LdapOp) -> Option<(&'static str, LdapResponseConstructo
 }
 
 impl LdapServerSession {
-    async fn answer(
+    /// Executes one request and sends its response.
+    async fn handle_request(
         &mut self,
         wire: &mut LdapMessageStream,
         request: LdapRequest,
     ) -> Result<NextStep, Failure> {
         let Some((name, respond)) = describe_request(&request.op) else {
             return Ok(if matches!(request.op, LdapOp::AbandonRequest(_)) {
-                NextStep::Next
+                NextStep::Continue
             } else {
                 NextStep::End
             });
@@ -250,6 +253,8 @@ impl LdapServerSession {
             .is_ok_and(|controls| controls.password_policy);
         let frontend = Arc::clone(&self.ldap.frontend);
         let remote = self.remote.clone();
+        // The envelope limits the concurrent requests per IP address and their duration, and
+        // records the request in metrics and traces.
         let envelope = RequestEnvelope {
             frontend: &frontend,
             method: MethodLabel::named(name),
@@ -276,6 +281,7 @@ impl LdapServerSession {
         // `_permit` counts the LDAP request towards the client's concurrency limit until the
         // response has been sent.
         let (outcome, _permit) = envelope.run(work, on_envelope_error, code).await;
+        // A rejected request gets a response too. Only a lost connection gets none.
         let mut policy = None;
         let Response {
             result,
@@ -302,7 +308,7 @@ impl LdapServerSession {
         if starts_tls {
             return Ok(NextStep::StartTls);
         }
-        Ok(NextStep::Next)
+        Ok(NextStep::Continue)
     }
 
     #[allow(
@@ -341,8 +347,9 @@ impl LdapServerSession {
         self.current_caller = None;
         if is_write {
             let service = &self.ldap.frontend.service;
-            // `begin_change` would also authenticate, and so report a changed password before an
-            // invalid request.
+            // Only the read barrier is passed here. The service's `begin_change` would also
+            // authenticate the client, so an invalid request from a client whose password has
+            // changed would get the error for the password instead.
             self.current_caller = Some(service.after_read_barrier(&self.caller()?).await?);
         }
         let controls = match request {
@@ -377,7 +384,7 @@ impl LdapServerSession {
                 return Err(LdapError::new(LdapResultCode::OperationsError, why).into());
             }
             START_TLS => response.starts_tls = true,
-            OID_WHOAMI => response.value = Some(self.own_name().await?.into()),
+            OID_WHOAMI => response.value = Some(self.who_am_i().await?.into()),
             OID_PASSWORD_MODIFY => self.change_password(&request).await?,
             _ => {
                 let why = "the extended operation is not supported";
@@ -425,7 +432,8 @@ impl LdapServerSession {
                 self.identity = LdapBindIdentity::Account(account, login);
             }
             LdapBindCred::SASL(sasl) if sasl.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
-                // TLS resumes a session without checking for a revocation, but `caller` checks.
+                // A resumed TLS session skips the check for a revoked certificate, so the function
+                // `caller` makes that check.
                 let Some(name) = caller(&self.remote, Interface::Ldap)?.admin else {
                     let why = "EXTERNAL requires an admin certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
@@ -467,6 +475,7 @@ impl LdapServerSession {
             return Ok(current.clone());
         }
         Ok(match &self.identity {
+            // An admin's certificate counts only after a SASL EXTERNAL bind.
             LdapBindIdentity::Admin(_) => caller,
             LdapBindIdentity::Anonymous => caller.without_certificate(),
             LdapBindIdentity::Account(_, login) => {
@@ -500,7 +509,7 @@ impl LdapServerSession {
     }
 
     /// Returns the authenticated identity as a DN, for the LDAP request `Who am I?` (RFC 4532).
-    async fn own_name(&self) -> Result<String, Failure> {
+    async fn who_am_i(&self) -> Result<String, Failure> {
         let tree = &self.ldap.settings.tree;
         Ok(match &self.identity {
             LdapBindIdentity::Anonymous => String::new(),
@@ -529,7 +538,8 @@ impl LdapServerSession {
         &self,
         read: impl Fn(ReadConsistency) -> F,
     ) -> Result<T, Failure> {
-        // A write can succeed because it finds nothing to do, so its reads need more than a lease.
+        // A write can succeed because it finds nothing to do. It must not conclude that from a
+        // leased read, which does not ask the leader, so its reads are linearizable.
         let consistency = if self.current_caller.is_some() {
             ReadConsistency::Linearizable
         } else {

@@ -53,6 +53,7 @@ pub(super) struct LdapSortControl {
 #[derive(Debug)]
 pub(super) struct LdapSortKey {
     attribute: String,
+    /// Name or OID of the matching rule that the client requested.
     rule: Option<String>,
     /// Whether the search results are sorted by this attribute in descending order.
     is_reverse: bool,
@@ -102,7 +103,8 @@ impl LdapSortControl {
         for key in &self.keys {
             let name = canonical_name(&key.attribute);
             let is_known = is_known(&key.attribute) || schema.by_ldap_name(name).next().is_some();
-            let is_supported = |rule: &str| RULES.iter().any(|own| own.eq_ignore_ascii_case(rule));
+            let is_supported =
+                |rule: &str| RULES.iter().any(|known| known.eq_ignore_ascii_case(rule));
             let code = if !is_known {
                 LdapResultCode::NoSuchAttribute
             } else if key.rule.as_deref().is_none_or(is_supported) {
@@ -172,20 +174,21 @@ impl LdapSortCursor {
 impl LdapSearchResponder<'_> {
     /// Returns the sort positions of the first `count` search results after the position `after`,
     /// and whether more results follow.
-    pub(super) async fn first(
+    pub(super) async fn first_sorted(
         &mut self,
         filter: SearchFilter,
         order: &LdapSortControl,
         after: Option<&LdapSortCursor>,
         count: usize,
     ) -> Result<(Vec<LdapSortCursor>, bool), Failure> {
-        let selection: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
-        let selection = AttributeSelection::new(self.reader.schema(), &selection);
+        let names: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
+        let selection = AttributeSelection::new(self.reader.schema(), &names);
         let mut cursors = Vec::new();
         let mut has_more = false;
         let mut search = self.reader.search(filter, None).await?;
         loop {
             let has_ended = search.has_ended();
+            // To bound memory, the list is regularly sorted and cut to the first `count` positions.
             if has_ended || cursors.len() >= 2 * count + SPARE {
                 cursors.sort_unstable_by(|one, other| order.compare(one, other));
                 has_more |= cursors.len() > count;
@@ -213,9 +216,10 @@ impl LdapSearchResponder<'_> {
         let ldap_entry = entry(&self.reader, self.tree, object, selection)?.entry;
         let text = |key: &LdapSortKey| {
             let name = resolve(self.reader.schema(), &key.attribute);
-            let mut own = ldap_entry.attributes.iter();
-            let own = own.find(|attribute| attribute.atype.eq_ignore_ascii_case(name))?;
-            let texts = own.vals.iter().map(|value| sortable(name, value));
+            let mut attributes = ldap_entry.attributes.iter();
+            let attribute =
+                attributes.find(|attribute| attribute.atype.eq_ignore_ascii_case(name))?;
+            let texts = attribute.vals.iter().map(|value| sortable(name, value));
             texts.min()
         };
         Ok(LdapSortCursor {
@@ -236,6 +240,7 @@ fn sortable(name: &str, value: &[u8]) -> String {
         .iter()
         .any(|numeric| numeric.eq_ignore_ascii_case(name))
     {
+        // Numbers are padded with zeros to the 20 digits of a `u64`, so that they sort as text.
         format!("{text:0>20}")
     } else {
         text

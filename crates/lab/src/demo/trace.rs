@@ -55,9 +55,9 @@ impl CreateTimes {
 pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: Printer) -> LabResult {
     let mut cluster = builder.log_filter(LOG_FILTER).start().await?;
     out.note("creating accounts, one after the other");
-    let write = write(&mut cluster).await?;
+    let write = trace_write(&mut cluster).await?;
     out.note("killing the leader");
-    let failover = failover(&mut cluster).await?;
+    let failover = trace_failover(&mut cluster).await?;
     let trace = json!({
         "version": env!("CARGO_PKG_VERSION"),
         "build": record::build(),
@@ -71,7 +71,9 @@ pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: Printer) -> L
     Ok(())
 }
 
-async fn write(cluster: &mut Testbed) -> LabResult<Value> {
+/// Creates accounts one after the other. Returns the steps that the creation with the median
+/// duration took on the client and on each server.
+async fn trace_write(cluster: &mut Testbed) -> LabResult<Value> {
     let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let client = cluster.admin()?;
     for number in 0..WARM_UP {
@@ -82,6 +84,7 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
     for number in 0..CREATES {
         creates.push(create(&client, &format!("trace-{number}")).await?);
     }
+    // Before the logs are read, every server must have applied the last creation and logged that.
     let last = creates.last().map_or(0, |create| create.revision);
     for server in 0..cluster.len() {
         cluster.wait_applied(server, last, EVENT_TIMEOUT).await?;
@@ -104,6 +107,7 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
         } else {
             "received"
         };
+        // Each pair is an event in the server's log and the name of its step in the trace.
         for (event, what) in [
             ("appended", append_step),
             ("synced", "synced"),
@@ -196,7 +200,9 @@ async fn create(client: &Client, username: &str) -> LabResult<CreateTimes> {
     })
 }
 
-async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
+/// Kills the leader while clients write. Returns the events of the election and the times of all
+/// acknowledgements, in ms relative to the kill.
+async fn trace_failover(cluster: &mut Testbed) -> LabResult<Value> {
     let old = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let began = Instant::now();
     let mut watcher = LeaderWatcher::start(cluster.client()?);

@@ -72,6 +72,7 @@ impl LeaderWatcher {
         since: Instant,
         except: Option<&str>,
     ) -> LabResult<LeaderReport> {
+        // A `leader_id` of 0 means that the reporting server knows no leader.
         let is_match = |observed: &LeaderReport| {
             observed.at >= since
                 && observed.view.leader_id != 0

@@ -116,6 +116,8 @@ impl Writers {
     }
 }
 
+/// Creates accounts until `stopped` is true, and records each outcome in `writes`. It continues
+/// after `Error::Unavailable`, but ends at any other error.
 async fn write(
     client: Client,
     prefix: String,

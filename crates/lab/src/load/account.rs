@@ -18,7 +18,7 @@ pub struct AccountSeries {
     prefix: String,
     /// Random offset that distinguishes runs. A run ID in the prefix would instead cluster the
     /// run's accounts in each index.
-    first: u64,
+    offset: u64,
 }
 
 impl AccountSeries {
@@ -27,13 +27,13 @@ impl AccountSeries {
     pub fn new(prefix: &str) -> Self {
         Self {
             prefix: prefix.to_owned(),
-            first: rand::random(),
+            offset: rand::random(),
         }
     }
 
     /// Returns the account with this number.
     pub fn account(&self, number: u64) -> BenchAccount {
-        let key = scramble(self.first.wrapping_add(number));
+        let key = scramble(self.offset.wrapping_add(number));
         BenchAccount {
             login_name: format!("{}-{key:010x}", self.prefix),
             real_name: format!("Bench Person {}", key % 1_000_000),
@@ -49,15 +49,15 @@ impl AccountSeries {
 /// An account that a benchmark creates.
 #[derive(Clone, Debug)]
 pub struct BenchAccount {
-    /// Unique.
+    /// Username, unique within the series.
     pub login_name: String,
     /// Name for display.
     pub real_name: String,
-    /// Unique, and in another order than the usernames.
+    /// Email address. It is unique, and sorts in another order than the usernames.
     pub mail: String,
     /// Telephone number.
     pub phone: String,
-    /// Indexed, but not unique.
+    /// Department, an attribute that is indexed but not unique.
     pub department: String,
     /// Language tag.
     pub locale: &'static str,
@@ -92,8 +92,10 @@ impl BenchAccount {
     }
 }
 
-/// Permutes the numbers of `KEY_BITS` bits: each step can be undone. The factors are odd, and small
-/// enough for the signed 64-bit arithmetic of pgbench.
+/// Maps consecutive numbers to keys of `KEY_BITS` bits that look random. Each step can be undone,
+/// because the factors are odd, so numbers that differ in these bits get different keys. The
+/// factors are small enough for the signed 64-bit arithmetic of pgbench, which computes the same
+/// keys.
 fn scramble(number: u64) -> u64 {
     let mask = (1 << KEY_BITS) - 1;
     [0x5b_d1e9, 0x6c_8e95, 0x4f_1bbd]
@@ -113,7 +115,7 @@ mod tests {
     fn series() -> AccountSeries {
         AccountSeries {
             prefix: "bench".to_owned(),
-            first: 0,
+            offset: 0,
         }
     }
 

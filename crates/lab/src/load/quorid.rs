@@ -36,6 +36,7 @@ const CONCURRENT_CONNECTS: usize = 256;
 pub struct LoadTestConnections {
     clients: Vec<(Client, Handle)>,
     threads: LoadTestThreads,
+    /// Set once the cluster has denied an account with attributes and accepted it without them.
     names_only: Arc<AtomicBool>,
 }
 
@@ -127,8 +128,8 @@ impl LoadTestClient for QuoridLoadTestClient {
     async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
         if !self.names_only.load(Ordering::Relaxed) {
             match self.client.create_account(account.to_request()).await {
-                // In an open directory anyone can create accounts, but only user managers can set
-                // email addresses, so retry without attributes.
+                // A directory with open access lets anyone create accounts, but only user managers
+                // can set email addresses, so retry without attributes.
                 Err(Error::Rejected(rejected)) if rejected.code == Code::PermissionDenied => {}
                 created => return self.to_load_test_result(created),
             }

@@ -78,8 +78,9 @@ impl TestbedBuilder {
         self
     }
 
-    /// Sets whether [`start`](Self::start) rebuilds the cluster from one server, so that its
-    /// revisions jump as they do after a restore.
+    /// Sets whether [`start`](Self::start) also runs `quorid recover` on one server and lets the
+    /// others join it. The cluster then has a new ID and a jump in its revisions, as after a
+    /// restore.
     pub fn restored(mut self, is_restored: bool) -> Self {
         self.is_restored = is_restored;
         self
@@ -105,7 +106,7 @@ impl TestbedBuilder {
     }
 }
 
-/// Creates a table with one value. `key` may name a table before a dot.
+/// Creates a table with one value. A dotted key, such as `ldap.base`, gives nested tables.
 fn table_of(key: &str, value: toml::Value) -> toml::Table {
     let (key, value) = match key.split_once('.') {
         Some((table, key)) => (table, table_of(key, value).into()),

@@ -42,6 +42,7 @@ struct TestbedClientConnector {
     /// Address at which this machine reaches each server, by the server's configured address for
     /// clients.
     endpoints: HashMap<String, Endpoint>,
+    /// Whether connections to servers that are not in `endpoints` are refused.
     is_exclusive: bool,
 }
 
@@ -173,16 +174,16 @@ impl Testbed {
         let condition = format!("{} at revision {revision}", self.name(server));
         let wait = ConditionWait::begin(condition, time_limit);
         loop {
-            let left = wait.time_left().min(REQUEST_TIMEOUT);
-            let last = match self
-                .request_status(server, /* digest */ false, revision, left)
+            let time_left = wait.time_left().min(REQUEST_TIMEOUT);
+            let last_state = match self
+                .request_status(server, /* digest */ false, revision, time_left)
                 .await
             {
                 Ok(status) if status.applied_index >= revision => return Ok(status),
                 Ok(status) => format!("it has {}", status.applied_index),
                 Err(error) => error.to_string(),
             };
-            wait.pause(last).await?;
+            wait.pause(last_state).await?;
         }
     }
 
@@ -190,12 +191,13 @@ impl Testbed {
     /// until the servers answer for the same revision, which takes longer while clients write.
     pub async fn digests(&self, time_limit: Duration) -> TestbedResult<StateDigests> {
         let wait = ConditionWait::begin("digests of all servers at one revision", time_limit);
+        // Each round asks all servers for the highest revision that the previous round has seen.
         let mut revision = 0;
         loop {
-            let left = wait.time_left();
+            let time_left = wait.time_left();
             let responses = self.reachable().map(|server| async move {
                 let status = self
-                    .request_status(server, /* digest */ true, revision, left)
+                    .request_status(server, /* digest */ true, revision, time_left)
                     .await?;
                 Ok::<_, TestbedError>((server, status))
             });
@@ -203,7 +205,7 @@ impl Testbed {
                 .buffered(self.len())
                 .try_collect()
                 .await;
-            let last = match responses {
+            let last_state = match responses {
                 Ok(answers) => {
                     let applied = |(_, status): &(usize, ServerStatus)| status.applied_index;
                     let lowest = answers.iter().map(applied).min().unwrap_or(0);
@@ -218,7 +220,7 @@ impl Testbed {
                 }
                 Err(error) => error.to_string(),
             };
-            wait.pause(last).await?;
+            wait.pause(last_state).await?;
         }
     }
 
@@ -236,6 +238,8 @@ impl Testbed {
             .await?)
     }
 
+    /// Requests a server's status once it has applied `revision`; 0 does not wait. If `digest` is
+    /// true, the status includes the digest of the server's state.
     async fn request_status(
         &self,
         server: usize,

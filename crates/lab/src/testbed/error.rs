@@ -33,19 +33,20 @@ pub enum TestbedError {
     /// The stage file, which describes servers on hosts or in containers, is invalid.
     #[error("{} is not a valid stage file: {reason}", path.display())]
     Stage {
-        /// Path of the file that describes servers on hosts or in containers.
+        /// Path of the stage file.
         path: PathBuf,
-        /// Reason why the file that describes servers on hosts or in containers is invalid.
+        /// Reason why the stage file is invalid.
         reason: String,
     },
-    /// The driver program that controls servers on hosts or in containers failed.
+    /// An external program failed: the driver that controls the servers of a stage, or `quorid
+    /// recover`.
     #[error("{line}: {status}\n{said}")]
     Driver {
-        /// Command line of the program that controls servers on hosts or in containers.
+        /// Command line of the program.
         line: String,
-        /// Exit status of the program that controls servers on hosts or in containers.
+        /// Exit status of the program.
         status: String,
-        /// Error output of the program that controls servers on hosts or in containers.
+        /// Error output of the program.
         said: String,
     },
     /// Servers on this machine cannot be cut off from each other, only those on hosts or in

@@ -26,7 +26,7 @@ use super::{
 const ADMIN_NAME: &str = "operator";
 const HOST: &str = "127.0.0.1";
 /// Number of ports per server: for clients, for other servers, and for LDAP.
-const PORTS: usize = 3;
+const PORTS_PER_SERVER: usize = 3;
 
 /// The directory of a test cluster on this machine, with its servers and settings.
 pub(super) struct Layout {
@@ -103,11 +103,11 @@ impl Layout {
     /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved
     /// ports.
     pub(super) fn assign_addresses(&mut self) -> TestbedResult<ReservedPorts> {
-        let ports = ReservedPorts::reserve(PORTS * self.nodes.len())
+        let ports = ReservedPorts::reserve(PORTS_PER_SERVER * self.nodes.len())
             .or_cannot("find free ports for", &self.path)?;
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
         let has_ldap = self.chooses_ldap_ports();
-        for (node, server_ports) in self.nodes.iter_mut().zip(numbers.chunks(PORTS)) {
+        for (node, server_ports) in self.nodes.iter_mut().zip(numbers.chunks(PORTS_PER_SERVER)) {
             node.server.client_address = format!("{HOST}:{}", server_ports[0]);
             node.server.peer_address = format!("{HOST}:{}", server_ports[1]);
             node.ldap = has_ldap.then(|| format!("{HOST}:{}", server_ports[2]));
@@ -123,6 +123,7 @@ impl Layout {
     /// Whether the servers offer LDAP and the settings contain no address for it, so that the
     /// testbed chooses the port.
     fn chooses_ldap_ports(&self) -> bool {
+        // The last table with an `ldap` section decides, because `settings` overrides `defaults`.
         let mut tables = [&self.defaults, &self.settings]
             .into_iter()
             .filter_map(|table| table.get("ldap"));
@@ -232,6 +233,9 @@ impl Layout {
         })
     }
 
+    /// Returns a server's whole configuration. From the lowest to the highest priority, it combines
+    /// `defaults`, `in_file` (its file from an earlier run), `settings`, and the server's own name,
+    /// addresses and paths.
     fn settings_of(&self, node: &ServerInfo, in_file: toml::Table) -> toml::Table {
         let initial_servers: Vec<String> = self
             .nodes

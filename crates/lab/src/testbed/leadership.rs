@@ -40,7 +40,7 @@ impl Testbed {
         );
         loop {
             self.check_none_exited()?;
-            let last = match self.agreed_leader(followers_min).await {
+            let last_state = match self.agreed_leader(followers_min).await {
                 Ok(leader) => {
                     let client = self.admin.with_deadline(wait.time_left());
                     match client.list_accounts(1, "", Read::Linearizable).await {
@@ -50,11 +50,12 @@ impl Testbed {
                 }
                 Err(error) => error.to_string(),
             };
-            wait.pause(last).await?;
+            wait.pause(last_state).await?;
         }
     }
 
-    /// Returns the index of the leader that at least `followers_min` servers follow now.
+    /// Returns the index of the leader that at least `followers_min` servers follow now. The leader
+    /// counts as one of them.
     async fn agreed_leader(&self, followers_min: usize) -> Result<usize, NoLeader> {
         let statuses = self.statuses().await;
         let leader = statuses

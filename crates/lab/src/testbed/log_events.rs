@@ -82,20 +82,21 @@ pub struct LogReader {
 }
 
 impl LogReader {
+    /// Creates a reader that skips the events which the logs already contain.
     pub(super) fn at_end(logs: impl Iterator<Item = PathBuf>) -> TestbedResult<Self> {
-        let mut tail = Self {
+        let mut reader = Self {
             logs: logs.map(|log| (log, 0)).collect(),
         };
-        tail.new_events()?;
-        Ok(tail)
+        reader.new_events()?;
+        Ok(reader)
     }
 
     /// Returns the events that the servers have logged since the last call, in the order of time.
     pub fn new_events(&mut self) -> TestbedResult<Vec<LogEvent>> {
         let mut events = Vec::new();
-        for (server, (log, read)) in self.logs.iter_mut().enumerate() {
-            let (new_events, end) = read_from(server, log, *read).or_cannot("read", &*log)?;
-            *read = end;
+        for (server, (log, offset)) in self.logs.iter_mut().enumerate() {
+            let (new_events, end) = read_from(server, log, *offset).or_cannot("read", &*log)?;
+            *offset = end;
             events.extend(new_events);
         }
         events.sort_by_key(|event| event.at);
@@ -203,8 +204,8 @@ mod tests {
         let written = |text: &str| fs::write(&log, text).expect("written");
         let line = format!("{FOLLOWS}\n");
         written(&line);
-        let mut tail = LogReader::at_end([log.clone()].into_iter()).expect("read");
-        let mut new_events = || tail.new_events().expect("read").len();
+        let mut reader = LogReader::at_end([log.clone()].into_iter()).expect("read");
+        let mut new_events = || reader.new_events().expect("read").len();
         assert_eq!(new_events(), 0);
         written(&format!("{line}{FOLLOWS}"));
         assert_eq!(new_events(), 0);

@@ -21,6 +21,8 @@ const ATTEMPTS_MAX: usize = 1_000;
 /// Distinct TCP ports on the loopback address, which no other testbed gets until this value is
 /// dropped.
 pub(super) struct ReservedPorts {
+    /// UDP sockets with the numbers of the ports. They keep other testbeds away, but let a server
+    /// listen on the TCP port.
     claims: Vec<UdpSocket>,
     /// Listeners that block the ports for all other processes too, until
     /// [`release`](Self::release).
@@ -65,11 +67,14 @@ impl ReservedPorts {
         self.listeners.clear();
     }
 
+    /// Whether the TCP ports are still blocked, because [`release`](Self::release) was not called.
     pub(super) fn is_held(&self) -> bool {
         !self.listeners.is_empty()
     }
 }
 
+/// Returns the range from which ports are chosen. It ends where the ephemeral ports begin, unless
+/// that leaves too few. `system` is the content of Linux's `ip_local_port_range`.
 fn range(system: Option<String>) -> Range<u16> {
     let parse_start = |text: String| text.split_whitespace().next()?.parse().ok();
     let end = system

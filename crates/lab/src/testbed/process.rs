@@ -45,6 +45,7 @@ impl ServerProcess {
             // The server gets its own process group, so that Ctrl-C in the terminal reaches only
             // this program.
             .process_group(0);
+        // The settings in this process's environment must not affect the server.
         for (name, _) in std::env::vars_os() {
             let variable = name.to_string_lossy();
             if variable.starts_with("QUORID_") || variable == "RUST_LOG" {

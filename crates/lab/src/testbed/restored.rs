@@ -33,7 +33,8 @@ impl Testbed {
                 said: String::from_utf8_lossy(&output.stderr).into_owned(),
             });
         }
-        // A later restore refuses to overwrite this folder.
+        // `quorid recover` leaves the folder `replaced` behind. It is removed, because a later
+        // restore would refuse to overwrite it.
         let replaced = data.join("replaced");
         fs::remove_dir_all(&replaced).or_cannot("remove", &replaced)?;
         self.admin = self.admin()?;
@@ -52,23 +53,26 @@ impl Testbed {
             return Err(TestbedError::ProgramOfStage);
         };
         local.wipe(server)?;
-        let own = self.node(server).server.clone();
-        let mut config = local.layout.read_config(&own.name)?;
+        let joining = self.node(server).server.clone();
+        let mut config = local.layout.read_config(&joining.name)?;
         config.remove("initial_servers");
         config.remove("form_alone");
         config.insert("join".to_owned(), true.into());
         config.insert(
             "client_address".to_owned(),
-            own.client_address.clone().into(),
+            joining.client_address.clone().into(),
         );
-        config.insert("peer_address".to_owned(), own.peer_address.clone().into());
-        let path = local.layout.config(&own.name);
+        config.insert(
+            "peer_address".to_owned(),
+            joining.peer_address.clone().into(),
+        );
+        let path = local.layout.config(&joining.name);
         fs::write(&path, config.to_string()).or_cannot("write", &path)?;
-        Ok(own)
+        Ok(joining)
     }
 
     async fn join(&mut self, server: usize) -> TestbedResult {
-        let own = self.prepare_to_join(server)?;
+        let joining = self.prepare_to_join(server)?;
         let since = std::time::SystemTime::now();
         self.start(server).await?;
         self.wait_event(since, START_TIMEOUT, |event| {
@@ -76,9 +80,9 @@ impl Testbed {
         })
         .await?;
         let request = AddServerRequest {
-            server_name: own.name,
-            client_address: own.client_address,
-            peer_address: own.peer_address,
+            server_name: joining.name,
+            client_address: joining.client_address,
+            peer_address: joining.peer_address,
             learner: false,
         };
         self.admin

@@ -33,11 +33,14 @@ const DRIVER_TIMEOUT: Duration = Duration::from_secs(90);
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct StageFile {
+    /// The driver program and its first arguments.
     driver: Vec<String>,
+    /// What each server is, such as `host` or `container`.
     what: String,
     ca: PathBuf,
     cert: PathBuf,
     key: PathBuf,
+    /// Command line that runs the `quorid` CLI inside the network of the stage.
     command: Option<Vec<String>>,
     servers: Vec<StageServer>,
 }
@@ -48,6 +51,7 @@ struct StageServer {
     name: String,
     client_address: String,
     peer_address: String,
+    /// Address at which this machine reaches the server, if that is not `client_address`.
     reach: Option<String>,
     data_dir: Option<PathBuf>,
 }
@@ -68,8 +72,7 @@ pub enum PartitionKind {
 }
 
 impl PartitionKind {
-    /// Name of this kind of network cut for the driver program, which controls the hosts or
-    /// containers of the servers.
+    /// Name of this kind in the driver's command `cut`.
     pub fn as_str(self) -> &'static str {
         self.into()
     }
@@ -142,8 +145,7 @@ impl StageServers {
         self.follow_log(server)
     }
 
-    /// Ends a server by the driver program, which controls the server's host or container. `verb`
-    /// is the program's command `kill` or `stop`.
+    /// Ends a server with the driver's command `verb`, which is `kill` or `stop`.
     pub(super) async fn end(&mut self, verb: &str, server: usize) -> TestbedResult {
         self.drive(verb, server).await?;
         self.running[server] = false;
@@ -160,8 +162,7 @@ impl StageServers {
         Ok(())
     }
 
-    /// Runs a command of the program that controls the servers on hosts or in containers. The
-    /// command's only argument is the name of a server.
+    /// Runs the driver's command `verb`, with the name of a server as its only argument.
     pub(super) async fn drive(&self, verb: &str, server: usize) -> TestbedResult {
         self.call(&[verb, self.name(server)]).await.map(drop)
     }
@@ -176,6 +177,7 @@ impl StageServers {
         Ok(())
     }
 
+    /// Cuts the connection between two servers, with the driver's command `part`.
     pub(super) async fn part(&self, one: usize, other: usize) -> TestbedResult {
         let arguments = ["part", self.name(one), self.name(other)];
         self.call(&arguments).await.map(drop)
@@ -198,8 +200,7 @@ impl StageServers {
         Ok(())
     }
 
-    /// Runs the driver program, which controls the hosts or containers of the servers, and returns
-    /// its output.
+    /// Runs the driver program and returns its standard output.
     async fn call(&self, arguments: &[&str]) -> TestbedResult<String> {
         let line = || format!("{} {}", self.driver[0], arguments.join(" "));
         let mut command = self.command_line(arguments);
@@ -232,13 +233,13 @@ impl StageServers {
         let log = &node.log;
         let copy = OpenOptions::new().create_new(true).append(true).open(log);
         let copy = copy.or_cannot("write", log)?;
-        let follower = self
+        let copier = self
             .command_line(&["log", &node.server.name])
             .stdout(copy)
             .stderr(Stdio::null())
             .spawn()
             .or_cannot("run", &self.driver[0])?;
-        self.logs[server] = Some(follower);
+        self.logs[server] = Some(copier);
         Ok(())
     }
 
@@ -252,8 +253,8 @@ impl StageServers {
             .args(&self.driver[1..])
             .args(arguments)
             .stdin(Stdio::null())
-            // The program that controls servers on hosts or in containers gets its own process
-            // group, so that Ctrl-C in the terminal reaches only this program.
+            // The driver gets its own process group, so that Ctrl-C in the terminal reaches only
+            // this program.
             .process_group(0)
             .kill_on_drop(true);
         command

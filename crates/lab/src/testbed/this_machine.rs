@@ -51,8 +51,8 @@ impl LocalServers {
         self.processes[server].is_some()
     }
 
-    /// Whether the servers' ports are reserved for the first start. Another program could take a
-    /// port after its release.
+    /// Whether the testbed still blocks the servers' ports, which it does until it starts the first
+    /// server on them.
     pub(super) fn holds_ports(&self) -> bool {
         self.ports.as_ref().is_some_and(|ports| ports.is_held())
     }
@@ -78,10 +78,12 @@ impl LocalServers {
     }
 
     pub(super) fn kill9(&mut self, server: usize) {
+        // Dropping a `ServerProcess` kills it and waits until it has ended.
         self.processes[server] = None;
     }
 
     pub(super) fn kill9_all(&mut self) -> TestbedResult {
+        // All processes get the signal before any is waited for, so that they end at the same time.
         for (process, program) in self.processes.iter_mut().zip(&self.programs) {
             if let Some(process) = process {
                 process.child.kill().or_cannot("kill", program)?;
@@ -124,7 +126,7 @@ impl LocalServers {
     }
 
     pub(super) fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
-        let mut all = Vec::new();
+        let mut exited = Vec::new();
         for (server, process) in self.processes.iter_mut().enumerate() {
             let Some(running) = process else { continue };
             let ended = running
@@ -133,10 +135,10 @@ impl LocalServers {
                 .or_cannot("watch", &self.programs[server])?;
             if let Some(status) = ended {
                 *process = None;
-                all.push((server, status));
+                exited.push((server, status));
             }
         }
-        Ok(all)
+        Ok(exited)
     }
 
     fn process(&mut self, server: usize) -> TestbedResult<&mut ServerProcess> {

@@ -32,6 +32,8 @@ pub(super) async fn run(tour: &mut TourState<'_>, samples: Option<PathBuf>) -> L
     rename_and_delete(tour, &account).await
 }
 
+/// Imports `samples`, or else the built-in `SAMPLES`, and starts the tour's ledger: the list of
+/// accounts that every server must have from now on.
 async fn import(tour: &mut TourState<'_>, samples: Option<PathBuf>) -> LabResult {
     let file = match samples {
         Some(file) => file,
@@ -52,13 +54,13 @@ async fn import(tour: &mut TourState<'_>, samples: Option<PathBuf>) -> LabResult
     };
     let client = tour.cluster.admin()?;
     let accounts: Vec<Account> = client.accounts(Read::Linearizable).try_collect().await?;
-    let created = format!("{} created", accounts.len());
+    let expected_summary = format!("{} created", accounts.len());
     // On a busy machine, the output of the import may also contain a line about waiting.
     let summary = output.text.lines().find(|line| line.contains(" created"));
     let summary = summary.unwrap_or(&output.text).to_owned();
     tour.narrator.figures(json!({"imported": accounts.len()}));
     tour.narrator.check(
-        output.exit == Some(0) && summary.contains(&created) && !accounts.is_empty(),
+        output.exit == Some(0) && summary.contains(&expected_summary) && !accounts.is_empty(),
         "the sample users are imported",
         summary,
     )?;

@@ -9,6 +9,7 @@ use crate::{demo::narrator::ms, error::LabResult};
 
 const TIMELINE_EVENTS: [&str; 4] = ["opened", "candidate", "elected", "follows"];
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
+/// Number of account creations to wait for before the servers are killed, and again afterwards.
 const CREATES: usize = 200;
 
 pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {

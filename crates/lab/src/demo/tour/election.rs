@@ -32,6 +32,7 @@ pub(super) async fn start(
     Ok(began)
 }
 
+/// Shows the election that followed [`start`], and checks that all servers follow one leader.
 pub(super) async fn run(tour: &mut TourState<'_>, began: ClockReading) -> LabResult {
     let report = tour.watcher.leader_since(began.process, None).await?;
     let leader = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
@@ -40,6 +41,7 @@ pub(super) async fn run(tour: &mut TourState<'_>, began: ClockReading) -> LabRes
     timeline.add_leader_report(&report);
     tour.narrator.timeline(timeline.events)?;
     let statuses = tour.cluster.statuses().await;
+    // The leader's id and the term, as each server reports them. An id of 0 means no leader.
     let leaders: Vec<_> = statuses
         .iter()
         .map(|(_, status)| (status.leader_id, status.term))

@@ -18,7 +18,9 @@ pub(super) struct Failover {
     /// Description of the leader's failure that follows the name of the old leader, such as
     /// `is killed with SIGKILL`.
     pub(super) failure_description: &'static str,
+    /// Index of the leader that failed.
     pub(super) old: usize,
+    /// Index of the server that replaced it.
     pub(super) new: usize,
     /// Log events of the servers during the change of leader.
     pub(super) events: Vec<LogEvent>,

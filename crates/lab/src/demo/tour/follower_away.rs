@@ -22,6 +22,8 @@ const TIMELINE_EVENTS: [&str; 5] = [
     "snapshot_installed",
 ];
 const WRITE_INTERVAL: Duration = Duration::from_millis(4);
+/// Number of account creations to wait for before the follower is killed, and again after it has
+/// caught up.
 const CREATES: usize = 200;
 const POLL: Duration = Duration::from_millis(20);
 
@@ -46,6 +48,7 @@ pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
     let purged = wait_purged(tour, leader, follower_last_index).await?;
     let away = killed.elapsed();
 
+    // The entries that the follower needs are gone, so after its restart it must get a snapshot.
     let began = ClockReading::now();
     tour.cluster.start(follower).await?;
     let installed = tour

@@ -34,6 +34,8 @@ pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
         .start_writers("unplugged", WRITE_INTERVAL, CREATES)
         .await?;
 
+    // Cut the follower off until it has noticed that and has missed `CREATES` writes, then let it
+    // catch up.
     let cut = ClockReading::now();
     let term = tour.cluster.status(leader).await?.term;
     tour.cluster.cut(follower, PartitionKind::All).await?;

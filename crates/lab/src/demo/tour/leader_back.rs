@@ -16,6 +16,8 @@ const TIMELINE_EVENTS: [&str; 5] = [
     "snapshot_installed",
 ];
 
+/// Restarts the server with the index `old`, the leader that an earlier chapter killed, and checks
+/// that it catches up from the log.
 pub(super) async fn run(tour: &mut TourState<'_>, old: usize) -> LabResult {
     let name = tour.name(old);
     tour.narrator
@@ -31,7 +33,7 @@ pub(super) async fn run(tour: &mut TourState<'_>, old: usize) -> LabResult {
     tour.cluster.start(old).await?;
     let status = tour.wait_applied(old, target_revision).await?;
     let caught_up_at = Instant::now();
-    let caught_up = whole_ms(caught_up_at - began.process);
+    let caught_up_ms = whole_ms(caught_up_at - began.process);
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
 
     let mut events = tour.logged_events(began, &TIMELINE_EVENTS)?;
@@ -48,7 +50,7 @@ pub(super) async fn run(tour: &mut TourState<'_>, old: usize) -> LabResult {
         "from_revision": from_revision,
         "to_revision": status.applied_index,
         "missed": status.applied_index.saturating_sub(from_revision),
-        "caught_up_ms": caught_up,
+        "caught_up_ms": caught_up_ms,
     }));
     let leader_now = tour.cluster.leader(EVENT_TIMEOUT).await?;
     tour.narrator.check(
@@ -64,7 +66,7 @@ pub(super) async fn run(tour: &mut TourState<'_>, old: usize) -> LabResult {
             && from_revision < target_revision,
         "it catches up from the log",
         format!(
-            "from revision {from_revision} to {}, {caught_up} ms after its start",
+            "from revision {from_revision} to {}, {caught_up_ms} ms after its start",
             status.applied_index
         ),
     )?;

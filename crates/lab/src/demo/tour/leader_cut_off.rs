@@ -12,8 +12,9 @@ use super::{
 use crate::{error::LabResult, testbed::PartitionKind};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(10);
-/// Time limit for the old leader to stop serving, from when a client hears of the new one. Both
-/// follow the end of the same lease, so the limit only allows for a busy machine.
+/// Time limit for the old leader to stop serving, from when a client hears of the new one. The
+/// expiry of the old leader's lease causes both events, so the limit only allows for a busy
+/// machine.
 const STOPS_WITHIN: Duration = Duration::from_millis(1500);
 /// Number of account creations to wait for in each phase: before the leader is cut off, while it is
 /// cut off, and after it is connected again.
@@ -35,6 +36,7 @@ pub(super) async fn run(tour: &mut TourState<'_>) -> LabResult {
     tour.cluster.cut(old, PartitionKind::All).await?;
     let name = tour.name(old);
     let report = tour.watcher.leader_since(cut.process, Some(&name)).await?;
+    // The time of the report is converted to the system clock, to compare it with a log event.
     let replaced_at = cut.wall + (report.at - cut.process);
     let new = tour.cluster.leader(EVENT_TIMEOUT).await?;
     let majority_lost = tour.wait_event(old, "majority_lost", cut).await?;

@@ -8,9 +8,10 @@ use serde_json::json;
 use super::{EVENT_TIMEOUT, TourState};
 use crate::{demo::writers::WriteResults, error::LabResult};
 
-/// Accounts whose creation the cluster has acknowledged, by id.
+/// The accounts that every server must have, because the cluster has acknowledged their creation.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
+    /// Username of each acknowledged account, by the account's id.
     usernames: BTreeMap<String, String>,
     /// Usernames of accounts whose creation has an unknown outcome. These accounts may exist.
     possible: BTreeSet<String>,
@@ -19,8 +20,11 @@ pub(super) struct Ledger {
 /// Differences between the accounts on a server and the acknowledged accounts.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct DemoAccountDiscrepancies {
+    /// Acknowledged accounts that the server does not have.
     missing: usize,
+    /// Accounts on the server that the ledger lists neither as acknowledged nor as possible.
     unexpected: usize,
+    /// Acknowledged accounts that have another username on the server.
     renamed: usize,
 }
 
@@ -76,7 +80,7 @@ pub(super) async fn verify(tour: &mut TourState<'_>) -> LabResult {
     // The leader's last applied revision includes all changes that were acknowledged before.
     let revision = tour.cluster.status(leader).await?.applied_index;
     let servers: Vec<_> = tour.cluster.reachable().collect();
-    let mut figures = Vec::new();
+    let mut summaries = Vec::new();
     let mut missing = 0;
     let mut all_match = true;
     for server in servers {
@@ -84,21 +88,21 @@ pub(super) async fn verify(tour: &mut TourState<'_>) -> LabResult {
         let difference = tour.ledger.compare(&stored);
         missing = missing.max(difference.missing);
         all_match &= difference == DemoAccountDiscrepancies::default();
-        let mut figure = format!("{} has {}", tour.name(server), stored.len());
+        let mut summary = format!("{} has {}", tour.name(server), stored.len());
         if difference != DemoAccountDiscrepancies::default() {
-            figure.push_str(&format!(" ({difference:?})"));
+            summary.push_str(&format!(" ({difference:?})"));
         }
-        figures.push(figure);
+        summaries.push(summary);
     }
     tour.narrator.figures(json!({
         "accounts": tour.ledger.len(),
         "lost": missing,
-        "servers_compared": figures.len(),
+        "servers_compared": summaries.len(),
     }));
     tour.narrator.check(
         all_match,
         "every running server has every acknowledged account, once",
-        format!("of {}: {}", tour.ledger.len(), figures.join(", ")),
+        format!("of {}: {}", tour.ledger.len(), summaries.join(", ")),
     )?;
     let digests = tour.cluster.digests(EVENT_TIMEOUT).await?;
     tour.narrator

@@ -18,7 +18,7 @@ pub(super) struct Timeline {
 impl Timeline {
     /// Creates a time line that begins at `start`, with events from the servers' logs.
     pub(super) fn new(cluster: &Testbed, start: ClockReading, logged: &[LogEvent]) -> Self {
-        let event = |line: &LogEvent| {
+        let to_event = |line: &LogEvent| {
             let who = cluster.name(line.server);
             let what = line.message.trim_start_matches(&format!("{who}: "));
             TimelineEvent {
@@ -26,7 +26,7 @@ impl Timeline {
                 ..event(start.ms_until_wall(line.at), who, &line.event, what)
             }
         };
-        let events = logged.iter().map(event).collect();
+        let events = logged.iter().map(to_event).collect();
         Self { start, events }
     }
 
