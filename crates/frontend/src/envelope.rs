@@ -29,8 +29,8 @@ pub struct RequestEnvelope<'a> {
     pub method: MethodLabel,
     /// Parent span for the request's trace, if the client sent a trace context.
     pub parent: Option<ParentSpanContext>,
-    /// Remote end of the connection, whose concurrent requests are limited. `None` for the calls of
-    /// a local client, which run within the limits of the console's own request.
+    /// Remote end of the connection, whose concurrent requests are limited. `None` for the API
+    /// calls that the web console makes inside the server: the browser's request already counts.
     pub remote: Option<&'a Remote>,
     /// Time-out for the whole request.
     pub deadline: Duration,
@@ -61,6 +61,8 @@ impl RequestEnvelope<'_> {
         let started = Instant::now();
         let traces = self.frontend.traces.as_ref();
         let trace = traces.and_then(|traces| traces.begin(self.method.name(), self.parent));
+        // `permit` is `None` without a remote end, where no limit applies, and `Some(None)` if the
+        // client's address has too many running requests.
         let permit = self.remote.map(if self.method.is_urgent() {
             Remote::begin_urgent
         } else {
@@ -70,6 +72,7 @@ impl RequestEnvelope<'_> {
             Some(None) => error_response(EnvelopeError::Refused),
             Some(Some(_)) | None => {
                 let work = pin!(traces::within(trace.as_ref(), work));
+                // The time that `admit` waits counts towards the deadline.
                 let admitted = async {
                     self.admit().await?;
                     Ok(work.await)
@@ -94,6 +97,8 @@ impl RequestEnvelope<'_> {
         (response, permit.flatten())
     }
 
+    /// Waits for the request's turn in the queue of its `Class`. Fails if the wait would be too
+    /// long.
     async fn admit(&self) -> Result<(), Overloaded> {
         let Some(remote) = self.remote else {
             return Ok(());

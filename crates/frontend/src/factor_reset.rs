@@ -44,8 +44,9 @@ impl Frontend {
         Ok((reset, outcome))
     }
 
-    /// Like [`Self::reset_factors`], but sends no email to a user who was locked out by a domain
-    /// change, because the invitation will explain it.
+    /// Like [`Self::reset_factors`], for a user who is about to be invited again. If a change of
+    /// the cluster's domain invalidated their passkeys and left them without credentials, they get
+    /// no reset email, because the invitation will explain it.
     pub async fn reset_factors_to_reinvite(
         &self,
         caller: &Caller,

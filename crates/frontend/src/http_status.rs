@@ -4,8 +4,8 @@ use http::StatusCode;
 use tonic::Code;
 
 /// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC
-/// codes for all interfaces. An interface may differ for single statuses, because released labels
-/// do not change.
+/// codes for all interfaces. An interface may map individual statuses differently, to keep the
+/// metric labels of earlier releases.
 #[must_use]
 pub fn code(status: StatusCode) -> Code {
     match status {

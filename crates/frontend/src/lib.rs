@@ -57,17 +57,19 @@ pub struct Frontend {
     pub shared: ClusterWideSettings,
     /// Host and port of the web console, for links in emails and API responses.
     pub console_address: String,
-    /// Whether the issuer replaces `console_address`, because that comes from `fallback.url`.
+    /// Whether links use the host and port of the OIDC issuer instead of `console_address`. True if
+    /// `console_address` is not configured, and was derived from the setting `fallback.url`.
     pub console_follows_issuer: bool,
     /// Whether `console_address` is only the default, this server's address for clients.
     pub has_default_console_address: bool,
     /// Service layer, which authenticates clients, reads the directory and proposes commands.
     pub service: Arc<DirectoryService>,
-    /// Source of the client for emails.
+    /// Provides the email client for the settings in effect; see [`Self::email`].
     pub mailer: Arc<Mailer>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
-    /// Client for the test messages to apps, and for the bucket.
+    /// HTTP client for outgoing requests, such as test messages to apps and backups to an S3
+    /// bucket.
     pub apps: quorid_runtime::http_client::Client,
     /// Metrics of this server.
     pub metrics: Arc<Metrics>,
@@ -132,13 +134,14 @@ pub struct ClusterWideSettings {
     pub http: Option<ReverseProxyPortSettings>,
     /// Whether the server has a setting that only makes sense behind a load balancer.
     pub has_load_balancer: bool,
-    /// Address at which browsers and apps reach all servers, spelled as an issuer; none if it is
-    /// not set.
+    /// Public URL at which browsers and apps reach all servers, in the form of an OIDC issuer URL;
+    /// none if it is not set.
     pub url: Option<String>,
     /// Tag of the default language of pages and emails.
     pub language: &'static str,
     /// Email settings of the configuration file; none if it has none.
     pub mail: Option<EmailSettings>,
-    /// The choices of `quorid init` that other settings override.
+    /// The `fallback` table of the configuration file: values that `quorid init` chose, which apply
+    /// only where no other setting overrides them.
     pub fallback: SharedFallback,
 }

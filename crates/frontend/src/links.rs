@@ -1,4 +1,6 @@
 //! Links with which users set a password in a browser.
+//!
+//! The *issuer* is the cluster's public URL for single sign-on. It also serves the web console.
 
 use std::sync::Arc;
 
@@ -32,13 +34,15 @@ impl Frontend {
         format!("https://{address}console/{path}")
     }
 
-    /// URL for a new password that a user gets by email. By default it is at the issuer, because
-    /// the cookies that lead back to an app and confirm a factor belong to that host.
+    /// URL of the page that sets a new password, for a link in an email. Unless `console_address`
+    /// is configured, it is on the issuer's host: the cookies that return the user to an app, and
+    /// that confirm an MFA method, belong to that host.
     pub fn emailed_link(&self, code: &str) -> String {
         self.emailed_page(&format!("{NEW_PASSWORD}/{code}"))
     }
 
-    /// URL for an email, of the page with this path below the console.
+    /// URL of the console page at `path`, for a link in an email. The host is chosen as in
+    /// [`Self::emailed_link`].
     pub fn emailed_page(&self, path: &str) -> String {
         match self.issuer() {
             Some(issuer) if self.has_default_console_address => {
@@ -48,7 +52,8 @@ impl Frontend {
         }
     }
 
-    /// The setting `url`. The issuer replaces one from the table `fallback`.
+    /// The public URL of the cluster. This is the setting `url`, unless that is only a default from
+    /// the `fallback` table of the configuration file and an issuer is available.
     #[must_use]
     pub fn url(&self) -> Option<String> {
         match self.issuer() {

@@ -57,8 +57,9 @@ impl MethodLabel {
         call.starts_with("List")
     }
 
-    /// Returns true for requests that do not wait behind lookups and changes: logins, pages, and
-    /// what a client needs to find the leader and to reach it, such as StartTLS.
+    /// Returns true for requests that do not wait behind lookups and changes: logins, web pages,
+    /// and what a client needs to find the leader and to connect to it. `bind` and `extended` (such
+    /// as StartTLS) are LDAP operations, and `Exchange` opens a gRPC stream of requests.
     #[must_use]
     pub fn is_urgent(self) -> bool {
         let (service, call) = self.0.split_once('/').unwrap_or_default();
@@ -68,9 +69,9 @@ impl MethodLabel {
         ) || matches!(call, "bind" | "extended" | "CheckPassword" | "Exchange")
     }
 
-    /// Returns true for gRPC streams that any client may open and keep open without limit. Unknown
-    /// method names count as streams, because server reflection is a stream and is not in the list
-    /// of methods.
+    /// Returns true for gRPC streams that any client may open and keep open indefinitely. The label
+    /// `other` of unknown methods, which has no `/`, counts as a stream too, because server
+    /// reflection is a stream and is not in [`METHODS`].
     #[must_use]
     pub fn is_stream(self) -> bool {
         let call = self.0.rsplit_once('/').map(|(_, call)| call);
@@ -123,7 +124,8 @@ impl Metrics {
             .inc();
     }
 
-    /// Counts a login or a link by another provider. The result is `ok`, `refused` or `failed`.
+    /// Counts a login via an upstream identity provider, or an attempt to link an account to one.
+    /// The result is `ok`, `refused` or `failed`.
     pub fn provider_login(&self, result: &'static str) {
         self.provider_logins.with_label_values(&[result]).inc();
     }
@@ -166,7 +168,7 @@ impl Metrics {
     ) {
         let (mut term, mut leader) = {
             let observed = cluster.borrow_and_update();
-            self.recent.note(&observed, || clock.now());
+            self.recent.record_leader(&observed, || clock.now());
             (observed.term, observed.leader)
         };
         let mut minutes = interval(MINUTE);
@@ -180,7 +182,7 @@ impl Metrics {
                 }
             }
             let observed = cluster.borrow_and_update();
-            self.recent.note(&observed, || clock.now());
+            self.recent.record_leader(&observed, || clock.now());
             self.elections.inc_by(observed.term.saturating_sub(term));
             term = term.max(observed.term);
             if observed.leader.is_some() && observed.leader != leader {

@@ -1,4 +1,4 @@
-//! The message of the API with the settings of a provider.
+//! Conversion of an upstream identity provider's settings to an API message.
 
 use quorid_api::proto::ProviderSettings;
 use quorid_service::providers::Settings;

@@ -54,12 +54,13 @@ impl<T: Copy> HttpRouteTable<T> {
     }
 }
 
-/// Returns the text that the path has in place of the route's segment in braces, such as `{id}`.
-/// `None` if the path does not match the route.
-fn match_path<'a>(path: &str, segments: &[&'a str]) -> Option<&'a str> {
+/// Matches a request's path `segments` against a route's `pattern`. Returns the text in place of
+/// the segment in braces, such as `{id}`, or an empty text if the pattern has none. `None` if the
+/// path does not match.
+fn match_path<'a>(pattern: &str, segments: &[&'a str]) -> Option<&'a str> {
     let mut parameter = "";
     let mut given = segments.iter();
-    for expected in path.split('/') {
+    for expected in pattern.split('/') {
         let segment = given.next()?;
         if expected.starts_with('{') {
             parameter = segment;

@@ -36,7 +36,7 @@ pub struct ClusterStatusReport {
 pub struct ClusterMemberStatusReport {
     /// The member, as this server knows it.
     pub member: ClusterMember,
-    /// Its answer, or the reason why there is none.
+    /// The status that the server reported, or the reason why there is none.
     pub status_report: Result<ServerStatusReport, String>,
 }
 
@@ -45,7 +45,7 @@ pub struct ClusterMemberStatusReport {
 pub struct ServerStatusReport {
     /// The part that every client may see.
     pub status: ServerStatus,
-    /// Email and backups, for admins only.
+    /// State of the server's email settings, backups and certificates, for admins only.
     pub site: SiteReport,
 }
 
@@ -57,7 +57,8 @@ impl ClusterStatusReport {
         indexes.max().unwrap_or(0)
     }
 
-    /// Email and backups at all servers that answer.
+    /// Combines the reports on email settings, backups and certificates of all servers that
+    /// responded.
     #[must_use]
     pub fn site(&self) -> SiteReport {
         let mut all = SiteReport::default();
@@ -105,6 +106,7 @@ impl Frontend {
             status: self.status(ServerStatusWithChecksums { status, digest }),
             site: SiteReport {
                 places: self.backups.all().into_values().collect(),
+                // Lists this server if its configuration file has email settings.
                 servers_with_own_mail: self.shared.mail.iter().map(|_| self.name.clone()).collect(),
                 certificates: vec![self.own_certificates()],
             },
@@ -139,7 +141,7 @@ impl Frontend {
             let status_report = if member.id == cluster.own_id {
                 Ok(self.own_report()?)
             } else if let Some(answer) = answers.remove(&member.id) {
-                answer.and_then(read)
+                answer.and_then(decode_report)
             } else {
                 Err("it has only just joined the cluster".to_owned())
             };
@@ -158,7 +160,7 @@ impl Frontend {
     }
 }
 
-fn read(response: PeerStatus) -> Result<ServerStatusReport, String> {
+fn decode_report(response: PeerStatus) -> Result<ServerStatusReport, String> {
     let unreadable = |error| format!("its response cannot be read: {error}");
     let status = ServerStatus::decode(response.status.as_slice()).map_err(unreadable)?;
     let site = SiteReport::decode(response.site.as_slice()).map_err(unreadable)?;

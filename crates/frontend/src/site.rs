@@ -1,5 +1,8 @@
-//! Reads, tries and changes the site's settings for email and backups. The web console and the API
+//! Reads, tests and changes the site's settings for email and backups. The web console and the API
 //! share this.
+//!
+//! The *site's settings* are stored in the replicated state, as part of the configuration of single
+//! sign-on. So they apply to all servers, and can be changed only once an issuer is set.
 
 use std::{sync::Arc, time::Duration};
 
@@ -49,7 +52,8 @@ impl Frontend {
         }))
     }
 
-    /// Stores new settings, after they have worked at this server.
+    /// Validates and stores new settings. Unless `request.skip_test` is set, this server first
+    /// tests the SMTP server and the bucket.
     pub async fn change_site(
         &self,
         caller: &Caller,
@@ -81,6 +85,8 @@ impl Frontend {
         sso.configure(caller, update, &self.threads).await.map(drop)
     }
 
+    /// Validates and tests email settings, and returns them with the encrypted secret. Returns
+    /// `None` if `requested` is empty, which removes the settings.
     async fn checked_email(
         &self,
         requested: &proto::MailSettings,
@@ -95,12 +101,13 @@ impl Frontend {
             .map_err(|error| invalid(error.key, error))?;
         let mut secret = Zeroizing::default();
         if !email.user.is_empty() {
-            // Otherwise an admin could have the stored secret sent to a server of their own.
+            // Reuse the stored secret only for the same server, user and token endpoint. Otherwise
+            // an admin could have it sent to a server of their own.
             let login = |email: &SiteEmail| {
                 [&email.server, &email.user, &email.token_address].map(String::clone)
             };
-            let kept = stored.filter(|stored| login(stored) == login(&email));
-            let found = self.secret(&request.mail_secret, kept.map(|kept| kept.secret))?;
+            let reusable = stored.filter(|stored| login(stored) == login(&email));
+            let found = self.secret(&request.mail_secret, reusable.map(|stored| stored.secret))?;
             let why = "the password for the mail server is missing; enter it again when you change \
                 the server or the user";
             (secret, email.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
@@ -120,6 +127,8 @@ impl Frontend {
         Ok(Some(email))
     }
 
+    /// Validates backup settings, and tests their S3 bucket if they have one. The `recipients` are
+    /// the backup keys: the public keys to which backups are encrypted.
     async fn checked_backups(
         &self,
         requested: &BackupSettings,
@@ -130,6 +139,8 @@ impl Frontend {
         let certificates = self.service.certificates().stored()?;
         let is_new_key =
             !schedule.recipients.is_empty() && schedule.recipients != stored.recipients;
+        // The cluster stores its CA key encrypted to a backup key. If that is the only copy, one of
+        // the new backup keys must still decrypt it.
         if is_new_key
             && certificates.is_only_ca_key
             && !certificates.is_sealed_to(&schedule.recipients)
@@ -158,11 +169,14 @@ impl Frontend {
             is_virtual_hosted: requested.virtual_hosted,
         };
         let mut secret = Zeroizing::default();
+        // Without a role, the bucket needs an access key and its secret. The stored secret is
+        // reused only for the same access key.
         if bucket.role.is_none() {
-            let kept = stored
+            let reusable = stored
                 .bucket
                 .filter(|stored| stored.access_key == requested.access_key);
-            let found = self.secret(&request.bucket_secret, kept.map(|kept| kept.secret))?;
+            let found =
+                self.secret(&request.bucket_secret, reusable.map(|stored| stored.secret))?;
             let why = "the bucket needs an access key and its secret, or a role";
             (secret, bucket.secret) = match found {
                 Some(found) if !requested.access_key.is_empty() => found,
@@ -182,17 +196,18 @@ impl Frontend {
         Ok(schedule)
     }
 
-    /// Returns the given secret, or the stored one if none is given, both in clear text and
-    /// encrypted. If they are equal, the stored ciphertext is kept, so that nothing changes.
+    /// Returns the secret to use, in clear text and encrypted. This is `given`, or the encrypted
+    /// secret `stored` if `given` is empty. If both are the same secret, the stored ciphertext is
+    /// kept, so that nothing changes. `None` if neither is available.
     pub(crate) fn secret(
         &self,
         given: &str,
-        kept: Option<Vec<u8>>,
+        stored: Option<Vec<u8>>,
     ) -> Result<Option<Secret>, SsoUpdateError> {
         let sso = self.service.sso();
-        let kept = kept.and_then(|wrapped| Some((sso.site_secret(&wrapped)?, wrapped)));
-        if given.is_empty() || kept.as_ref().is_some_and(|(secret, _)| **secret == given) {
-            return Ok(kept);
+        let stored = stored.and_then(|wrapped| Some((sso.site_secret(&wrapped)?, wrapped)));
+        if given.is_empty() || stored.as_ref().is_some_and(|(secret, _)| **secret == given) {
+            return Ok(stored);
         }
         let encrypted = sso.wrap_site_secret(given)?;
         Ok(Some((given.to_owned().into(), encrypted)))

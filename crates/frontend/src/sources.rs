@@ -1,4 +1,7 @@
 //! Reads, tests and changes the sources of users. The web console and the API share this.
+//!
+//! A *source* is an HR file or an LDAP server that users are synced from. An LDAP source can also
+//! check the passwords of users for whom the directory stores none.
 
 use quorid_api::proto::{
     self, RecordFileSyncRequest, SetSourceRequest, SourceList, SyncSourceRequest,
@@ -33,7 +36,8 @@ impl Frontend {
         }))
     }
 
-    /// Lists the sources, with the users of one of them who have no stored password.
+    /// Like [`Self::sources`]. Unless `name` is empty, also lists the users of the source `name`
+    /// who have no stored password.
     pub async fn sources_with_unstored(
         &self,
         caller: &Caller,
@@ -50,7 +54,8 @@ impl Frontend {
         Ok(list)
     }
 
-    /// Stores the settings of a source, after they have worked at this server.
+    /// Validates and stores the settings of a source. This server first tests an LDAP source,
+    /// unless `request.skip_test` is set. With `request.test_only`, nothing is stored.
     pub async fn set_source(&self, caller: &Caller, request: SetSourceRequest) -> SourceListResult {
         let requested = request.settings.clone().unwrap_or_default();
         let (name, stored) = self.find_source(caller, &requested.name).await?;
@@ -109,7 +114,8 @@ impl Frontend {
         Ok(self.sources(caller).await?)
     }
 
-    /// Asks the leader to sync an LDAP source.
+    /// Asks the leader to sync an LDAP source. The response's `request` is the revision of this
+    /// request, by which the client recognizes the result of the sync later.
     pub async fn request_sync(
         &self,
         caller: &Caller,
@@ -125,15 +131,19 @@ impl Frontend {
             return Err(invalid("name", why));
         }
         let request = SyncRequest {
+            // The revision is assigned when the command is applied.
             revision: Revision::default(),
             is_dry_run: request.dry_run,
             approved: request.approve,
             adopts: request.adopt,
         };
         let step = SourceStep::Request { name, request };
-        let request = self.service.sources().change(caller, step).await?.0;
+        let revision = self.service.sources().change(caller, step).await?;
         let list = self.sources(caller).await?;
-        Ok(list.map(|list| SourceList { request, ..list }))
+        Ok(list.map(|list| SourceList {
+            request: revision.0,
+            ..list
+        }))
     }
 
     /// Stores the result of syncing a file.
@@ -162,7 +172,8 @@ impl Frontend {
         Ok(self.sources(caller).await?)
     }
 
-    /// Authorizes the client, and returns the normal form of a name with its source.
+    /// Authorizes the caller, and returns the normalized `name` and the source with that name, if
+    /// any.
     async fn find_source(
         &self,
         caller: &Caller,
@@ -205,14 +216,16 @@ impl Frontend {
         validated.map_err(|(setting, why)| invalid(setting, why))?;
         let mut secret = Zeroizing::default();
         if !source.bind_dn.is_empty() {
-            // Otherwise an admin could have the stored password sent to a server of their own.
-            let kept = stored.filter(|stored| {
+            // Reuse the stored password only for known URLs, and the same bind DN and TLS settings.
+            // Otherwise an admin could have it sent to a server of their own.
+            let reusable = stored.filter(|stored| {
                 source.urls.iter().all(|url| stored.urls.contains(url))
                     && stored.bind_dn == source.bind_dn
                     && stored.ca == source.ca
                     && stored.without_tls == source.without_tls
             });
-            let found = self.secret(&request.bind_password, kept.map(|kept| kept.secret))?;
+            let found =
+                self.secret(&request.bind_password, reusable.map(|stored| stored.secret))?;
             let why = "the bind password is missing; enter it again when you change the URL, CA or bind DN";
             (secret, source.secret) = found.ok_or_else(|| invalid("bind_password", why))?;
         }

@@ -8,8 +8,8 @@ use quorid_service::{Caller, provisioning::Error};
 use super::Frontend;
 
 impl Frontend {
-    /// Tests a target for an admin, without a retry. The inner error says why the target has not
-    /// accepted it.
+    /// Sends test requests to an app's SCIM target or webhook for an admin, without a retry. The
+    /// outer error means that the test could not start; the inner one says why it failed.
     pub async fn test_target(
         &self,
         caller: &Caller,

@@ -66,8 +66,8 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let invitations = self.service.account_invitations();
         let listed = invitations.list(self.caller, query, consistency);
-        let sso = self.frontend.issuer();
-        Ok(listed.await?.map(|listed| list(listed, sso.as_deref())))
+        let issuer = self.frontend.issuer();
+        Ok(listed.await?.map(|listed| list(listed, issuer.as_deref())))
     }
 }
 
@@ -83,6 +83,7 @@ fn accounts(names: &[String]) -> Result<Vec<ObjectSelector>, RequestError> {
         .collect()
 }
 
+/// Parses the filter `state`. An empty one selects all invitations that are not yet accepted.
 fn stages(state: &str) -> Result<Vec<InvitationStage>, RequestError> {
     if state.is_empty() {
         return Ok(InvitationStage::UNANSWERED.to_vec());
@@ -112,13 +113,13 @@ fn results(outcomes: Vec<InvitationOutcome>) -> InvitationResults {
 
 fn list(
     InvitationList { page, counts }: InvitationList,
-    sso: Option<&Issuer>,
+    issuer: Option<&Issuer>,
 ) -> ListInvitationsResponse {
     ListInvitationsResponse {
         invitations: page
             .items
             .into_iter()
-            .map(|shown| invitation(shown, sso))
+            .map(|shown| invitation(shown, issuer))
             .collect(),
         next_page_token: pages::INVITATIONS.token(page.next),
         counts: Some(proto::InvitationCounts {
@@ -131,7 +132,7 @@ fn list(
     }
 }
 
-fn invitation(shown: ShownInvitation, sso: Option<&Issuer>) -> proto::AccountInvitation {
+fn invitation(shown: ShownInvitation, issuer: Option<&Issuer>) -> proto::AccountInvitation {
     proto::AccountInvitation {
         account_id: shown.invitation.account.to_string(),
         state: shown.state_name().to_owned(),
@@ -139,8 +140,12 @@ fn invitation(shown: ShownInvitation, sso: Option<&Issuer>) -> proto::AccountInv
         create_time: Some(timestamp(shown.invitation.requested.time)),
         update_time: Some(timestamp(shown.time())),
         expire_time: shown.expires().map(timestamp),
-        host: match sso {
-            Some(sso) if shown.expires().is_some() => sso.passkey_host(shown.time()).to_owned(),
+        // The host that the invitation's link points to. After a change of the cluster's domain,
+        // this may be a former host.
+        host: match issuer {
+            Some(issuer) if shown.expires().is_some() => {
+                issuer.passkey_host(shown.time()).to_owned()
+            }
             Some(_) | None => String::new(),
         },
         login_name: shown.login_name,

@@ -43,6 +43,8 @@ impl GrpcCall<'_> {
             .inactive_accounts(self.caller, after_ms)
             .await?;
         Ok(report.map(|report| {
+            // If more accounts are inactive than `dormant_limit` allows, none is warned or
+            // disabled.
             let held = report.is_held();
             let accounts = report
                 .accounts
@@ -72,12 +74,13 @@ impl GrpcCall<'_> {
         let consistency = convert::consistency(request.read)?;
         let kinds = convert::kinds(request.kinds)?;
         let mut schema = self.service.objects().schema();
-        // A custom attribute may just have taken the name of a built-in one.
-        if schema
+        // This server's schema may be out of date. Most built-in attributes yield their name to a
+        // custom attribute of the same name, so read a fresh schema if the filter mentions one.
+        let may_be_shadowed = schema
             .rows()
             .iter()
-            .any(|row| row.number.yields_name() && request.filter.contains(&*row.name))
-        {
+            .any(|row| row.number.yields_name() && request.filter.contains(&*row.name));
+        if may_be_shadowed {
             schema = self
                 .service
                 .objects()
@@ -85,6 +88,7 @@ impl GrpcCall<'_> {
                 .await?;
         }
         let filter = match convert::filter(&schema, &request.filter) {
+            // The unknown attribute may have just been defined, so retry with a fresh schema.
             Err(RequestError::Filter(InvalidSearchFilter::Attribute(_))) => {
                 let schema = self
                     .service

@@ -6,24 +6,25 @@ use quorid_api::proto::{
 };
 use quorid_service::{Fault, ROW_FORMATS, SnapshotChunk, SnapshotTotals, StateBackupReader};
 
-/// Converts a backup into a stream of messages. The stream ends after an error.
+/// Converts a backup into a stream of messages: a head, the rows in chunks, and a tail with their
+/// number and checksum. The stream ends after an error.
 pub fn parts(
     backup: StateBackupReader,
 ) -> impl Stream<Item = Result<BackupPart, Fault>> + Send + 'static {
     let part = |part| BackupPart { part: Some(part) };
-    let about = &backup.metadata;
+    let metadata = &backup.metadata;
     let secret = backup.secret.as_ref().map(|secret| BackupSecret {
         value: secret.expose().to_vec(),
     });
     let head = BackupHead {
         format_version: ROW_FORMATS.newest,
-        cluster_id: about.cluster_id.clone(),
-        server: about.server.clone(),
-        revision: about.revision.0,
-        level: about.level.0,
-        time_ms: about.time.0,
-        accounts: about.accounts,
-        groups: about.groups,
+        cluster_id: metadata.cluster_id.clone(),
+        server: metadata.server.clone(),
+        revision: metadata.revision.0,
+        level: metadata.level.0,
+        time_ms: metadata.time.0,
+        accounts: metadata.accounts,
+        groups: metadata.groups,
         cluster_secret: secret,
     };
     let rest = stream::unfold(Some(backup), move |backup| async move {

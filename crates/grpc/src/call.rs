@@ -38,9 +38,10 @@ impl<'a> GrpcCall<'a> {
         Ok(AtRevision { value, revision })
     }
 
-    /// Returns a schema for a request that names these attributes. If this server's schema is
-    /// missing one of them, or a custom attribute may just have taken its name, reads the latest
-    /// schema. The caller must still check that it has all of them.
+    /// Returns a schema for a request that names these attributes. This server's schema may be out
+    /// of date, so the latest one is read if a name is unknown, or belongs to a built-in attribute
+    /// that a new custom attribute could shadow. The returned schema may still be missing some
+    /// names.
     pub(super) async fn schema_with(
         self,
         mut names: impl Iterator<Item = &str>,

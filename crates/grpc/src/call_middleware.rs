@@ -33,6 +33,7 @@ const MEMBERS_METHODS: [&str; 4] = [
     "/quorid.v1.Cluster/ReplaceServer",
 ];
 
+/// Runs a gRPC call in a [`RequestEnvelope`], and adds the revision header to its response.
 pub(super) async fn wrap(
     State(frontend): State<Arc<Frontend>>,
     mut request: Request,
@@ -49,15 +50,19 @@ pub(super) async fn wrap(
         // For a gRPC stream, the time limit applies until its first response.
         deadline,
     };
-    let answer = async {
+    // Limit what a remote client can make the server hold in memory: incomplete request messages,
+    // large list responses, and open streams.
+    let call_within_limits = async {
         let Some(remote) = &remote else {
             return next.run(request).await;
         };
-        let long_answers = &frontend.large_responses;
+        let large_responses = &frontend.large_responses;
         let refusal = || axum::Error::new(errors::too_many_requests());
         request = request.map(|body| remote.messages(body, refusal));
         if method.is_list() {
-            return remote.large_response(long_answers, next.run(request)).await;
+            return remote
+                .large_response(large_responses, next.run(request))
+                .await;
         }
         if !method.is_stream() {
             return next.run(request).await;
@@ -70,8 +75,9 @@ pub(super) async fn wrap(
             Err(max) => errors::too_many_streams(max).into_http(),
         }
     };
-    let answer = async {
-        let response = answer.await;
+    // Report a message that tonic cannot decode as the client's error.
+    let call = async {
+        let response = call_within_limits.await;
         let malformed =
             error_status(&response).and_then(|status| errors::malformed_message(&status));
         malformed.map_or(response, Status::into_http)
@@ -83,13 +89,15 @@ pub(super) async fn wrap(
     };
     let code =
         |response: &Response| error_status(response).map_or(Code::Ok, |status| status.code());
-    let (mut response, permit) = envelope.run(answer, error_response, code).await;
+    let (mut response, permit) = envelope.run(call, error_response, code).await;
     if !response.headers().contains_key(REVISION_HEADER) {
         let revision = frontend.service.revision();
         response
             .headers_mut()
             .insert(REVISION_HEADER, HeaderValue::from(revision.0));
     }
+    // A list or a stream has a slot of its own (see above). Any other call counts towards its
+    // client's concurrent requests until the response has been sent.
     if method.is_list() || method.is_stream() {
         response
     } else {

@@ -53,6 +53,7 @@ pub(super) async fn backup(
     let backup = cluster.backup(&caller, min_revision, request.with_cluster_secret);
     let backup = backup.await.map_err(errors::to_status)?;
     let revision = backup.metadata.revision;
+    // End the stream if the client stops reading the backup for several minutes.
     let stalled = Box::pin(backup.stalled());
     let parts = backup::parts(backup).map_err(|fault| errors::to_status(fault.into()));
     Ok(answer(Box::pin(parts.take_until(stalled)), revision))
@@ -170,12 +171,13 @@ impl GrpcCall<'_> {
     ) -> GrpcResult<Revocations> {
         let requested = request.revocation.unwrap_or_default();
         let holder = holder(requested.holder)?;
-        let until = (requested.issued_until_ms != 0).then_some(Time(requested.issued_until_ms));
+        let issued_until =
+            (requested.issued_until_ms != 0).then_some(Time(requested.issued_until_ms));
         let id = convert::request_id(&request.request_id)?;
         let revoked = self
             .service
             .cluster()
-            .revoke_certificates(self.caller, holder, until, id)
+            .revoke_certificates(self.caller, holder, issued_until, id)
             .await?;
         Ok(revoked.map(|all| revocations(&all)))
     }
@@ -229,10 +231,13 @@ async fn next_view(
     }
 }
 
+/// Parses the server or admin whose certificates are revoked. The name must be exactly as it would
+/// be read from a certificate, so one that normalization changes is rejected.
 fn holder(requested: Option<revocation::Holder>) -> Result<HolderName, RequestError> {
-    let (name, holder): (_, fn(CommonName) -> _) = match requested {
+    let (name, to_holder): (_, fn(CommonName) -> _) = match requested {
         Some(revocation::Holder::Server(name)) => (name, HolderName::Server),
         Some(revocation::Holder::Operator(name)) => (name, HolderName::Admin),
+        // The empty name is rejected below.
         None => (String::new(), HolderName::Admin),
     };
     let normalized = CommonName::from_certificate(&name);
@@ -244,7 +249,7 @@ fn holder(requested: Option<revocation::Holder>) -> Result<HolderName, RequestEr
         );
         return Err(RequestError::CertificateHolder(why));
     }
-    Ok(holder(normalized))
+    Ok(to_holder(normalized))
 }
 
 fn revocations(all: &RevocationTimesByHolder) -> Revocations {

@@ -1,5 +1,8 @@
 //! Conversion between gRPC messages and types of the directory. This module detects all errors in
 //! the content of messages.
+//!
+//! A `VisibleObject`, called `shown` here, is an account or group reduced to what the caller may
+//! see.
 
 mod changes;
 mod deleted;
@@ -66,18 +69,18 @@ pub(crate) fn new_account(
         "" | USER => ObjectKind::User,
         SERVICE => ObjectKind::Service,
         other => {
-            let kind = shown(other);
+            let kind = escaped(other);
             return Err(RequestError::Message(format!(
                 "account.kind is `{kind}`; use {USER} or {SERVICE}"
             )));
         }
     };
-    let mut names = vec![set(schema, "login_name", &requested.login_name)?];
+    let mut name_edits = vec![set(schema, "login_name", &requested.login_name)?];
     if kind == ObjectKind::User || !requested.real_name.is_empty() {
-        names.push(set(schema, "real_name", &requested.real_name)?);
+        name_edits.push(set(schema, "real_name", &requested.real_name)?);
     }
     let edits = [
-        names,
+        name_edits,
         initial_edits(schema, &requested.attributes)?,
         posix_number_edit(request.assign_posix_number),
     ];
@@ -175,7 +178,7 @@ pub(super) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let malformed = || {
         RequestError::AccountName(format!(
             "`{}` does not name an account; use accounts/{{id}} or accounts/login:{{login_name}}",
-            shown(name)
+            escaped(name)
         ))
     };
     let rest = name.strip_prefix("accounts/").ok_or_else(malformed)?;
@@ -189,17 +192,17 @@ pub(super) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
 }
 
 /// Escapes and shortens a text from a client, so that an error message can quote it.
-fn shown(name: &str) -> String {
+fn escaped(text: &str) -> String {
     const CHARS_MAX: usize = 80;
-    let mut shown: String = name
+    let mut escaped: String = text
         .chars()
         .take(CHARS_MAX)
         .flat_map(char::escape_debug)
         .collect();
-    if name.chars().nth(CHARS_MAX).is_some() {
-        shown.push('…');
+    if text.chars().nth(CHARS_MAX).is_some() {
+        escaped.push('…');
     }
-    shown
+    escaped
 }
 
 pub(super) fn username(text: &str) -> Result<Username, RequestError> {
@@ -338,7 +341,7 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
             RequestError::Etag(format!(
                 "`{}` is not a valid etag for this directory; send the etag exactly as it was \
                  returned with the account",
-                shown(etag)
+                escaped(etag)
             ))
         })
 }
@@ -370,8 +373,9 @@ pub(super) fn filter(schema: &Schema, text: &str) -> Result<Option<SearchFilter>
     }
 }
 
-/// Converts the account fields that the field mask of an update request selects. Without a mask,
-/// all fields that are not empty are selected (AIP-134).
+/// Converts an update request to attribute edits and a password change. `mask` selects the fields
+/// of `account` to change; without one, all fields that are not empty are selected (AIP-134). The
+/// explicit `edits` are appended.
 fn update(
     schema: &Schema,
     account: &proto::Account,
@@ -408,6 +412,7 @@ fn update(
             "login_name" => changes.push(set(schema, "login_name", &account.login_name)?),
             "real_name" => changes.push(set(schema, "real_name", &account.real_name)?),
             "password" => {
+                // A mask that lists `password` without a new value removes the password.
                 password = match (&new_password, &new_hash) {
                     (Some(new), _) => PasswordChange::Set(new.clone()),
                     (None, Some(hash)) => PasswordChange::SetVerifier(hash.clone()),
@@ -418,7 +423,7 @@ fn update(
                 return Err(RequestError::FieldMask(format!(
                     "update_mask contains `{}`; only login_name, real_name and password can be \
                      changed, and each must be listed by name",
-                    shown(unknown)
+                    escaped(unknown)
                 )));
             }
         }
@@ -471,6 +476,7 @@ fn actors(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
         ("create_actor", &shown.object.created),
         ("update_actor", &shown.object.changed),
     ];
+    // `shown.actors` has the usernames in the same order: the creator, then the last editor.
     let named = stamps
         .into_iter()
         .zip(&shown.actors)

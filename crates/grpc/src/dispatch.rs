@@ -96,8 +96,8 @@ async fn call_unary(
     Ok(answer(response.value, response.revision))
 }
 
-/// Defines `unary_method`, which finds the method of [`GrpcCall`] for a path. So a method of the
-/// API without a handler does not compile.
+/// Defines `unary_method`, which finds the method of [`GrpcCall`] for a path. The macro is expanded
+/// for every unary method of the API, so a missing handler is a compile error.
 macro_rules! define_unary_method {
     ($($path:literal $name:ident($Request:ident) -> $Response:ty, $([$($unused:tt)*])*;)*) => {
         fn unary_method(path: &str) -> Option<UnaryMethod> {

@@ -364,6 +364,7 @@ pub(crate) fn malformed_message(status: &Status) -> Option<Status> {
     } else {
         return None;
     };
+    // This crate's own errors always have details, and are left as they are.
     let is_from_library = status.details().is_empty();
     is_from_library.then(|| RequestError::Message(why).into())
 }

@@ -1,5 +1,10 @@
 //! gRPC service `quorid.v1.Invitations`, which relays messages between the command that invites a
 //! new server and that server.
+//!
+//! The inviting admin keeps the invitation open with `Hold`. The invited host submits a certificate
+//! request with `Take`. `Hold` returns that request to the admin, a later `Hold` delivers the
+//! answer, and a later `Take` fetches it. Both messages are authenticated with the invitation's
+//! secret, which no server knows.
 
 use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
@@ -37,8 +42,8 @@ impl GrpcCall<'_> {
         let invitations = self.service.invitations();
         let taken = invitations.submit_request(self.caller, &id, request.request)?;
         let shared = &self.frontend.shared;
-        // This call needs no login, so addresses and email settings are sent only with the answer
-        // to an invitation.
+        // This call needs no login, so addresses and email settings are sent only after the
+        // inviting admin has answered the certificate request.
         let private_settings = match taken.answer {
             None => SharedSettings::default(),
             Some(_) => SharedSettings {

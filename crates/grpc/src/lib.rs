@@ -107,8 +107,8 @@ async fn reject_other_protocols(
     (http::StatusCode::UNSUPPORTED_MEDIA_TYPE, text).into_response()
 }
 
-/// Identifies the client of a gRPC call by its certificate and its `authorization` header, or as a
-/// local one.
+/// Identifies the client of a gRPC call by its certificate and its `authorization` header. The call
+/// of a [`local_client`] already has its `Caller` in the request's extensions.
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     if let Some(local) = request.extensions().get::<Caller>() {
         return Ok(local.clone());

@@ -1,5 +1,5 @@
-//! Clients of the API inside the server, with which the web console executes the plans of the
-//! command line.
+//! Clients of the API inside the server, with which the web console runs the same multi-request
+//! operations as the CLI (those of `quorid_plans`).
 //!
 //! Such a client speaks HTTP/2 over an in-memory pipe, so it gets the same checks, errors and
 //! retries as any other client, and has the permissions of the caller that it was made for.
@@ -15,8 +15,8 @@ use quorid_service::Caller;
 use tower::ServiceExt as _;
 
 const PIPE_BYTES: usize = 64 * 1024;
-/// Time limit of a call with its retries. It covers an election, and ends before a browser's
-/// request does.
+/// Time limit of a call with its retries. It is long enough for a leader election, and shorter than
+/// the time limit of a browser's request.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Creates a client whose calls `router` answers for `caller`.

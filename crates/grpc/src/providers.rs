@@ -79,6 +79,7 @@ impl GrpcCall<'_> {
             .await
         {
             Ok(()) => String::new(),
+            // A failure of the provider is the result of the test, not an error of the call.
             Err(error @ (Error::Protocol(_) | Error::Unreachable(_))) => error.to_string(),
             Err(error) => return Err(error.into()),
         };
@@ -113,6 +114,7 @@ impl GrpcCall<'_> {
             .parse()
             .map_err(|_| RequestError::Message("`provider_id` is not a UUID".to_owned()))?;
         providers.unlink(self.caller, &account, provider).await?;
+        // This server has applied the removal by now, so even a stale read reflects it.
         Ok(providers
             .links(self.caller, &account, ReadConsistency::Stale)
             .await?

@@ -1,4 +1,8 @@
 //! gRPC service `quorid.v1.Deliveries`: provisioning targets, and deprovisioning statuses.
+//!
+//! The API uses older names: a *receiver* is a provisioning target, which is an app's SCIM server
+//! or webhook. A *receipt* is a deprovisioning status: which apps have confirmed that a user lost
+//! access. To *tick off* an app is to mark its deprovisioning as done manually.
 
 use std::time::Duration;
 
@@ -98,6 +102,8 @@ impl GrpcCall<'_> {
             Ok(findings) => TestReceiverResponse {
                 error: String::new(),
                 lacks: missing_features(findings.lacks),
+                // `namesakes` are users with an active account at the target that Quorid does not
+                // manage.
                 existing: findings.namesakes,
                 read_all: findings.is_complete,
                 advice: findings.advice,
@@ -223,22 +229,26 @@ fn receipt(receipt: DeprovisioningStatus) -> proto::Receipt {
     }
 }
 
-fn confirmation(line: Confirmation) -> proto::Confirmation {
+fn confirmation(confirmation: Confirmation) -> proto::Confirmation {
     proto::Confirmation {
-        protocol: line
+        protocol: confirmation
             .protocol
             .map(|protocol| protocol.to_string())
             .unwrap_or_default(),
-        confirmed: matches!(line.answer, Answer::Confirmed(_)),
-        no_account_found: matches!(line.answer, Answer::NoAccountFound { .. }),
-        pending: line.is_pending(),
-        reason: line.answer.obstacle().unwrap_or_default().to_owned(),
-        remark: match line.answer {
+        confirmed: matches!(confirmation.answer, Answer::Confirmed(_)),
+        no_account_found: matches!(confirmation.answer, Answer::NoAccountFound { .. }),
+        pending: confirmation.is_pending(),
+        reason: confirmation
+            .answer
+            .obstacle()
+            .unwrap_or_default()
+            .to_owned(),
+        remark: match confirmation.answer {
             Answer::Confirmed(remark) | Answer::NoAccountFound { remark, .. } => remark,
             Answer::Pending(_) | Answer::Unasked { .. } | Answer::Open(_) => String::new(),
         },
-        tick_time: line.tick.as_ref().map(|tick| timestamp(tick.time)),
-        ticked_by: line.tick.map(|tick| tick.by).unwrap_or_default(),
-        app: line.app,
+        tick_time: confirmation.tick.as_ref().map(|tick| timestamp(tick.time)),
+        ticked_by: confirmation.tick.map(|tick| tick.by).unwrap_or_default(),
+        app: confirmation.app,
     }
 }

@@ -1,4 +1,7 @@
 //! gRPC service `quorid.v1.Reports`: who has access, had it, or would get it.
+//!
+//! An entry says that a *holder* (a user or service account) has access to a *resource*, such as an
+//! app or a role. Its *paths* are the chains of groups through which it has that access.
 
 use std::num::NonZeroU32;
 
@@ -35,6 +38,8 @@ impl GrpcCall<'_> {
         let mut request = request(message.query.unwrap_or_default())?;
         let reports = self.service.reports(&*self.frontend.threads);
         let mut certificates = BTreeMap::new();
+        // Admin certificates are not accounts, so they are listed separately, on the first page
+        // only.
         if message.with_certificates && request.cursor.is_none() {
             certificates = reports.admin_certificates(self.caller).await?;
         }
@@ -154,7 +159,8 @@ fn time(timestamp: Timestamp) -> Time {
     Time(ms.try_into().unwrap_or(0))
 }
 
-/// `None` for a change without an effect on access.
+/// Converts a planned change, whose effect on access is to be previewed. `None` if changes of its
+/// kind have no such effect.
 fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, RequestError> {
     let planned = planned.ok_or_else(|| {
         RequestError::Message("this server does not support one of the changes".to_owned())

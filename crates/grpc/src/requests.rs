@@ -46,9 +46,8 @@ use super::{
 
 /// Maximum number of unfinished requests on a gRPC stream. The server rejects further requests.
 const IN_FLIGHT_MAX: usize = 1024;
-/// Maximum number of unfinished requests on a gRPC stream of a client without a certificate. The
-/// limit is lower than for other clients, so that clients at the same address can send requests
-/// too.
+/// Maximum number of unfinished requests on a gRPC stream of a client without a certificate. It is
+/// lower, so that one stream cannot use up the limit that all clients at its IP address share.
 const UNAUTHENTICATED_MAX: usize = 256;
 /// Maximum number of refusals on a gRPC stream that wait to be sent. The server reads no more
 /// requests until the client has received these refusals.
@@ -109,10 +108,13 @@ pub(super) struct MultiplexedResponseStream {
     /// Future that completes with an error when the server shuts down or the client's certificate
     /// is revoked. The gRPC stream accepts no more requests then.
     closing: BoxFuture<'static, Status>,
+    /// The requests that still await a response, by the id that the client gave them. A cancelled
+    /// request is removed here at once, but stays in `calls` until its task has ended.
     in_flight: HashMap<u64, AbortHandle>,
     /// Running requests of the gRPC stream. Each request counts towards the client's limit until
     /// its response is sent.
     calls: JoinSet<(ExchangeResponse, Option<ClientRequestPermit>)>,
+    /// Error responses, not yet sent, to requests that `check_limits` rejected.
     refused: Vec<ExchangeResponse>,
     idle_timer: StreamIdleTimer,
     /// Error with which the gRPC stream ends after its last response. `None` if the stream ends
@@ -170,6 +172,7 @@ impl Stream for MultiplexedResponseStream {
             if let Some(refused) = self.refused.pop() {
                 return Poll::Ready(Some(Ok(refused)));
             }
+            // Poll again, because `read_requests` may have started new calls.
             match ready!(self.poll_response(context)) {
                 Some(result) => return Poll::Ready(Some(Ok(result))),
                 None if self.requests.is_none() => {
@@ -252,12 +255,14 @@ impl MultiplexedResponseStream {
         self.final_error = final_error;
     }
 
+    /// Starts or cancels a request. An error is a protocol violation, which ends the whole stream.
+    /// A request that only exceeds a limit gets an error response of its own, in `refused`.
     fn begin(&mut self, request: ExchangeRequest) -> Result<(), RequestError> {
         self.idle_timer.reset();
         let id = request.id;
         if request.cancel {
-            if let Some(call) = self.in_flight.remove(&id) {
-                call.abort();
+            if let Some(task) = self.in_flight.remove(&id) {
+                task.abort();
             }
             return Ok(());
         }
@@ -283,7 +288,7 @@ impl MultiplexedResponseStream {
             requested => DEADLINE_MAX.min(Duration::from_millis(requested.into())),
         };
         let (path, call) = start_call(requested, Arc::clone(&self.caller_info));
-        let call = self.calls.spawn(async move {
+        let task = self.calls.spawn(async move {
             let frontend = &caller_info.frontend;
             let envelope = RequestEnvelope {
                 frontend,
@@ -306,7 +311,7 @@ impl MultiplexedResponseStream {
             let (result, permit) = envelope.run(call, error_response, code).await;
             (response(id, result, frontend), permit)
         });
-        self.in_flight.insert(id, call);
+        self.in_flight.insert(id, task);
         Ok(())
     }
 

@@ -35,7 +35,7 @@ impl GrpcCall<'_> {
     }
 
     pub(super) async fn run_checks(self, _: RunChecksRequest) -> GrpcResult<RunChecksResponse> {
-        // The caller may just have applied a fix.
+        // Accept no cached server reports, because the caller may just have applied a fix.
         let checks = Box::pin(self.frontend.run_checks(self.caller, Duration::ZERO)).await?;
         Ok(AtRevision {
             value: RunChecksResponse {

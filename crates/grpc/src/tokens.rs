@@ -43,7 +43,7 @@ impl GrpcCall<'_> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::TOKENS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
-        let (purpose, ended) = convert::listed_purpose(&request.purpose)?;
+        let (purpose, wants_ended_grants) = convert::listed_purpose(&request.purpose)?;
         let account = match request.account.as_str() {
             "" => None,
             name => Some(convert::account_name(name)?),
@@ -58,8 +58,9 @@ impl GrpcCall<'_> {
             consistency,
         );
         Ok(page.await?.map(|mut page| {
+            // Valid and ended grants are stored with the same purpose, so separate them here.
             page.items
-                .retain(|item| item.token.is_ended_grant() == ended);
+                .retain(|item| item.token.is_ended_grant() == wants_ended_grants);
             ListTokensResponse {
                 tokens: page.items.iter().map(convert::token).collect(),
                 next_page_token: pages::TOKENS.token(page.next),

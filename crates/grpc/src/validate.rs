@@ -23,8 +23,8 @@ impl GrpcCall<'_> {
             return Err(RequestError::Message(what.to_owned()).into());
         };
         let is_new = matches!(change, Change::CreateAccount(_) | Change::CreateGroup(_));
-        // A dry run returns no etag and no id for a new object, because the real change would get
-        // different ones.
+        // A dry run returns no etag, and for a new object no `name` or `id` either, because the
+        // real change would get different ones.
         let clear = |etag: &mut String, ids: [&mut String; 2]| {
             etag.clear();
             if is_new {

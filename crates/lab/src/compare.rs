@@ -1,6 +1,9 @@
 //! Benchmark that compares two kinds of requests: how much more one costs than the other.
 //!
 //! The two kinds alternate on the same cluster, so other load on the host affects both equally.
+//!
+//! Each kind is a *side* of the comparison: side 0 is the baseline, and side 1 is the kind whose
+//! cost is limited.
 
 mod request;
 mod test_data;
@@ -181,7 +184,7 @@ pub async fn run(
     Ok(ComparisonBenchmarkResult {
         sides,
         ratios,
-        description: test_data.setting,
+        description: test_data.description,
     })
 }
 
@@ -207,18 +210,20 @@ async fn send_all(
     Ok(total)
 }
 
+/// Sends requests with one client until none are left. `next` is the index of the next unsent
+/// request, which all clients share.
 async fn work(
     client: Client,
     requests: Arc<Vec<BenchmarkedRequest>>,
     next: Arc<AtomicUsize>,
 ) -> LabResult<LoadTestResult> {
-    let mut side = LoadTestResult::new()?;
+    let mut result = LoadTestResult::new()?;
     while let Some(request) = requests.get(next.fetch_add(1, Ordering::Relaxed)) {
         let start = Instant::now();
         request.send(&client).await?;
-        side.latency.saturating_record(micros(start.elapsed()));
+        result.latency.saturating_record(micros(start.elapsed()));
     }
-    Ok(side)
+    Ok(result)
 }
 
 #[cfg(test)]

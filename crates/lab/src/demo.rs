@@ -1,4 +1,7 @@
 //! `quorid demo`: a local cluster, for trying out and demonstrating Quorid.
+//!
+//! With `--tour`, it runs a scripted demonstration of failures, and checks the results. A *stage*
+//! is a set of hosts or containers on which the tour runs instead of local processes.
 
 mod app;
 mod commands;

@@ -1,4 +1,4 @@
-//! Metrics of the provisioning targets.
+//! Metrics of the provisioning targets: the SCIM servers and webhooks that changes are sent to.
 
 use prometheus::IntGaugeVec;
 use quorid_service::provisioning::Status;
@@ -42,6 +42,7 @@ const GAUGES: [Gauge; 6] = [
     ),
 ];
 
+/// One gauge for each entry of [`GAUGES`], in the same order, with a series for each target.
 #[derive(Debug)]
 pub(super) struct Deliveries([IntGaugeVec; GAUGES.len()]);
 

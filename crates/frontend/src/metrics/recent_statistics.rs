@@ -79,11 +79,16 @@ pub struct LeadershipPeriod {
 /// Request and election statistics of the last hour, and recent leaders, as seen by this server.
 #[derive(Debug, Default)]
 pub(super) struct LastHourServerStatistics {
-    minutes: Mutex<(
-        VecDeque<OneMinuteServerStatistics>,
-        Option<ServerCountersSample>,
-    )>,
-    reigns: Mutex<VecDeque<LeadershipPeriod>>,
+    minutes: Mutex<Minutes>,
+    leadership_periods: Mutex<VecDeque<LeadershipPeriod>>,
+}
+
+#[derive(Debug, Default)]
+struct Minutes {
+    /// The oldest minute is first.
+    completed: VecDeque<OneMinuteServerStatistics>,
+    /// The counters at the start of the current minute.
+    last_sample: Option<ServerCountersSample>,
 }
 
 impl LookupLatencyHistogram {
@@ -121,6 +126,7 @@ impl LookupLatencyHistogram {
             }
             (lower_latency, lower_count) = (*latency, within);
         }
+        // The percentile is above the last bucket, so report that bucket's limit.
         (self.count > 0).then_some(1_000.0 * lower_latency)
     }
 }
@@ -144,11 +150,11 @@ impl ServerCountersSample {
 impl LastHourServerStatistics {
     /// Records a sample of the counters, and completes the statistics of the current minute.
     pub(super) fn record_sample(&self, now: ServerCountersSample) {
-        let (minutes, last) = &mut *self.minutes.lock();
-        if let Some(before) = last.replace(now.clone()) {
-            minutes.push_back(now.since(&before));
-            if minutes.len() > MINUTES {
-                minutes.pop_front();
+        let mut minutes = self.minutes.lock();
+        if let Some(before) = minutes.last_sample.replace(now.clone()) {
+            minutes.completed.push_back(now.since(&before));
+            if minutes.completed.len() > MINUTES {
+                minutes.completed.pop_front();
             }
         }
     }
@@ -156,27 +162,29 @@ impl LastHourServerStatistics {
     /// Returns the statistics of each minute of the last hour. The last minute is the current one,
     /// which is incomplete.
     pub(super) fn minutes(&self, now: &ServerCountersSample) -> Vec<OneMinuteServerStatistics> {
-        let (minutes, last) = &*self.minutes.lock();
-        let this = last.as_ref().map(|before| now.since(before));
-        minutes.iter().copied().chain(this).collect()
+        let minutes = self.minutes.lock();
+        let current = minutes.last_sample.as_ref().map(|before| now.since(before));
+        minutes.completed.iter().copied().chain(current).collect()
     }
 
     /// Records the current leader of the cluster if the leader has changed.
-    pub(super) fn note(&self, cluster: &ObservedCluster, now: impl FnOnce() -> Time) {
+    pub(super) fn record_leader(&self, cluster: &ObservedCluster, now: impl FnOnce() -> Time) {
         let leader = cluster
             .leader_member()
             .map(|leader| leader.server.name.clone());
-        let mut reigns = self.reigns.lock();
-        let known = reigns.back();
-        if known.is_some_and(|last| {
+        let mut periods = self.leadership_periods.lock();
+        // A re-elected leader begins a new period. A period without a leader may span several
+        // terms.
+        let is_same_period = periods.back().is_some_and(|last| {
             last.leader == leader && (leader.is_none() || last.term == cluster.term)
-        }) {
+        });
+        if is_same_period {
             return;
         }
-        if reigns.len() == LEADERSHIP_PERIODS_MAX {
-            reigns.pop_front();
+        if periods.len() == LEADERSHIP_PERIODS_MAX {
+            periods.pop_front();
         }
-        reigns.push_back(LeadershipPeriod {
+        periods.push_back(LeadershipPeriod {
             since: now(),
             term: cluster.term,
             leader,
@@ -184,8 +192,13 @@ impl LastHourServerStatistics {
     }
 
     /// Returns the recent leaders of the cluster, the latest first.
-    pub(super) fn reigns(&self) -> Vec<LeadershipPeriod> {
-        self.reigns.lock().iter().rev().cloned().collect()
+    pub(super) fn leadership_periods(&self) -> Vec<LeadershipPeriod> {
+        self.leadership_periods
+            .lock()
+            .iter()
+            .rev()
+            .cloned()
+            .collect()
     }
 }
 
@@ -200,9 +213,10 @@ impl Metrics {
     /// Returns the recent leaders of the cluster, the latest first.
     #[must_use]
     pub fn reigns(&self) -> Vec<LeadershipPeriod> {
-        self.recent.reigns()
+        self.recent.leadership_periods()
     }
 
+    /// Takes a sample of the counters as they are now.
     pub(super) fn totals(&self, revision: Revision) -> ServerCountersSample {
         let mut look_ups = LookupLatencyHistogram::default();
         let families = self.latency.collect();
@@ -317,12 +331,12 @@ mod tests {
                 leader,
                 servers: vec![server(1), server(2)],
             };
-            recent.note(&cluster, || Time(time));
+            recent.record_leader(&cluster, || Time(time));
         }
         let seen = recent
-            .reigns()
+            .leadership_periods()
             .into_iter()
-            .map(|reign| (reign.since.0, reign.leader));
+            .map(|period| (period.since.0, period.leader));
         let name = |name: &str| Some(name.to_owned());
         let expected = [(6, name("s2")), (5, name("s2")), (3, None), (1, name("s1"))];
         assert_eq!(seen.collect::<Vec<_>>(), expected);

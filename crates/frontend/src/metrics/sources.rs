@@ -1,11 +1,11 @@
-//! Metrics of the sources of users.
+//! Metrics of the sources: the HR files and LDAP servers that users are synced from.
 
 use prometheus::IntGaugeVec;
 use quorid_directory::{SyncSource, Time};
 
 use super::registry::{Registry, Sampled as _};
 
-/// Name, help and value of a gauge. The value is that at the given time.
+/// Name and help text of a gauge, and a function that computes its value at a given time.
 type Gauge = (&'static str, &'static str, fn(&SyncSource, Time) -> u64);
 
 const GAUGES: [Gauge; 3] = [

@@ -30,8 +30,8 @@ impl Frontend {
             },
         };
         let (digest, row_sum, applied_index) = match report.digest {
-            // The status has the Raft index at which the digest of the server's state was computed,
-            // because the server may have applied more commands since.
+            // With a digest, report the Raft index at which it was computed as the applied index,
+            // although the server may have applied more commands since.
             Some(ServerStateChecksums {
                 digest,
                 row_sum,

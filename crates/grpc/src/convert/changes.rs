@@ -34,7 +34,7 @@ pub fn change(shown: &VisibleChange) -> proto::Change {
 /// Converts a change of the whole directory, such as a new setting, to a gRPC message. The message
 /// has no object id.
 fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto::Change {
-    let values = |attribute: &str, before: &[String], after: &[String]| proto::AttributeChange {
+    let diff = |attribute: &str, before: &[String], after: &[String]| proto::AttributeChange {
         attribute: attribute.to_owned(),
         before: before.to_vec(),
         after: after.to_vec(),
@@ -44,14 +44,14 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
         DirectoryWideChange::Settings(records) => {
             let records = records.iter().map(|record| {
                 let (before, after) = (record.before.to_string(), record.after.to_string());
-                values(record.setting.as_str(), &[before], &[after])
+                diff(record.setting.as_str(), &[before], &[after])
             });
             let name = "settings".to_owned();
             (name.clone(), name, changed, records.collect())
         }
         DirectoryWideChange::AttributeDefined(attribute) => {
             let number = attribute.number.0.to_string();
-            let attributes = vec![values("number", &[], &[number])];
+            let attributes = vec![diff("number", &[], &[number])];
             let name = attribute.name.to_string();
             (
                 format!("schema/{name}"),
@@ -61,12 +61,12 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
             )
         }
         DirectoryWideChange::LevelRaised { before, after } => {
-            let level = values("level", &[before.to_string()], &[after.to_string()]);
+            let level = diff("level", &[before.to_string()], &[after.to_string()]);
             let display_name = "feature level".to_owned();
             ("level".to_owned(), display_name, changed, vec![level])
         }
         DirectoryWideChange::NameFreed { owner } => {
-            let owner = values("owner", &[format!("accounts/{owner}")], &[]);
+            let owner = diff("owner", &[format!("accounts/{owner}")], &[]);
             let (name, display_name) = ("reserved_names".to_owned(), "reserved name".to_owned());
             (name, display_name, change::Done::Deleted, vec![owner])
         }
@@ -74,7 +74,7 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
             holder,
             issued_until,
         }) => {
-            let until = values("issued_until", &[], &[issued_until.to_string()]);
+            let until = diff("issued_until", &[], &[issued_until.to_string()]);
             let display_name = format!("certificates of {holder}");
             (
                 "certificates".to_owned(),
@@ -89,21 +89,21 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
             settings,
         } => {
             let mut attributes = vec![
-                values("issuer", &[], std::slice::from_ref(issuer)),
-                values("signing_keys", &[], &[keys.to_string()]),
+                diff("issuer", &[], std::slice::from_ref(issuer)),
+                diff("signing_keys", &[], &[keys.to_string()]),
             ];
             if !settings.is_empty() {
-                attributes.push(values("settings", &[], settings));
+                attributes.push(diff("settings", &[], settings));
             }
             let display_name = "single sign-on".to_owned();
             ("sso".to_owned(), display_name, changed, attributes)
         }
         DirectoryWideChange::Restored(restore) => {
-            let mut attributes = vec![values("lost_since", &[], &[restore.lost_since.to_string()])];
+            let mut attributes = vec![diff("lost_since", &[], &[restore.lost_since.to_string()])];
             attributes.extend(
                 restore
                     .is_drill
-                    .then(|| values("drill", &[], &["true".to_owned()])),
+                    .then(|| diff("drill", &[], &["true".to_owned()])),
             );
             (
                 "restore".to_owned(),
@@ -136,6 +136,7 @@ fn object_change(
         created: token.created,
         purpose: token.purpose.as_str().to_owned(),
     });
+    // Changes of membership expiry times. `shown.ends` has the members' names in the same order.
     let ends = record
         .ends
         .iter()
@@ -146,10 +147,12 @@ fn object_change(
             before: end.before.map(timestamp),
             after: end.after.map(timestamp),
         });
-    let groups = |wanted| {
+    // Groups that the object itself joined or left, because of their rules or because it was
+    // restored or deleted.
+    let groups = |has_joined| {
         let groups = record
             .own_memberships()
-            .filter(|(_, joined)| *joined == wanted);
+            .filter(|(_, joined)| *joined == has_joined);
         groups
             .map(|(group, _)| name(ObjectKind::Group, &group))
             .collect()

@@ -8,8 +8,8 @@ use quorid_directory::{
 use quorid_service::{ChangeRequest, CreateRequest, GroupMember, VisibleObject};
 
 use super::{
-    RequestError, account_name, address, edit, expected_version, initial_edits, other_attributes,
-    posix_number_edit, referenced, request_id, set, shown, timestamp,
+    RequestError, account_name, address, edit, escaped, expected_version, initial_edits,
+    other_attributes, posix_number_edit, referenced, request_id, set, timestamp,
 };
 
 /// Converts a gRPC request to create a group.
@@ -73,7 +73,8 @@ pub(crate) fn members(add: &[String], remove: &[String]) -> Result<GroupMemberEd
     }
 }
 
-/// Parses a source's request to add and remove members.
+/// Parses a request to add and remove members on behalf of a source, such as an HR sync. A
+/// membership records its origins: `manual`, a rule, an identity provider or a named source.
 pub(crate) fn source_members(
     request: &proto::ChangeMembersRequest,
 ) -> Result<SourceMembers, RequestError> {
@@ -94,6 +95,7 @@ pub(crate) fn source_members(
 pub(crate) fn timed_members(
     request: &proto::AddTimedMembersRequest,
 ) -> Result<TimedMembers, RequestError> {
+    // Exactly one of `seconds` and `permanent` must be set.
     if request.permanent != (request.seconds == 0) {
         return Err(RequestError::Message(
             "specify either `seconds` or `permanent`".to_owned(),
@@ -121,13 +123,13 @@ pub(crate) fn group_name(name: &str) -> Result<ObjectSelector, RequestError> {
     let rest = name.strip_prefix("groups/").ok_or_else(|| {
         RequestError::GroupName(format!(
             "`{}` does not name a group; use groups/{{id}} or groups/name:{{group_name}}",
-            shown(name)
+            escaped(name)
         ))
     })?;
     if let Some(group_name) = rest.strip_prefix("name:") {
         return GroupName::parse(group_name)
             .map(ObjectSelector::GroupName)
-            .map_err(|why| RequestError::GroupName(format!("`{}`: {why}", shown(group_name))));
+            .map_err(|why| RequestError::GroupName(format!("`{}`: {why}", escaped(group_name))));
     }
     let id = rest
         .parse()

@@ -32,7 +32,8 @@ pub(crate) struct PageTokenFormat<Cursor> {
 
 pub(crate) const ACCOUNTS: PageTokenFormat<AccountCursor> = PageTokenFormat {
     list: 1,
-    // A blind search appends a byte to the id.
+    // The position is the last id, followed by the byte 1 if `is_blind`: the filter needs an
+    // attribute that is hidden from the caller, and has matched nothing so far.
     encode: |next| {
         [
             &next.after.as_bytes()[..],
@@ -62,6 +63,8 @@ pub(crate) const MEMBERS: PageTokenFormat<(ObjectKind, ObjectId)> = PageTokenFor
     },
 };
 
+/// An object's history merges its `own` changes with changes of other objects that `mention` it.
+/// The position is the next revision of each, or 0 if there is none.
 pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat {
     list: 4,
     encode: |next| {
@@ -104,8 +107,11 @@ pub(crate) const TOKENS: PageTokenFormat<(ObjectId, TokenId)> = PageTokenFormat 
     },
 };
 
+/// The position is an account id, encoded as for [`DELETED`].
 pub(crate) const INVITATIONS: PageTokenFormat<ObjectId> = PageTokenFormat { list: 8, ..DELETED };
 
+/// The position includes the `point` in history that the access report describes, so that all pages
+/// describe the same one.
 pub(crate) const ACCESS: PageTokenFormat<reports::Cursor> = PageTokenFormat {
     list: 9,
     encode: |reports::Cursor { point, after }| {

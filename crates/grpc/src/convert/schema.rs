@@ -6,7 +6,7 @@ use quorid_directory::{
     SchemaAttribute, WriteAccess,
 };
 
-use super::{RequestError, shown};
+use super::{RequestError, escaped};
 
 /// Values of the gRPC field `kinds`, which lists the kinds of objects that can have an attribute.
 const ACCOUNT: &str = "account";
@@ -18,7 +18,7 @@ pub(crate) fn definition(requested: AttributeDefinition) -> Result<Definition, R
     let has = |word: &str| requested.kinds.iter().any(|kind| kind == word);
     let is_unknown = |kind: &&String| ![ACCOUNT, GROUP].contains(&kind.as_str());
     if let Some(kind) = requested.kinds.iter().find(is_unknown) {
-        let kind = shown(kind);
+        let kind = escaped(kind);
         return Err(InvalidAttributeDefinition::Kind { kind }.into());
     }
     let changed_by = match requested.changed_by.as_str() {
@@ -38,10 +38,10 @@ pub(crate) fn definition(requested: AttributeDefinition) -> Result<Definition, R
         unique: requested.unique,
         indexed: requested.indexed,
         changed_by: changed_by.ok_or_else(|| InvalidAttributeDefinition::ChangedBy {
-            text: shown(&requested.changed_by),
+            text: escaped(&requested.changed_by),
         })?,
         read_by: read_by.ok_or_else(|| InvalidAttributeDefinition::ReadBy {
-            text: shown(&requested.read_by),
+            text: escaped(&requested.read_by),
         })?,
     })?)
 }

@@ -8,7 +8,7 @@ use quorid_directory::{TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenS
 use quorid_service::{NewTokenWithSecret, TokenCreationRequest, TokenWithUsername};
 use zeroize::Zeroizing;
 
-use super::{RequestError, account_name, request_id, shown, timestamp};
+use super::{RequestError, account_name, escaped, request_id, timestamp};
 
 /// Converts a gRPC request to create an access token. The default scope of the token is `read`.
 pub(crate) fn new_token(
@@ -24,7 +24,7 @@ pub(crate) fn new_token(
         purpose: token_purpose(&request.purpose, CREATABLE)?,
         scope: scope.ok_or_else(|| {
             let words = TokenScope::ALL.map(TokenScope::as_str).join(" or ");
-            let given = shown(&request.scope);
+            let given = escaped(&request.scope);
             RequestError::Message(format!("scope is `{given}`; use {words}"))
         })?,
         label: TokenLabel::parse(&request.label).map_err(|why| RequestError::Value {
@@ -48,10 +48,11 @@ const LISTABLE: &[TokenPurpose] = &[
     TokenPurpose::ClientSecret,
     TokenPurpose::Grant,
 ];
-/// Purpose under which grants in a final state are listed.
+/// Purpose under which the API lists OAuth grants that are no longer valid. They are stored with
+/// [`TokenPurpose::Grant`], like valid ones.
 const ENDED_GRANT: &str = "ended_grant";
 
-/// Parses the purpose of the tokens in a list. The flag is set for ended grants.
+/// Parses the purpose of the tokens to list. The flag is true if only ended grants are requested.
 pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), RequestError> {
     if text == ENDED_GRANT {
         return Ok((TokenPurpose::Grant, true));
@@ -72,7 +73,7 @@ fn token_purpose(text: &str, allowed: &[TokenPurpose]) -> Result<TokenPurpose, R
     found.ok_or_else(|| {
         let words: Vec<_> = allowed.iter().map(|purpose| purpose.as_str()).collect();
         let words = words.join(" or ");
-        RequestError::Message(format!("purpose is `{}`; use {words}", shown(text)))
+        RequestError::Message(format!("purpose is `{}`; use {words}", escaped(text)))
     })
 }
 
@@ -86,6 +87,7 @@ pub(crate) fn new_password_link(
         0 => None,
         seconds => Some(seconds.saturating_mul(1_000)),
     };
+    // `None`, the default lifetime, compares as less than any `Some`.
     if lifetime_ms > Some(TokenCreationRequest::LINK_MS_MAX) {
         let why = "lifetime_s is more than a week; create a new link when you need one";
         return Err(RequestError::Message(why.to_owned()));

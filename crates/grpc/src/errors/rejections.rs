@@ -27,6 +27,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
                     .with("value", value)
                     .with(id_key(*kind), holder),
             };
+            // `held` tells the client that the value belongs to a deleted object, or is reserved.
             match ownership {
                 OwnershipReason::Current => taken,
                 OwnershipReason::Deleted => taken.with("held", "deleted"),

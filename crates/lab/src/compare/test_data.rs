@@ -36,7 +36,7 @@ pub(super) struct TestData {
     /// `accounts`.
     names: Vec<String>,
     /// Description of the test data, such as `a group of 100000 members`.
-    pub(super) setting: String,
+    pub(super) description: String,
 }
 
 #[derive(Clone, Copy)]
@@ -59,7 +59,7 @@ impl TestData {
             group: format!("{run}-group"),
             accounts: Arc::new(AccountSeries::new(&options.prefix)),
             names: Vec::new(),
-            setting: String::new(),
+            description: String::new(),
         };
         match options.pair {
             ComparisonKind::Member => {
@@ -68,7 +68,7 @@ impl TestData {
                 let group = BenchmarkedRequest::CreateGroup(data.group.clone());
                 send_all(sessions, vec![group]).await?;
                 send_all(sessions, data.members(&members, MemberChange::Add)).await?;
-                data.setting = format!("a group of {} members", members.len());
+                data.description = format!("a group of {} members", members.len());
                 data.names = data.usernames(options.requests);
                 send_all(sessions, data.new_accounts()).await?;
             }
@@ -76,7 +76,7 @@ impl TestData {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
                 data.names = data.usernames(1);
                 data.join_groups(sessions).await?;
-                data.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
+                data.description = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
             ComparisonKind::Email | ComparisonKind::Title => {
                 let values = if options.pair == ComparisonKind::Email {
@@ -84,8 +84,8 @@ impl TestData {
                 } else {
                     "titles"
                 };
-                data.setting = format!("{} accounts with {values}", options.accounts);
-                progress(data.setting.clone());
+                data.description = format!("{} accounts with {values}", options.accounts);
+                progress(data.description.clone());
                 data.names = data.usernames(options.accounts);
                 send_all(sessions, data.new_accounts()).await?;
             }
@@ -189,9 +189,13 @@ impl TestData {
         let groups: Vec<_> = groups.collect();
         let new = groups.iter().cloned().map(BenchmarkedRequest::CreateGroup);
         send_all(sessions, new.collect()).await?;
-        let layer = GROUPS / DEPTH;
+        // The groups form `DEPTH` levels of equal size. Those of the first level contain the
+        // account. Every other group contains the group at the same position in the level before.
+        let groups_per_level = GROUPS / DEPTH;
         let members = groups.iter().enumerate().map(|(number, group)| {
-            let inner = number.checked_sub(layer).map(|inner| &groups[inner]);
+            let inner = number
+                .checked_sub(groups_per_level)
+                .map(|inner| &groups[inner]);
             let add = match inner {
                 Some(inner) => vec![MemberName::Group(GroupName::Name(inner.clone()))],
                 None => self.names.iter().map(|name| account(name)).collect(),

@@ -67,6 +67,7 @@ impl DemoApp {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
         let listener = listener.or_fail("cannot listen for browsers")?;
         let local = |listener: &TcpListener| listener.local_addr().or_fail("cannot listen");
+        // `stored_issuer` is empty if single sign-on is not set up yet.
         let issuer = match stored_issuer.as_str() {
             // Browsers refuse passkeys at an IP address.
             "" => format!("https://localhost:{}", local(&balancer)?.port()),
@@ -104,7 +105,8 @@ impl DemoApp {
                 })
                 .await?;
         }
-        // The secrets of earlier demonstrations are lost, and an app may have only a few.
+        // Revoke the client secrets of earlier demonstrations: their text was not kept, and an app
+        // may have only a few.
         let old_secrets = TokenName::Of(AccountName::meant_by(CLIENT_ID));
         admin.revoke_tokens(&old_secrets, None).await?;
         let new = NewToken::of(AccountName::meant_by(CLIENT_ID));

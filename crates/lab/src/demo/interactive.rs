@@ -66,7 +66,8 @@ pub(super) async fn run(
         () = &mut interrupted => return Err(LabError::Interrupted),
     };
     let leader = cluster.leader(Duration::from_secs(10)).await?;
-    // Scripts that request JSON output expect an empty cluster.
+    // Invite a first admin to the web console, unless there is one. With JSON output, the demo
+    // creates no accounts, because scripts expect an empty cluster.
     let link = if out.json || has_admin_account(&cluster).await? {
         None
     } else {
@@ -75,7 +76,8 @@ pub(super) async fn run(
     print_usage(&cluster, leader, program, out)?;
     if !out.json {
         let addresses = DemoApp::start(&cluster).await?;
-        // An admin link names one server, but passkeys work only at the host name of the issuer.
+        // The link points to one server. Move it to the issuer's host, because passkeys work only
+        // there.
         let (text, path) = match link.as_ref().and_then(|link| link.split_once("/console")) {
             Some((_, path)) => (
                 "To become an admin in the web console, open this link and accept its certificate:",
@@ -117,7 +119,7 @@ async fn stop(mut cluster: Testbed, keeps_directory: bool, out: Printer) -> LabR
         out.note("stopping the servers");
         cluster.stop_all().await?;
     }
-    // The cluster's temporary directory is removed, so its servers need no clean shutdown.
+    // Otherwise the cluster's directory is temporary, so its servers need no clean shutdown.
     Ok(())
 }
 

@@ -62,6 +62,7 @@ const ROWS: [LoadRow; 11] = [
 #[derive(Serialize)]
 struct BenchResult {
     what: &'static str,
+    /// The JSON output of the command. The methods below select from it with JSON pointers.
     found: Value,
 }
 
@@ -113,14 +114,12 @@ pub(super) async fn run(
     let after_stop = restart(&mut cluster).await?;
     cluster.kill9_all().await?;
     let after_kill = restart(&mut cluster).await?;
-    let kills = [
-        bench
-            .failovers(&mut cluster, PreviousVictim::CaughtUp)
-            .await?,
-        bench
-            .failovers(&mut cluster, PreviousVictim::Behind)
-            .await?,
-    ];
+    let kills = bench
+        .failovers(&mut cluster, PreviousVictim::CaughtUp)
+        .await?;
+    let kills_behind = bench
+        .failovers(&mut cluster, PreviousVictim::Behind)
+        .await?;
     cluster.wait_ready(EVENT_TIMEOUT).await?;
     let mut comparisons = Vec::new();
     for kind in ["member", "groups", "mail", "title"] {
@@ -128,8 +127,25 @@ pub(super) async fn run(
         let args = format!("{kind} --names {accounts}");
         comparisons.push(bench.run(kind, &args).await?);
     }
-    let restarts = [after_stop, after_kill];
-    report(&runs, &servers, restarts, &kills, &comparisons, out)
+    let recovery = Recovery {
+        after_stop,
+        after_kill,
+        kills,
+        kills_behind,
+    };
+    report(&runs, &servers, &recovery, &comparisons, out)
+}
+
+/// How quickly the cluster recovers from failures.
+struct Recovery {
+    /// Time until the cluster serves again after a clean stop of all servers.
+    after_stop: Duration,
+    /// Time until the cluster serves again after all servers were killed.
+    after_kill: Duration,
+    /// Kills of the leader with [`PreviousVictim::CaughtUp`].
+    kills: Kills,
+    /// Kills of the leader with [`PreviousVictim::Behind`].
+    kills_behind: Kills,
 }
 
 /// Whether the previously killed server has caught up when the next round of load starts.
@@ -139,12 +155,13 @@ enum PreviousVictim {
     Behind,
 }
 
-/// Several kills of the leader, ordered by their gaps.
+/// Results of killing the leader `KILLS` times. Both lists have one entry for each kill, ordered by
+/// `gaps_ms`.
 struct Kills {
     /// The longest time without an acknowledged create.
     gaps_ms: Vec<f64>,
-    /// The number of terms until the end of the load. More than one means a failed or a needless
-    /// election.
+    /// The number of new Raft terms until the end of the load. More than one means a failed or a
+    /// needless election.
     terms: Vec<u64>,
 }
 
@@ -282,11 +299,16 @@ fn resident_bytes(process: u32) -> Option<u64> {
 fn report(
     runs: &[BenchResult],
     servers: &[Footprint],
-    [after_stop, after_kill]: [Duration; 2],
-    [kills, kills_behind]: &[Kills; 2],
+    recovery: &Recovery,
     comparisons: &[BenchResult],
     out: Printer,
 ) -> LabResult {
+    let Recovery {
+        after_stop,
+        after_kill,
+        kills,
+        kills_behind,
+    } = recovery;
     if out.json {
         return out.write_json(&json!({
             "runs": runs,

@@ -209,8 +209,8 @@ fn summary(chapters: &[ChapterResults]) -> Vec<String> {
     lines
 }
 
-/// Formats the result of a check: claim, space and figure on one line, or the figure below if the
-/// line would be too long.
+/// Formats the result of a check on one line, with `space` spaces between the claim and the figure.
+/// If that line would be too long, the figure goes below the claim.
 fn verdict(held: bool, claim: &str, space: usize, figure: &str) -> Vec<String> {
     let (word, style) = if held { ("ok", GOOD) } else { ("FAILED", BAD) };
     let prefix = format!("{INDENT}{word:<6}  ");
@@ -243,10 +243,11 @@ fn wrap_if_too_long(line: &str) -> Vec<String> {
     }
     // When a long line is wrapped, its first part keeps repeated spaces, which may align it with
     // other lines.
+    // So split the line at the last space that fits, unless that space is part of the indentation.
     let end = line.char_indices().nth(max_width + 1);
     let head = end.map_or(&*line, |(end, _)| &line[..end]);
-    let space = head.rfind(' ').filter(|at| !head[..*at].trim().is_empty());
-    let (first, rest) = line.split_at(space.unwrap_or(line.len()));
+    let last_space = head.rfind(' ').filter(|at| !head[..*at].trim().is_empty());
+    let (first, rest) = line.split_at(last_space.unwrap_or(line.len()));
     let mut lines = vec![format!("{INDENT}{}", first.trim_end())];
     let rest = wrap(rest, max_width - HANGING.len());
     lines.extend(rest.iter().map(|line| format!("{INDENT}{HANGING}{line}")));

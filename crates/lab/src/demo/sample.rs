@@ -28,7 +28,9 @@ const FILES: [(&str, &str, &str); 2] = [
         include_str!("sample/directory.toml"),
     ),
 ];
+/// The sample user who requests access to a group.
 const REQUESTER: &str = "nora.jensen";
+/// The sample user who is offboarded.
 const LEAVER: &str = "victor.novak";
 
 /// Adds users, groups, apps, an access request and an offboarding. Single sign-on must be set up.

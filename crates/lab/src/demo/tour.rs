@@ -73,7 +73,9 @@ struct TourState<'a> {
     cluster: &'a mut Testbed,
     narrator: &'a mut Narrator,
     commands: CliRunner,
+    /// Client that observes changes of the leader.
     watcher: LeaderWatcher,
+    /// The account creations that were acknowledged so far, none of which may be lost.
     ledger: Ledger,
 }
 
@@ -134,6 +136,7 @@ async fn run_chapters(
     accounts::run(&mut tour, samples).await?;
     let old_leader = leader_killed::run(&mut tour).await?;
     leader_back::run(&mut tour, old_leader).await?;
+    // The `*_cut_off` chapters need a cluster whose network connections the tour can cut.
     if tour.cluster.has_network() {
         leader_cut_off::run(&mut tour).await?;
     }
@@ -152,8 +155,8 @@ impl TourState<'_> {
         Ok(output)
     }
 
-    /// Starts test clients that create accounts, and waits until they have created `creates` of
-    /// them.
+    /// Starts test clients that create accounts, each with at least `pace` between two, and waits
+    /// until they have created `creates` of them.
     async fn start_writers(
         &self,
         prefix: &str,
