@@ -96,6 +96,9 @@ impl OauthClientCredentials {
             )));
         }
         let (assertion, subject) = ClientAssertion::parse(text)?;
+        // An app that signs its own assertion puts its client id into `sub`. A workload, such as a
+        // CI job, sends a token from an identity provider instead. There `sub` names the workload,
+        // so the client id must come from the form.
         let client_id = match (form.text("client_id")?, assertion.workload()) {
             (Some(id), Some(_)) => id,
             (None, Some(_)) => {

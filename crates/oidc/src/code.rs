@@ -72,7 +72,8 @@ pub struct AuthorizationCode {
     pub has_redirect_uri: bool,
     /// Scopes that the app receives.
     pub scopes: OauthScopeSet,
-    /// The app's own scopes that it has asked for.
+    /// The requested scopes that an admin has defined for this app, in its attribute
+    /// `optional_scope`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub optional_scopes: Vec<String>,
     /// The API for the access token, with the scopes that the user has allowed.
@@ -90,7 +91,7 @@ pub struct AuthorizationCode {
     pub proof_key: Option<ProofKey>,
     /// Time of the login, in ms since 1970.
     pub authenticated_at_ms: u64,
-    /// Name of the requested level that the login meets; empty for none.
+    /// The requested `acr` (authentication level) that the login meets; empty for none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub acr: String,
     /// Time at which the code was issued, in ms since 1970.
@@ -224,6 +225,8 @@ fn is_verifier(text: &str) -> bool {
     (43..=128).contains(&text.len()) && text.bytes().all(is_allowed)
 }
 
+/// Encrypts `content` as JSON into a URL-safe text, which [`open_json`] reads only with the same
+/// `purpose`.
 pub(crate) fn seal_json(
     secret: &ClusterSecret,
     purpose: &str,

@@ -72,7 +72,8 @@ pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
     })
 }
 
-/// Adds DPoP and pushed requests to the document, once all servers have them.
+/// Adds DPoP and pushed authorization requests to the discovery document. Call it only once every
+/// server of the cluster supports them.
 pub fn extend_discovery(document: &mut Value, issuer: &OidcIssuerUrl) {
     document["dpop_signing_alg_values_supported"] = json!(ALGORITHMS);
     document["pushed_authorization_request_endpoint"] = json!(issuer.url(PUSH_PATH));

@@ -85,6 +85,7 @@ impl ProofKey {
             let digest = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(token));
             require(claims["ath"] == digest, "is for another access token (ath)")?;
         }
+        // A JWK with the member `d` is a private key, which a proof must not contain.
         let key = jwt
             .header_key()
             .filter(|key| !key.contains_key("d"))
@@ -99,7 +100,8 @@ impl ProofKey {
     }
 }
 
-/// Compares without query and fragment, and in the normal form of scheme, host and port.
+/// Whether `url` is the endpoint `path` at the issuer. Its query and fragment are ignored, and its
+/// scheme, host and port are normalized first.
 fn is_endpoint(url: &str, issuer: &OidcIssuerUrl, path: &str) -> bool {
     let origin = url
         .split(['?', '#'])

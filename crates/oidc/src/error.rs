@@ -90,8 +90,8 @@ pub struct OauthError {
     /// Whether the request had no access token. If so, `WWW-Authenticate` must have no error code
     /// (RFC 6750, section 3.1).
     is_token_missing: bool,
-    /// Whether the request has presented a token that is bound to a key, or has claimed to (RFC
-    /// 9449, section 7.1).
+    /// Whether the request presented a DPoP access token, or should have. If so, `WWW-Authenticate`
+    /// names the scheme `DPoP` instead of `Bearer` (RFC 9449, section 7.1).
     is_about_dpop: bool,
 }
 

@@ -107,7 +107,8 @@ impl<'a> Jwt<'a> {
         serde_json::from_slice(&decode(self.claims)?).ok()
     }
 
-    /// The key defines the algorithm. The token only names it, and must name the right one.
+    /// Whether `key` has signed the token. The key decides the algorithm, so a token whose `alg`
+    /// names another one is rejected.
     pub(crate) fn is_signed_by(&self, key: &JwtVerificationKey) -> bool {
         self.header.alg == key.algorithm().as_str()
             && self.verify_with(|message, signature| key.verifies(message, signature))
@@ -143,5 +144,8 @@ fn decode(part: &str) -> Option<Vec<u8>> {
 pub fn verify(text: &str, typ: &str, keys: &[JwtVerificationKey]) -> Option<Map<String, Value>> {
     let jwt = Jwt::split(text)?;
     let key = keys.iter().find(|key| Some(key.id()) == jwt.key_id())?;
-    (jwt.typ() == Some(typ) && jwt.is_signed_by(key)).then(|| jwt.claims())?
+    if jwt.typ() != Some(typ) || !jwt.is_signed_by(key) {
+        return None;
+    }
+    jwt.claims()
 }

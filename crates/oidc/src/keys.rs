@@ -105,6 +105,7 @@ pub fn generate_key(
 enum PrivateKey {
     Rsa(Box<ring::rsa::KeyPair>),
     P256(Box<signature::EcdsaKeyPair>),
+    /// A key that signs with [`SignatureNonces::Repeatable`].
     RepeatableP256(p256::ecdsa::SigningKey),
 }
 
@@ -227,6 +228,7 @@ enum PublicKey {
 impl PublicKey {
     const UNCOMPRESSED_POINT: u8 = 4;
 
+    /// Reads a P-256 point in the uncompressed form of SEC 1: the byte 4, then `x` and `y`.
     fn from_point(bytes: &[u8]) -> Option<Self> {
         let (form, coordinates) = bytes.split_first()?;
         let (x, y) = coordinates.split_at_checked(P256_COORDINATE_BYTES)?;
@@ -311,7 +313,9 @@ impl JwtVerificationKey {
         }
     }
 
+    /// First byte of a stored RSA key.
     const RSA: u8 = 1;
+    /// First byte of a stored P-256 key.
     const P256: u8 = 2;
 
     /// Reads the bytes of [`Self::to_bytes`]. Returns `None` if they are not a public key.

@@ -70,6 +70,8 @@ impl OidcLogoutRequest {
             .iter()
             .any(|known| redirect_uri_matches(known, uri));
         let state = self.state.clone().map(|state| ("state", state));
+        // An app that allows path wildcards may also return to any page below one of its redirect
+        // URIs.
         if !is_registered && app.has_page(uri) {
             return Some(append_to_page(uri, '?', state.as_slice()));
         }
@@ -78,8 +80,8 @@ impl OidcLogoutRequest {
 }
 
 /// Claims of a back-channel logout token for one app. They are signed with the type
-/// [`crate::LOGOUT_TOKEN_TYPE`]. The id must be unique. Without a subject, the session alone names
-/// the login.
+/// [`crate::LOGOUT_TOKEN_TYPE`]. `id` becomes the `jti` and must be unique. Without a `subject`,
+/// the app identifies the login by `session_id` alone.
 pub fn logout_token_claims(
     issuer: &OidcIssuerUrl,
     client_id: &str,

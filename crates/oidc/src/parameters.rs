@@ -35,6 +35,8 @@ enum Value {
 pub(crate) struct OauthRequestParameters(Vec<(&'static str, Value)>);
 
 impl OauthRequestParameters {
+    /// Collects the `known` parameters. This never fails: a parameter that is repeated or too long
+    /// is marked, and causes an error when its value is read.
     pub(crate) fn read<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
         known: &[ParameterSpec],
@@ -48,9 +50,11 @@ impl OauthRequestParameters {
             let Some(&(name, bytes_max)) = known.iter().find(|(known, _)| *known == name) else {
                 continue;
             };
-            let allowed = if name == RESOURCE { RESOURCES_MAX } else { 1 };
+            let count_max = if name == RESOURCE { RESOURCES_MAX } else { 1 };
+            // If the parameter already has `count_max` values, the last of them is marked as
+            // repeated, and no more are stored.
             let mut earlier = parameters.iter_mut().filter(|(other, _)| *other == name);
-            if let Some((_, last)) = earlier.nth(allowed - 1) {
+            if let Some((_, last)) = earlier.nth(count_max - 1) {
                 *last = Value::Repeated;
             } else if value.len() > bytes_max {
                 parameters.push((name, Value::TooLong { bytes_max }));

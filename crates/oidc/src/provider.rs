@@ -67,7 +67,8 @@ pub enum Error {
     /// The user has declined the login, or the provider does not let them use this site.
     #[error("the identity provider returned access_denied{0}")]
     Denied(String),
-    /// The user is missing a claim of `provider_admits`.
+    /// The user does not have the claim values that the provider's setting `provider_admits`
+    /// requires for a login.
     #[error("{0}")]
     NotAdmitted(String),
     /// A document, a token or a setting is wrong.
@@ -157,6 +158,7 @@ fn object(json: &[u8], what: &str) -> Result<Claims, Error> {
     serde_json::from_slice(json).or_else(|_| invalid(format!("{what} is not a JSON object")))
 }
 
+/// The value of a string member; empty if it is missing or has another type.
 fn text<'a>(claims: &'a Claims, name: &str) -> &'a str {
     claims.get(name).and_then(Value::as_str).unwrap_or_default()
 }

@@ -57,7 +57,8 @@ pub struct PushedRequest {
 }
 
 impl PushedRequest {
-    /// Time within which the browser must bring it, in ms.
+    /// Time within which the browser must bring the `request_uri` to the authorization endpoint, in
+    /// ms.
     pub const LIFETIME_MS: u64 = 90 * 1_000;
 
     /// JSON body of the response to the app, which has the status 201.
@@ -66,7 +67,8 @@ impl PushedRequest {
         json!({ "request_uri": uri, "expires_in": Self::LIFETIME_MS / 1_000 })
     }
 
-    /// Decrypts a `request_uri` of any age. `None` unless this cluster has made it.
+    /// Decrypts a `request_uri`. Returns `None` unless this cluster has issued it. The caller must
+    /// check `expires_at_ms`.
     pub fn open(secret: &ClusterSecret, uri: &str) -> Option<Self> {
         open_json(secret, PURPOSE, uri.strip_prefix(URN)?).ok()
     }

@@ -14,16 +14,19 @@ pub fn redirect_uri_matches(registered: &str, sent: &str) -> bool {
             .is_some_and(|parts| loopback_without_port(sent) == Some(parts))
 }
 
-/// Parameters of a response. A redirect URI that has one could pass it off as the server's.
+/// Parameters of an authorization response. If a redirect URI already had one, the app could
+/// mistake it for a part of the server's response.
 const RESPONSE_PARAMETERS: [&str; 6] =
     ["code", "state", "iss", "error", "access_token", "id_token"];
 
-/// Whether a URL is a page below an HTTPS URL that ends with a slash. Anything that a browser or a
-/// server could resolve to another path is rejected.
+/// Whether `url` is a page below `base`, which must be an HTTPS URL that ends with a slash.
+/// Anything that a browser or a server could resolve to another path is rejected.
 pub(crate) fn is_below(base: &str, url: &str) -> bool {
-    let host = base.strip_prefix("https://").unwrap_or_default();
-    let is_base = host.ends_with('/') && !host.starts_with('/') && !host.contains(['?', '#']);
-    if !is_base {
+    let host_and_path = base.strip_prefix("https://").unwrap_or_default();
+    let is_valid_base = host_and_path.ends_with('/')
+        && !host_and_path.starts_with('/')
+        && !host_and_path.contains(['?', '#']);
+    if !is_valid_base {
         return false;
     }
     let Some(rest) = url.strip_prefix(base) else {
@@ -31,7 +34,8 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
     };
     let (path, parameters) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
     let path = path.to_ascii_lowercase();
-    // Encoded dots, separators, percent signs and control characters.
+    // Separators; encoded dots, separators, percent signs and control characters; and overlong
+    // UTF-8, `%u` escapes and full-width characters, which some servers decode to those.
     let forbidden_sequences = [
         "\\",
         ";",
@@ -51,11 +55,11 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
         "%ef%bc%8e",
         "%ef%bc%8f",
     ];
-    let is_dots = |segment: &str| {
+    let is_dot_segment = |segment: &str| {
         let segment = segment.replace("%20", "");
         segment == "." || segment.starts_with("..")
     };
-    let has_response = parameters.split(['?', '#', '&', ';']).any(|pair| {
+    let has_response_parameter = parameters.split(['?', '#', '&', ';']).any(|pair| {
         let mut parsed = form_urlencoded::parse(pair.as_bytes());
         parsed.any(|(name, _)| RESPONSE_PARAMETERS.contains(&&*name))
     });
@@ -64,8 +68,8 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
         && !forbidden_sequences
             .iter()
             .any(|sequence| path.contains(sequence))
-        && !path.split('/').any(is_dots)
-        && !has_response
+        && !path.split('/').any(is_dot_segment)
+        && !has_response_parameter
 }
 
 /// The origin of an HTTP URL, as a browser sends it in the header `Origin`.
@@ -88,15 +92,15 @@ fn loopback_without_port(uri: &str) -> Option<(&str, &str, &str)> {
         .into_iter()
         .find(|host| rest.starts_with(host))?;
     let rest = &rest[host.len()..];
-    let path = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (port, path) = rest.split_at(path);
+    let path_start = rest.find(['/', '?', '#']).unwrap_or(rest.len());
+    let (port, path) = rest.split_at(path_start);
     let has_valid_port = port.is_empty() || port.strip_prefix(':').and_then(parse_port).is_some();
     (matches!(scheme, "http" | "https") && has_valid_port).then_some((scheme, host, path))
 }
 
 /// Returns the registered redirect URI that is most similar to the one in a request.
 pub fn closest_redirect_uri<'a>(registered: &'a [String], sent: &str) -> Option<&'a str> {
-    let common = |uri: &str| {
+    let similarity = |uri: &str| {
         let same = |(one, other): &(u8, u8)| one.eq_ignore_ascii_case(other);
         let prefix_len = uri.bytes().zip(sent.bytes()).take_while(same).count();
         let suffix_len = uri
@@ -110,7 +114,7 @@ pub fn closest_redirect_uri<'a>(registered: &'a [String], sent: &str) -> Option<
     registered
         .iter()
         .map(String::as_str)
-        .max_by_key(|uri| common(uri))
+        .max_by_key(|uri| similarity(uri))
 }
 
 /// Components of a redirect URI, which may be incomplete.

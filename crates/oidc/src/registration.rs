@@ -22,6 +22,7 @@ pub struct RegistrationRequest {
 impl RegistrationRequest {
     /// Parses the JSON body of a request.
     pub fn parse(body: &[u8]) -> Result<Self, OauthError> {
+        // Serde would also read the struct from a JSON array.
         let is_object = body.trim_ascii_start().starts_with(b"{");
         let request = match serde_json::from_slice::<Self>(body) {
             Ok(request) if is_object => request,

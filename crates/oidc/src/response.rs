@@ -49,7 +49,8 @@ pub struct OauthRedirectTarget {
     pub mode: OauthResponseMode,
     /// Opaque `state` value of the request, which is returned to the app unchanged.
     pub state: Option<String>,
-    /// Whether the redirect URI is a page below a registered one.
+    /// Whether the redirect URI is a page below a registered one, which an app with path wildcards
+    /// allows. Its fragment is then kept.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_page: bool,
 }

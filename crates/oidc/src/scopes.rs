@@ -36,7 +36,8 @@ impl OauthScope {
     }
 }
 
-/// Ordered set of scopes. Its text form separates them by spaces.
+/// Ordered set of scopes, with one bit for each [`OauthScope`]. Its text form separates them by
+/// spaces.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct OauthScopeSet(u8);

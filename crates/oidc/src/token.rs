@@ -88,6 +88,7 @@ impl OauthGrantToRedeem {
         }
     }
 
+    /// Parses the parameters of a token exchange (RFC 8693, section 2.1).
     fn exchange(form: &OauthRequestParameters) -> Result<Self, OauthError> {
         let token_type = |name, default| {
             let sent = form.get(name)?.or(default);
@@ -224,6 +225,7 @@ impl DeviceAuthorizationRequest {
     ) -> Result<Self, OauthError> {
         let form = read_form(form, &[]);
         let client = OauthClientCredentials::parse(authorization_header, &form)?;
+        // Reject a `scope` that is repeated or too long.
         form.get("scope")?;
         let api = ApiRequest::read(&form);
         Ok(Self { client, api })

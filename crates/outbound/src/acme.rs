@@ -2,6 +2,9 @@
 //!
 //! Each step stores its result before the next begins, so another leader can continue the order.
 //! `quorid_directory::Acme` decides when an attempt is due.
+//!
+//! The private keys of the account and the order are stored encrypted with the cluster secret. The
+//! `secret` field next to each is only the fingerprint of that secret.
 
 mod failure;
 mod transport;
@@ -60,10 +63,11 @@ pub async fn attempt(service: &DirectoryService, http: &Client) {
         validating_port: None,
     };
     let result = timeout(ATTEMPT_TIMEOUT, attempt.run()).await;
-    let unvalidated = attempt
-        .validating_port
-        .map(|port| Failure::Unvalidated { port });
-    match result.unwrap_or(Err(unvalidated.unwrap_or(Failure::TimedOut))) {
+    let timeout_failure = match attempt.validating_port {
+        Some(port) => Failure::Unvalidated { port },
+        None => Failure::TimedOut,
+    };
+    match result.unwrap_or(Err(timeout_failure)) {
         Ok(()) | Err(Failure::Superseded) => {}
         Err(failure) => attempt.record(&failure).await,
     }
@@ -124,6 +128,7 @@ impl Attempt<'_> {
             contacts.push(contact.as_str());
         }
         let stored = self.acme.account.clone();
+        // An account whose key can no longer be decrypted is replaced with a new one.
         let stored = stored.and_then(|stored| Some((self.keys.open(&stored.key)?, stored)));
         let (account, key) = if let Some((key, stored)) = stored {
             let pkcs8 = PrivatePkcs8KeyDer::from(key.as_slice());
@@ -136,8 +141,8 @@ impl Attempt<'_> {
             if stored.secret == self.keys.secret() {
                 (account, stored.key)
             } else {
-                // Rotate the key: with a stolen old key, an attacker could use the account's cached
-                // authorizations.
+                // The cluster secret was rotated, so rotate the account's key too: with a stolen
+                // old key, an attacker could use the account's cached authorizations.
                 let credentials = account
                     .update_key()
                     .await
@@ -250,7 +255,8 @@ impl Attempt<'_> {
             }
         })
         .await?;
-        // Some CAs validate before they respond.
+        // Set the port before the request: some CAs validate before they respond, so the attempt
+        // may time out in `set_ready`.
         let port = port_of(&challenge.r#type);
         self.validating_port = Some(port);
         let validated = challenge.set_ready().await;
@@ -275,15 +281,17 @@ impl Attempt<'_> {
 
     /// Stores a step. Fails if this server no longer leads, or an admin has changed the settings.
     async fn store(&mut self, step: impl Fn(&mut Acme)) -> Result<(), Failure> {
-        let is_same = |acme: &Acme| acme.settings == self.settings;
+        let has_same_settings = |acme: &Acme| acme.settings == self.settings;
         let certificates = self.service.certificates();
         let stored = certificates.update(IfNotLeader::Refuse, |all| {
-            if let Some(acme) = all.acme.as_mut().filter(|acme| is_same(acme)) {
+            if let Some(acme) = all.acme.as_mut().filter(|acme| has_same_settings(acme)) {
                 step(acme);
             }
         });
         let stored = stored.await.ok().and_then(|all| all.acme);
-        self.acme = stored.filter(is_same).ok_or(Failure::Superseded)?;
+        self.acme = stored
+            .filter(has_same_settings)
+            .ok_or(Failure::Superseded)?;
         Ok(())
     }
 }

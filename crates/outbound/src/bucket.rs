@@ -44,7 +44,7 @@ const RENEW_BEFORE_MS: u64 = 4 * 60_000;
 const ATTEMPTS: u32 = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
-/// Size of a part of a large object. S3 needs 5 MiB, and takes 10,000 parts.
+/// Size of a part of a multipart upload. S3 needs at least 5 MiB, and allows 10,000 parts.
 pub const PART_BYTES: usize = 8 << 20;
 /// Size of a read, which is the limit of the HTTP client.
 pub const RANGE_BYTES: usize = 1 << 20;
@@ -98,9 +98,11 @@ pub struct Client {
     /// Empty, or ends with a slash.
     folder: String,
     access: Access,
+    /// The cached credentials of the role; always `None` with an access key.
     temporary: Mutex<Option<role::TemporaryCredentials>>,
     /// False once the server has accepted an upload only without its checksum.
     sends_checksums: AtomicBool,
+    /// Client for fetching a role's credentials. Requests to the bucket use `session`.
     http: http_client::Client,
     session: Mutex<Session>,
     clock: Arc<dyn Clock>,
@@ -162,10 +164,11 @@ impl Client {
         Self { session, ..self }
     }
 
-    /// Writes, reads and lists a small object. Also deletes it, if the key is allowed to.
+    /// Writes, reads and lists a small object. Also deletes it, if the access key is allowed to.
     pub async fn test(&self) -> Result<(), Error> {
         const CONTENT: &[u8] = b"Quorid has tried this bucket.\n";
-        // At some providers, a key that cannot delete cannot overwrite either.
+        // Each test uses a new name: at some providers, an access key that cannot delete cannot
+        // overwrite either.
         let name = format!("quorid-test-{}", self.clock.now().0);
         self.put(&name, CONTENT.into()).await?;
         let is_same = self.range(&name, 0).await? == CONTENT;
@@ -235,8 +238,8 @@ impl Client {
         Ok(self.send(call).await?.body?)
     }
 
-    /// Deletes an object. Returns false if the key is not allowed to, which some sites configure as
-    /// protection against ransomware.
+    /// Deletes an object. Returns false if the access key is not allowed to, which some sites
+    /// configure as protection against ransomware.
     pub async fn delete(&self, name: &str) -> Result<bool, Error> {
         match self.send(Call::new(Method::Delete, &self.key(name))).await {
             Ok(_) => Ok(true),
@@ -256,7 +259,8 @@ impl Client {
         }
         let checksum = content_md5(&call.body).await;
         match self.send_with_retries(&call, Some(&checksum)).await {
-            // AWS requires the header to be signed. A gateway that drops it breaks that signature.
+            // AWS requires `Content-MD5` to be signed, so a gateway that drops the header breaks
+            // the signature. Retry without it, and if that works, send no more checksums.
             Err(error) if error.is_denied() => {
                 let response = self
                     .send_with_retries(&call, None)
@@ -280,12 +284,13 @@ impl Client {
                 Ok(response) => return Ok(response),
                 Err(error) => error,
             };
-            // Temporary credentials can be revoked before they expire.
-            let is_renewed = error.is_unauthorized()
+            // Temporary credentials can be revoked before they expire. If the first attempt shows
+            // that, drop them from the cache, so that the retry fetches new ones.
+            let has_dropped_credentials = error.has_invalid_credentials()
                 && failures == 0
                 && self.temporary.lock().await.take().is_some();
             failures += 1;
-            let is_retryable = error.is_transient() || is_renewed;
+            let is_retryable = error.is_transient() || has_dropped_credentials;
             if failures == ATTEMPTS || !is_retryable {
                 return Err(error);
             }
@@ -348,6 +353,7 @@ impl Client {
             return Ok(credentials);
         }
         let renewed = role::assume(role, self.bucket.region(), &self.http).await;
+        // If the renewal fails, keep using the cached credentials until they expire.
         let current = renewed.or_else(|error| valid_at(now).ok_or(error))?;
         let (credentials, _) = cached.insert(current);
         Ok(credentials.clone())
@@ -380,7 +386,7 @@ impl Error {
         matches!(self, Self::Refused { status, .. } if [401, 403].contains(&status.as_u16()))
     }
 
-    fn is_unauthorized(&self) -> bool {
+    fn has_invalid_credentials(&self) -> bool {
         const CODES: [&str; 4] = [
             "ExpiredToken",
             "InvalidToken",

@@ -93,7 +93,7 @@ pub enum EmailError {
     Server {
         /// The part of the conversation that has failed.
         step: Step,
-        /// Code of the refusal, from 400 to 599; none if there was no such reply.
+        /// SMTP reply code, from 400 to 599; none if there was no such reply.
         status: Option<u16>,
         /// The reply, or the error of the connection.
         text: String,

@@ -1,8 +1,8 @@
 //! Tells apps that a session has ended (OpenID Connect Back-Channel Logout).
 //!
-//! Pending back-channel logouts are part of the replicated state. The Raft leader sends them, and
-//! the next leader continues after a failover, so an app may get a notice twice but a failover
-//! loses none.
+//! Pending back-channel logouts are part of the replicated state. Each is called a *notice* here.
+//! The Raft leader sends them, and the next leader continues after a failover, so an app may get a
+//! notice twice but a failover loses none.
 //!
 //! Each app has its own task and its own position among its notices. So an app that is down delays
 //! no other, and a notice that it always refuses delays its others by one pause.
@@ -68,7 +68,8 @@ struct Progress {
     is_running: bool,
 }
 
-/// The notices of an app's next round: those after its cursor, and then the first ones.
+/// The notices that an app gets next, in a circle: those after its cursor (`ahead`), and then those
+/// from the start of the queue up to the cursor (`wrapped`).
 #[derive(Default)]
 struct Round {
     ahead: Vec<BackchannelLogout>,
@@ -148,15 +149,17 @@ impl BackchannelLogoutSender {
             progress.timeout.record(RESPONSE_TIMEOUT, started.elapsed());
             let is_down = done.is_empty();
             if let Some((notice, error)) = failure {
+                // Give up on old notices that have failed. If the app is down, that includes those
+                // of the later chunks, which are not tried.
                 let failed = if is_down {
                     &notices[number * CONCURRENCY..]
                 } else {
                     chunk
                 };
-                let old = failed
+                let expired = failed
                     .iter()
                     .filter(|notice| notice.ended_at.after(GIVEN_UP_AFTER_MS) < service.time());
-                let given_up: Vec<_> = old
+                let given_up: Vec<_> = expired
                     .map(key)
                     .filter(|notice| !done.contains(notice))
                     .collect();
@@ -181,8 +184,8 @@ impl BackchannelLogoutSender {
         progress
     }
 
-    /// Sends notices at the same time. Returns the keys of those that need no retry, and one of the
-    /// others.
+    /// Sends notices concurrently. Returns the keys of those that need no retry, and the last
+    /// failed one with its error. A notice that cannot be signed is in neither, and stays queued.
     async fn send_all(
         &self,
         service: &DirectoryService,

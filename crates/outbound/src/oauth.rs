@@ -52,6 +52,7 @@ pub struct TokenSource {
 
 struct Token {
     text: Zeroizing<String>,
+    /// Time from which a new token is fetched.
     renewal: Instant,
 }
 
@@ -109,6 +110,8 @@ impl TokenSource {
         self.cached = None;
     }
 
+    /// Fetches a new token. While it is unknown where the endpoint expects the client secret, tries
+    /// the `Authorization` header first, and then the form.
     async fn fetch(&mut self) -> Result<Token, Error> {
         let is_unauthenticated = |result: &Result<Token, Error>| matches!(result, Err(error) if error.kind == ErrorKind::Unauthenticated);
         let mut method = self.method.unwrap_or(AuthMethod::Basic);
@@ -135,7 +138,7 @@ impl TokenSource {
             head = head.header(header::AUTHORIZATION, authorization.as_str());
         }
         let form = request.form.as_deref().cloned().unwrap_or_default();
-        // Without it, an empty form would have no length, and some gateways answer 411.
+        // The HTTP client omits the length of an empty form, and some gateways then return 411.
         let head = head.header(header::CONTENT_LENGTH, form.len());
         let requested_at = Instant::now();
         let answer = self.client.session().send(head, form.into()).await;
@@ -169,8 +172,8 @@ impl Credentials {
         )
     }
 
-    /// Makes one line of an error. It may quote the secret as it is, or as `request` has encoded
-    /// it.
+    /// Shortens an error text to one line and removes the client secret, which the text may quote
+    /// either as it is or as `request` has encoded it.
     fn redact(&self, text: &str, request: &Request) -> String {
         let secret = self.client_secret.as_str();
         let encoded: Zeroizing<String> = Zeroizing::new(match &request.authorization {

@@ -4,8 +4,9 @@
 //! hangs delays no other. A task can be stopped at any moment: the next one begins from the
 //! replicated state.
 //!
-//! During a burst of changes, such as an import, the tasks leave the processor to the clients.
-//! Changes that take access away do not wait for that.
+//! A *target* is an app's SCIM endpoint or webhook. During a *burst* of changes, such as an import,
+//! the tasks pause and leave the processor to the clients. *Urgent* changes, which take access
+//! away, do not wait for the burst to end.
 
 mod failure;
 mod scim;
@@ -64,7 +65,8 @@ pub struct Dispatcher {
     pub repeat_after: Duration,
 }
 
-/// The dispatcher's view of the history.
+/// What the dispatcher has seen in the history during this term. It publishes this to the tasks of
+/// all targets, so that they know when to wake up and when to pause.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct News {
     /// Number of changes so far.
@@ -77,7 +79,8 @@ struct News {
 }
 
 impl News {
-    /// Changes whenever somebody may begin to wait for a deprovisioning status.
+    /// A value to compare with an earlier one. It differs after each urgent change and each request
+    /// for a deprovisioning status, when an admin may be waiting for the result.
     fn urgent_revisions(self) -> (Revision, Revision) {
         (self.last_urgent, self.last_status_request)
     }
@@ -85,22 +88,27 @@ impl News {
 
 /// The deliveries of one term of leadership. Dropping it stops them.
 struct Term {
+    /// The Raft term.
     number: u64,
+    /// Revision up to which the dispatcher has read the history.
     seen: Revision,
     tasks: BTreeMap<TargetId, Task>,
     news: watch::Sender<News>,
     load: Load,
 }
 
+/// The running task of one target. Dropping it stops the task.
 struct Task {
-    /// Revision of the settings with which it has begun.
+    /// Revision of the target's settings when the task started. A newer one restarts it.
     version: Revision,
+    /// Queue of urgent changes, which only a SCIM target reads.
     urgent: mpsc::Sender<Arc<ChangeRecord>>,
     _running: JoinSet<()>,
 }
 
 /// Recognises bursts by the number of changes in intervals of [`POLL_INTERVAL`].
 struct Load {
+    /// Start of the current interval, to which `changes` belongs.
     started_at: Instant,
     changes: usize,
     burst_started_at: Option<Instant>,
@@ -167,6 +175,7 @@ impl Dispatcher {
             urgent,
             last_query,
         } = deliveries.outlook(term.as_ref().map(|term| term.seen))?;
+        // A new Raft term stops all tasks, because another leader may have made progress.
         term.take_if(|term| term.number != number);
         let term = term.get_or_insert_with(|| Term {
             number,
@@ -176,12 +185,14 @@ impl Dispatcher {
             load: Load::new(),
         });
         term.seen = seen;
+        // Stop the tasks of removed and changed targets, and start the missing ones.
         term.tasks
             .retain(|id, task| targets.contains(&(*id, task.version)));
         for (id, version) in targets {
             let start = || self.start(service, id, version, term.news.subscribe());
             term.tasks.entry(id).or_insert_with(start);
         }
+        // Pass the urgent changes to the tasks, and then wake them with the news.
         let mut news = *term.news.borrow();
         news.changes += changes;
         news.is_burst = term.load.add(changes);
@@ -252,7 +263,7 @@ pub struct Findings {
     /// Usernames of local users who have an active account at the target that Quorid does not
     /// manage.
     pub namesakes: Vec<String>,
-    /// Whether the test has read all users, so that there are no further namesakes.
+    /// Whether the test has read all users of the target, so that `namesakes` is complete.
     pub is_complete: bool,
     /// The options that the target appears to need, each with the command that sets it.
     pub advice: Vec<String>,

@@ -53,7 +53,9 @@ pub fn claims(settings: &Settings, responses: &[Vec<u8>]) -> Result<Claims, Erro
     };
     let mut emails = list(emails)?;
     let has_flag = |address: &Claims, flag| address.get(flag) == Some(&Value::Bool(true));
-    // Users often have a work email address in addition to a private primary one.
+    // An address is admitted if a rule in `settings.admits` names its domain. It is preferred to
+    // the primary one, because users often have a work email address in addition to a private
+    // primary one.
     let is_admitted = |address: &Claims| {
         let domain = text(address, "email")
             .split_once('@')

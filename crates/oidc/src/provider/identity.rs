@@ -1,4 +1,7 @@
 //! The user whom a provider has logged in.
+//!
+//! A user is *admitted* if their claims satisfy the `CLAIM=VALUE` rules in [`Settings::admits`],
+//! which admins know as `provider_admits`.
 
 use std::collections::BTreeMap;
 
@@ -29,8 +32,8 @@ impl Identity {
     /// Reads verified claims.
     pub fn new(settings: &Settings, claims: &Claims) -> Result<Self, Error> {
         let is_entra = settings.preset == Preset::Entra;
-        // The `sub` of Entra ID differs for each client, so a new registration would lose all
-        // links.
+        // The `sub` of Entra ID differs for each client, so registering a new client would break
+        // the links between its users and local accounts. Its `oid` stays the same.
         let subject = text(claims, if is_entra { "oid" } else { "sub" });
         if subject.is_empty() || subject.len() > SUBJECT_BYTES_MAX {
             return invalid("the token has no subject, or its subject is longer than 255 bytes");
@@ -45,6 +48,7 @@ impl Identity {
         for (name, value) in claims {
             flatten(name, value, &mut flat);
         }
+        // Entra ID reports a verified address in `xms_edov` (email domain owner verified).
         let verification = if is_entra {
             flat.get("xms_edov")
         } else {
@@ -64,7 +68,7 @@ impl Identity {
         // Only a verified address counts for admission, whatever claims the provider has sent.
         let mail = mail.map(str::to_owned);
         flat.insert("email_domain".to_owned(), domain.into_iter().collect());
-        flat.insert("email".to_owned(), mail.as_slice().to_vec());
+        flat.insert("email".to_owned(), mail.iter().cloned().collect());
         Ok(Self {
             subject: subject.to_owned(),
             mail,
@@ -135,7 +139,8 @@ impl Identity {
         }))
     }
 
-    /// Whether the claims show that the user is not admitted. A withheld claim shows nothing.
+    /// Whether the claims prove that the user is not admitted. A claim that the provider
+    /// [withholds](Self::withholds) proves nothing, so it is ignored.
     pub fn is_excluded(&self, settings: &Settings) -> bool {
         self.unmet_claims(settings)
             .any(|claim| !self.withholds(claim))
@@ -163,10 +168,10 @@ impl Identity {
         if self.values("acct").is_some() {
             return self.text("acct") != "0";
         }
-        let home = self.text("idp");
+        let home_issuer = self.text("idp");
         self.values("idp").is_some()
-            && home != settings.issuer
-            && home != format!("https://sts.windows.net/{tenant}/")
+            && home_issuer != settings.issuer
+            && home_issuer != format!("https://sts.windows.net/{tenant}/")
     }
 
     /// Whether the provider reports a second factor that an admin trusts.

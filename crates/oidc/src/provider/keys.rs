@@ -38,6 +38,7 @@ pub(crate) struct Key {
 #[derive(Debug, Clone)]
 enum Material {
     Rsa(RsaPublicKeyComponents<Vec<u8>>),
+    /// An uncompressed point (SEC 1): the byte 4, then `x` and `y`. `P384` has the same form.
     P256(Vec<u8>),
     P384(Vec<u8>),
     Ed25519(Vec<u8>),
@@ -53,6 +54,7 @@ impl KeySet {
             .into_iter()
             .flatten()
             .filter_map(Value::as_object);
+        // Only a private key has the member `d`.
         if listed.clone().any(|key| key.contains_key("d")) {
             return invalid("the key set contains a private key; only public keys are allowed");
         }
@@ -102,6 +104,7 @@ impl KeySet {
 }
 
 impl Key {
+    /// Reads a JSON Web Key. Returns `None` unless it is a signing key of a supported type.
     pub(crate) fn parse(key: &Claims) -> Option<Self> {
         let bytes = |name| {
             BASE64_URL_SAFE_NO_PAD
@@ -118,7 +121,8 @@ impl Key {
                     .collect(),
             )
         };
-        // Others leave out the leading zeros of a coordinate.
+        // Builds an uncompressed point. Some libraries leave out the leading zeros of a coordinate,
+        // so each is padded to `width` bytes.
         let point = |width: usize| {
             let x = bytes("x")?;
             let y = bytes("y")?;
@@ -170,6 +174,7 @@ impl Key {
         const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
         const P256: &[u8] =
             b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
+        // DER integers are signed, so a number whose top bit is set needs a leading zero.
         let integer = |number: &[u8]| {
             let sign: &[u8] = if number.first().is_some_and(|first| *first >= 0x80) {
                 &[0]
@@ -216,7 +221,8 @@ impl Key {
     }
 }
 
-/// Encodes a value of DER with up to 64 KiB.
+/// Encodes a DER value from its tag and the concatenated `parts`. Returns `None` if they have 64
+/// KiB or more.
 fn der(tag: u8, parts: &[&[u8]]) -> Option<Vec<u8>> {
     let content = parts.concat();
     let head = match u16::try_from(content.len()).ok()?.to_be_bytes() {

@@ -52,6 +52,7 @@ impl Login {
         self.derive("state")
     }
 
+    /// Derives the attempt's `state`, `nonce` or `verifier`, as `purpose` says, from its seed.
     pub(super) fn derive(&self, purpose: &str) -> String {
         BASE64_URL_SAFE_NO_PAD.encode(
             Sha256::new_with_prefix(purpose)
@@ -190,6 +191,7 @@ impl Login {
         let claims = token::verify(&jwt, &types, settings, keys, now_ms)?;
         let audiences = audiences(&claims);
         let client = settings.client_id.as_str();
+        // A token may have several audiences only if its authorized party (`azp`) is this client.
         let is_for_client = match claims.get("azp") {
             Some(party) => party == client && audiences.iter().any(|audience| audience == client),
             None => audiences == [client],
@@ -269,14 +271,17 @@ impl Tokens {
         } else if userinfo.get("email") != claims.get("email") {
             userinfo.remove("email_verified");
         }
-        // Some providers let users add claims to their profile. Only the ID token says how they
-        // have logged in.
-        let is_nested = |name: &str| {
+        // Some providers let users add claims to their profile, which userinfo returns. So `amr`
+        // and `auth_time` count only in the ID token. A name such as `realm_access.roles` is
+        // dropped if the ID token has `realm_access`, because `Identity` flattens objects to such
+        // names and would merge the values.
+        let is_nested_in_id_token = |name: &str| {
             name.split_once('.')
                 .is_some_and(|(outer, _)| claims.contains_key(outer))
         };
-        userinfo
-            .retain(|name, _| !["amr", "auth_time"].contains(&name.as_str()) && !is_nested(name));
+        userinfo.retain(|name, _| {
+            !["amr", "auth_time"].contains(&name.as_str()) && !is_nested_in_id_token(name)
+        });
         for (name, value) in userinfo {
             claims.entry(name).or_insert(value);
         }
@@ -296,6 +301,7 @@ fn supports_reauthentication(settings: &Settings) -> bool {
     !matches!(settings.preset, Preset::Google | Preset::Github)
 }
 
+/// The `error_description` in parentheses, to append to a message; empty if there is none.
 fn description(response: &Claims) -> String {
     match text(response, "error_description") {
         "" => String::new(),

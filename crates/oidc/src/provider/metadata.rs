@@ -43,7 +43,8 @@ impl Metadata {
         let endpoint = |name, is_needed| match text(&document, name) {
             "" if is_needed => invalid(format!("the discovery document has no {name}")),
             "" => Ok(String::new()),
-            // A remote provider must not direct requests to a plain HTTP port on this host.
+            // Plain HTTP is allowed only on this host, and only if the issuer uses it too: a remote
+            // provider must not direct requests to a local port.
             url if is_protected(url)
                 && (url.starts_with("https:") || issuer.starts_with("http:")) =>
             {
@@ -59,8 +60,10 @@ impl Metadata {
             .and_then(Value::as_array);
         let supports =
             |method: &str| methods.is_some_and(|all| all.iter().any(|other| other == method));
+        // A provider without a client id only issues tokens to workloads. No user logs in there, so
+        // only its keys are needed.
         let has_logins = !settings.client_id.is_empty();
-        let for_logins = |name, is_needed| {
+        let login_endpoint = |name, is_needed| {
             if has_logins {
                 endpoint(name, is_needed)
             } else {
@@ -70,11 +73,11 @@ impl Metadata {
         let is_plain = matches!(settings.preset, Preset::Oidc | Preset::Gitlab);
         let prefers_basic = is_plain && supports("client_secret_basic");
         Ok(Self {
-            authorization: for_logins("authorization_endpoint", true)?,
-            token: for_logins("token_endpoint", true)?,
+            authorization: login_endpoint("authorization_endpoint", true)?,
+            token: login_endpoint("token_endpoint", true)?,
             // Google and Entra ID have all claims in the ID token.
             userinfo: if is_plain && !settings.has(Quirk::NoUserinfo) {
-                for_logins("userinfo_endpoint", false)?
+                login_endpoint("userinfo_endpoint", false)?
             } else {
                 String::new()
             },

@@ -14,7 +14,7 @@ pub enum Quirk {
     NoProfileScope,
     /// It refuses the scope `email`.
     NoEmailScope,
-    /// It answers only by a form.
+    /// It returns the authorization response only as a form post, not as a redirect.
     FormPost,
 }
 

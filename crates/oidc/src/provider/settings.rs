@@ -1,4 +1,7 @@
 //! The settings of a provider, and the presets for well-known ones.
+//!
+//! A provider logs in users, or issues tokens to *workloads*, such as CI jobs and pods, which
+//! present them instead of a client secret.
 
 use core::net::IpAddr;
 
@@ -197,12 +200,13 @@ pub struct Settings {
     pub client_id: String,
     /// Scopes in addition to those for name and email address.
     pub scopes: Vec<String>,
-    /// `CLAIM=VALUE`. A user needs one of the values of each claim.
+    /// Rules of the form `CLAIM=VALUE` for who may log in (`provider_admits`). For each claim that
+    /// they name, a user needs one of the listed values.
     pub admits: Vec<String>,
     /// Whether an admitted user without an account gets one.
     pub creates: bool,
-    /// `CLAIM=CLIENT`: the claim equals the external id that this SCIM client has set. May be
-    /// empty.
+    /// `CLAIM=CLIENT`: a login is linked to the user whose external id, as set by this SCIM client,
+    /// equals the claim. May be empty.
     pub links_by: String,
     /// Values of `amr` that count as a second factor.
     pub trusted_amr: Vec<String>,
@@ -223,6 +227,8 @@ impl Settings {
         }
         self.expand_plain_preset();
         self.correct_preset();
+        // Entra ID admits the users of the issuer's tenant. The tenant of personal accounts gets no
+        // such rule, because anybody can have an account there.
         if let Some(tenant) = self
             .tenant()
             .filter(|tenant| *tenant != CONSUMER_TENANT)
@@ -251,6 +257,7 @@ impl Settings {
             .filter(|scope| !self.scopes.contains(scope));
         self.scopes.extend(scope);
         self.quirks.extend(self.preset.quirk());
+        // Remove duplicates, and put the quirks in a fixed order.
         self.quirks = Quirk::ALL
             .into_iter()
             .filter(|quirk| self.has(*quirk))
@@ -277,7 +284,9 @@ impl Settings {
                 }
             }
         } else if self.preset == Preset::Github && (known.is_some() || self.client_id.is_empty()) {
-            // Workloads need keys, and GitHub's logins have none.
+            // The GitHub preset fits neither another well-known issuer, nor a provider for
+            // workloads (no client id): their tokens need signing keys, which GitHub's login does
+            // not have.
             self.preset = known.unwrap_or_default();
         }
     }
@@ -312,12 +321,14 @@ impl Settings {
                  claim",
             );
         }
-        if self.preset == Preset::Google && self.restricts("email_domain=") {
+        if self.preset == Preset::Google && self.restricts("email_domain") {
             return invalid(
                 "at Google, an email address does not prove membership in a domain; admit users by \
                  hd=DOMAIN instead",
             );
         }
+        // `complete` adds a `tid` rule for Entra ID, so rules alone do not show that such a
+        // provider is meant for users.
         let restricts_users = !self.admits.is_empty() && self.preset != Preset::Entra;
         let is_for_users = self.creates || !self.links_by.is_empty() || restricts_users;
         if is_for_users && self.client_id.is_empty() {
@@ -357,9 +368,10 @@ impl Settings {
         self.preset == Preset::Github && claimed.strip_suffix("/login/oauth") == Some(self.base())
     }
 
-    /// Whether `admits` has a rule with this prefix: the name of a claim and `=`.
-    fn restricts(&self, prefix: &str) -> bool {
-        self.admits.iter().any(|rule| rule.starts_with(prefix))
+    /// Whether `admits` has a rule for this claim.
+    fn restricts(&self, claim: &str) -> bool {
+        let mut rules = self.admits.iter().filter_map(|rule| rule.split_once('='));
+        rules.any(|(name, _)| name == claim)
     }
 
     /// The issuer without a slash at its end.
@@ -374,7 +386,7 @@ impl Settings {
         scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
         if self.preset == Preset::Github {
             scopes = vec!["user:email"];
-            scopes.extend(self.restricts("organisation=").then_some("read:org"));
+            scopes.extend(self.restricts("organisation").then_some("read:org"));
         }
         for scope in &self.scopes {
             if !scopes.contains(&scope.as_str()) {
@@ -389,6 +401,7 @@ fn host(issuer: &str) -> &str {
     issuer.split('/').nth(2).unwrap_or_default()
 }
 
+/// The tenant id in an issuer that ends with `/TENANT/v2.0`; `None` unless it is a UUID.
 fn tenant(issuer: &str) -> Option<&str> {
     let (_, tenant) = issuer.strip_suffix("/v2.0")?.rsplit_once('/')?;
     let is_uuid = tenant.split('-').map(str::len).eq([8, 4, 4, 4, 12])
@@ -398,7 +411,8 @@ fn tenant(issuer: &str) -> Option<&str> {
     is_uuid.then_some(tenant)
 }
 
-/// Whether others on the network cannot read or change a request to this URL.
+/// Whether others on the network cannot read or change a request to this URL: it uses HTTPS, or
+/// HTTP to a loopback address. User info and unusual characters are rejected.
 pub(super) fn is_protected(url: &str) -> bool {
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?']).next().unwrap_or_default();

@@ -1,4 +1,7 @@
 //! The checks that all tokens of a provider get, and those for the token of a workload.
+//!
+//! A *workload*, such as a CI job or a pod, authenticates with a JWT from its platform instead of a
+//! client secret.
 
 use super::{Claims, Error, KeySet, Settings, invalid, quoted, text};
 use crate::{
@@ -88,7 +91,8 @@ impl<'a> WorkloadToken<'a> {
     ) -> Result<(), Error> {
         let types = ["JWT", "JOSE", "at+jwt"];
         let claims = verify(&self.jwt, &types, settings, keys, now_ms)?;
-        // Any other audience could replay the token here.
+        // This issuer must be the only audience, because any other recipient of the token could
+        // replay it here.
         if audiences(&claims) != [own_issuer.as_str()] {
             return invalid(format!("the only aud of the token must be {own_issuer}"));
         }

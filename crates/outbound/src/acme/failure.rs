@@ -16,9 +16,11 @@ pub(super) enum Failure {
     Superseded,
     /// The CA is unreachable, or its response is not ACME.
     Transport(String),
+    /// The CA returned an ACME error for a request.
     Rejected(Problem),
     /// The CA does not accept the account's key.
     Account(Problem),
+    /// The CA could not validate the challenge on this port.
     Validation {
         port: u16,
         problem: Problem,
@@ -31,7 +33,9 @@ pub(super) enum Failure {
     NoChallenge,
     NoProfile(String),
     TimedOut,
+    /// The new certificate has expired, or is about to.
     Expired,
+    /// The cluster secret does not decrypt the order's private key.
     KeyLost,
     Certificate(TlsSetupError),
 }
@@ -116,17 +120,20 @@ impl Failure {
         }
     }
 
-    /// Discards the order or the account if the failure has made it useless.
+    /// Discards the order, unless a retry can continue it, and the account if the CA no longer
+    /// accepts it. Also counts failed validations.
     pub(super) fn discard_from(&self, acme: &mut Acme) {
         match self {
             Self::Superseded | Self::Transport(_) | Self::TimedOut => return,
             Self::Rejected(problem) if is_transient(problem) => return,
             Self::Rejected(problem) => {
-                // A key for external account binding may work only once.
-                let is_deactivated = kind(problem) == "unauthorized"
+                // Without an order, `unauthorized` can only be about the account. An account with
+                // external account binding (`eab_id`) is kept anyway, because its binding key may
+                // not work a second time.
+                let is_account_deactivated = kind(problem) == "unauthorized"
                     && acme.order.is_none()
                     && acme.settings.eab_id.is_empty();
-                if is_deactivated || kind(problem) == "accountDoesNotExist" {
+                if is_account_deactivated || kind(problem) == "accountDoesNotExist" {
                     acme.account = None;
                 }
             }

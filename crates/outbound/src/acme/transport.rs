@@ -50,6 +50,8 @@ impl Transport {
         let received = self.client.session().send(head, body).await?;
         *self.retry_after.lock() = retry_after(&received.headers).unwrap_or_default();
         let body = received.body?;
+        // Report the status of a 5xx response here, unless its body is a JSON problem document that
+        // `instant-acme` will read.
         if received.status.is_server_error() && (is_directory || !body.starts_with(b"{")) {
             return Err(format!("it returned {}", received.status).into());
         }

@@ -69,9 +69,11 @@ async fn from_instance(http: &Client) -> Result<RoleCredentials, Error> {
         .header(header::CONTENT_LENGTH, 0)
         .header("x-aws-ec2-metadata-token-ttl-seconds", 300);
     let token = fetch_text(&mut session, request, Bytes::new()).await?;
-    let roles = format!("{endpoint}/latest/meta-data/iam/security-credentials/");
-    let get =
-        |name: &str| Request::get(format!("{roles}{name}")).header(METADATA_TOKEN, token.trim());
+    let roles_url = format!("{endpoint}/latest/meta-data/iam/security-credentials/");
+    let get = |name: &str| {
+        Request::get(format!("{roles_url}{name}")).header(METADATA_TOKEN, token.trim())
+    };
+    // Without a role name, the service returns the name of the instance's role.
     let name = fetch_text(&mut session, get(""), Bytes::new()).await?;
     let issued = error_for_status(session.send(get(name.trim()), Bytes::new()).await?)?;
     serde_json::from_slice(&issued.body?).map_err(|_| Error::InvalidResponse)

@@ -44,8 +44,8 @@ impl Brand {
     pub(super) fn sender(&self, from: &Mailbox) -> Mailbox {
         let name = from.name.as_ref().unwrap_or(&self.name);
         let named = Mailbox::new(Some(name.clone()), from.email.clone());
-        // The email library parses the header again, and would send nothing if it could not parse
-        // the name.
+        // The email library parses the `From` header again, and sends nothing if that fails. So a
+        // display name that does not parse is left out.
         if named.to_string().parse::<Mailbox>().is_ok() {
             named
         } else {

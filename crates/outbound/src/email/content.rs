@@ -17,7 +17,7 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 #[derive(Debug, Clone)]
 pub struct Email {
     pub(super) language: Language,
-    /// It is also the heading.
+    /// The subject line, which is also the heading.
     pub(super) subject: String,
     pub(super) greeting: Option<String>,
     /// An admin's own message, which keeps its lines.
@@ -28,6 +28,7 @@ pub struct Email {
     pub(super) notes: Vec<String>,
 }
 
+/// A row in the email's table of details.
 #[derive(Debug, Clone)]
 pub(super) struct Fact {
     pub(super) label: &'static str,
@@ -119,7 +120,8 @@ pub(super) fn prose(text: &str) -> String {
     line.replace(".. ", ". ").trim_end().to_owned()
 }
 
-/// Rounds to a readable unit, because a link is a moment older than its email.
+/// Rounds a link's remaining lifetime to days, hours or minutes. The link was created a moment
+/// before its email, which should still say "7 days" and not "6 days and 23 hours".
 fn round(ms: u64) -> u64 {
     let unit = if ms >= 2 * DAY_MS {
         DAY_MS

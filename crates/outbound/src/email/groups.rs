@@ -3,6 +3,9 @@
 //!
 //! The queue is part of the replicated state. A notice is removed only after its emails are sent,
 //! so a new leader may send them again.
+//!
+//! A *delegated group* has owners who decide on requests to join it. A [`Notice`] is one entry of
+//! the queue: a request, a decision or a due review, with any number of recipients.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -81,7 +84,7 @@ impl GroupEmailSender {
         }
     }
 
-    /// Returns the time until the next notice.
+    /// Sends the emails of the next notice in the queue. Returns the pause before the next call.
     async fn email_next(&self, progress: &mut Progress) -> Result<Duration, ServiceError> {
         let Some(service) = self.service.upgrade() else {
             return Ok(POLL_INTERVAL);
@@ -91,6 +94,8 @@ impl GroupEmailSender {
         };
         let after = progress.cursor.take();
         let Some(notice) = service.delegation().next_group_notice(after.as_ref())? else {
+            // The queue is empty, or this server does not lead, so the progress is obsolete. If
+            // only the end of the queue was reached, the next call starts from its beginning.
             if after.is_none() {
                 *progress = Progress::default();
             }
@@ -105,7 +110,7 @@ impl GroupEmailSender {
         drop(service);
         let mut is_deferred = false;
         if let Some(queued) = queued {
-            let Some(link) = (self.url)(&path(&queued)) else {
+            let Some(link) = (self.url)(&console_path(&queued)) else {
                 return Ok(POLL_INTERVAL);
             };
             for recipient in &queued.recipients {
@@ -135,6 +140,7 @@ impl GroupEmailSender {
                         account, "sent an email about group {group:?} to {account:?}"
                     );
                 }
+                // The email was sent, or has failed permanently.
                 progress.finished.insert(delivery);
             }
         }
@@ -153,15 +159,15 @@ impl GroupEmailSender {
     }
 }
 
-fn path(queued: &GroupEmail) -> String {
+fn console_path(queued: &GroupEmail) -> String {
     match queued.topic {
         Topic::Asked { .. } | Topic::Approved { .. } | Topic::Refused => "requests".to_owned(),
         Topic::Review { .. } => format!("requests/{}", queued.group),
     }
 }
 
-/// The reason for a request is shown only in the console. Otherwise anybody could use it to email a
-/// link in the site's name.
+/// Composes the email for a notice. It omits the reason that the user gave for a request, which
+/// only the console shows: otherwise anybody could use it to email a link in the site's name.
 fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> Email {
     let values = [
         ("site", site),
@@ -208,8 +214,8 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
 /// make a link of a domain in it.
 fn requester(shown: &ShownRequest) -> &str {
     let name = &shown.real_name;
-    let is_label = |part: &str| part.chars().take_while(|c| c.is_alphanumeric()).count() > 1;
-    let has_link = name.contains("://") || name.split('.').skip(1).any(is_label);
+    let is_domain_label = |part: &str| part.chars().take_while(|c| c.is_alphanumeric()).count() > 1;
+    let has_link = name.contains("://") || name.split('.').skip(1).any(is_domain_label);
     if name.is_empty() || has_link {
         &shown.login_name
     } else {

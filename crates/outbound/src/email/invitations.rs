@@ -8,6 +8,9 @@
 //! accepts none at all, the rest of the queue waits too, and a single probe email is sent after
 //! each pause.
 //!
+//! So there are two queues: *waiting* invitations have not been tried yet, and *deferred* ones have
+//! failed. A *round* is one batch of emails from them.
+//!
 //! `smtp.rs` sends each SMTP command itself, because only the failed command shows whether the
 //! recipient or the server is at fault.
 
@@ -62,6 +65,7 @@ pub struct InvitationSender {
 
 /// Schedule for the deferred emails.
 struct Retries {
+    /// Earliest time for the next retry of deferred emails.
     due: Instant,
     pause: Duration,
     /// Last deferred account that was tried. The next round continues after it.
@@ -76,7 +80,8 @@ enum Mode {
     Sending,
     /// The SMTP server accepted nothing, so each round has a single email.
     Probing {
-        /// Queue of the next probe. The two alternate, because a deferred email may be at fault.
+        /// Queue from which the next probe is taken. The two alternate, because a deferred email
+        /// may fail for a reason of its own, which says nothing about the server.
         next: Queue,
         /// Whether the pause also applies to waiting emails. It does not apply to a new email in an
         /// empty queue.
@@ -115,8 +120,8 @@ impl Retries {
         }
     }
 
-    /// Chooses the accounts of the next round. Deferred and waiting ones share it, so that neither
-    /// blocks the other.
+    /// Chooses up to `size` accounts for the next round. Deferred and waiting ones share it, so
+    /// that neither blocks the other. `queued` returns the accounts in a stage, after an id.
     fn next_round(
         &mut self,
         size: usize,
@@ -131,6 +136,7 @@ impl Retries {
         if let Mode::Probing { holds_waiting, .. } = &mut self.mode {
             *holds_waiting &= !waiting.is_empty();
         }
+        // During the pause no deferred email is sent, and waiting ones only if they are not held.
         if Instant::now() < self.due {
             return Ok(match self.mode {
                 Mode::Probing {
@@ -140,6 +146,7 @@ impl Retries {
                 Mode::Probing { .. } | Mode::Sending => waiting,
             });
         }
+        // Deferred accounts are tried in a circle: after the cursor, and then from the start.
         let mut accounts = queued(InvitationStage::Deferred, self.cursor)?;
         if accounts.is_empty() && self.cursor.is_some() {
             accounts = queued(InvitationStage::Deferred, None)?;
@@ -147,6 +154,8 @@ impl Retries {
         if accounts.is_empty() {
             self.pause = FIRST_PAUSE;
         }
+        // Reserve places in the round for waiting accounts. They also get the places that deferred
+        // ones leave free.
         let waiting_share = match &mut self.mode {
             Mode::Sending => size / 2,
             Mode::Probing {
@@ -167,8 +176,10 @@ impl Retries {
         Ok(accounts)
     }
 
+    /// Sets the mode and the time of the next retry from the results of a round.
     fn end_round(&mut self, tally: Tally) {
         let now = Instant::now();
+        // A probe was accepted, so the SMTP server works again: retry the rest at once.
         if matches!(self.mode, Mode::Probing { .. }) && tally.has_accepted {
             self.due = now;
             self.pause = FIRST_PAUSE;
@@ -185,6 +196,7 @@ impl Retries {
                 holds_waiting: true,
             },
         };
+        // Start a new pause if an email was deferred, unless a pause is still running.
         if !tally.has_deferred || now < self.due {
             return;
         }
@@ -216,6 +228,7 @@ impl InvitationSender {
             let size = (per_minute / 60).clamp(2, ROUND_MAX) as usize;
             let pace = Duration::from_secs(60) / per_minute;
             let invitations = service.account_invitations();
+            // The result says whether the round had any accounts.
             let round = async {
                 let queued = |stage, after| invitations.queued(stage, after, size);
                 let accounts = retries.next_round(size, queued)?;
@@ -230,9 +243,9 @@ impl InvitationSender {
                 invitations.report(deliveries).await?;
                 Ok::<_, ServiceError>(true)
             };
-            let round = round.await;
+            let has_accounts = round.await;
             drop(service);
-            match round {
+            match has_accounts {
                 Ok(true) => continue,
                 Ok(false) => {}
                 // This server does not lead.
@@ -264,6 +277,7 @@ impl InvitationSender {
         let mut deliveries = Vec::new();
         let mut tally = Tally::default();
         while let Some(attempt) = attempts.next().await {
+            // `buffered` yields the attempts in the order of `emails`.
             let queued = &emails[deliveries.len()];
             let outcome = match attempt {
                 Attempt::Made(sent) => outcomes.classify(&sent, &queued.code),

@@ -1,5 +1,7 @@
 //! Chooses the email settings in effect: those of the configuration file, or else those of the
 //! site.
+//!
+//! The *site's* settings are in the replicated state, and apply to every server without its own.
 
 use std::sync::Arc;
 
@@ -22,10 +24,10 @@ const CONCURRENT_EMAILS_MAX: usize = 16;
 /// Source of this server's email client.
 pub struct Mailer {
     /// The client for the settings in the configuration file.
-    own: Option<Arc<EmailClient>>,
+    file_client: Option<Arc<EmailClient>>,
     /// The client for the last seen settings of the site. It is reused, with its connections and
     /// tokens, until the settings change.
-    shared: Mutex<Option<(SiteEmail, Arc<EmailClient>)>>,
+    site_client: Mutex<Option<(SiteEmail, Arc<EmailClient>)>>,
     language: Language,
     http: Client,
     clock: Arc<dyn Clock>,
@@ -33,24 +35,25 @@ pub struct Mailer {
 }
 
 impl Mailer {
-    /// Reads the files that the server's own settings name. `language` is for accounts without one.
+    /// Creates the mailer, and reads the files that `file_settings` name. Those are the settings in
+    /// this server's configuration file. `language` is for accounts without one.
     pub fn new(
-        own: Option<&EmailSettings>,
+        file_settings: Option<&EmailSettings>,
         language: Language,
         http: Client,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
     ) -> Result<Self, EmailError> {
         let mut mailer = Self {
-            own: None,
-            shared: Mutex::default(),
+            file_client: None,
+            site_client: Mutex::default(),
             language,
             http,
             clock,
             entropy,
         };
-        if let Some(settings) = own {
-            mailer.own = Some(Arc::new(
+        if let Some(settings) = file_settings {
+            mailer.file_client = Some(Arc::new(
                 mailer.client_for(settings.clone(), &settings.read_secret()?)?,
             ));
         }
@@ -60,21 +63,21 @@ impl Mailer {
     /// Returns the client for the settings in effect; `None` if there are none, or their secret
     /// cannot be decrypted.
     pub fn client(&self, service: &DirectoryService) -> Option<Arc<EmailClient>> {
-        if let Some(own) = &self.own {
-            return Some(Arc::clone(own));
+        if let Some(client) = &self.file_client {
+            return Some(Arc::clone(client));
         }
         let email = service.sso().site().ok()??.mail?;
-        let mut shared = self.shared.lock();
-        if shared.as_ref().is_none_or(|(known, _)| *known != email) {
+        let mut cached = self.site_client.lock();
+        if cached.as_ref().is_none_or(|(known, _)| *known != email) {
             let secret = if email.user.is_empty() {
                 String::new().into()
             } else {
                 service.sso().site_secret(&email.secret)?
             };
             let settings = EmailSettings::parse(&email, self.language).ok()?;
-            *shared = Some((email, Arc::new(self.client_for(settings, &secret).ok()?)));
+            *cached = Some((email, Arc::new(self.client_for(settings, &secret).ok()?)));
         }
-        shared.as_ref().map(|(_, client)| Arc::clone(client))
+        cached.as_ref().map(|(_, client)| Arc::clone(client))
     }
 
     /// Creates a client for any settings. Reads the file of CAs, but does not connect yet.

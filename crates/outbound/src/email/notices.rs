@@ -41,10 +41,12 @@ pub async fn run(
     mut seen: Revision,
 ) {
     let mut sending = JoinSet::new();
+    // Number of notices in the current window, for each address and kind of change.
     let mut counts = HashMap::new();
     let mut window_start = Instant::now();
     while let Some(strong_service) = service.upgrade() {
         let Some(email_client) = mailer.client(&strong_service) else {
+            // Without an SMTP server, changes are skipped: they are not emailed later.
             seen = seen.max(strong_service.revision());
             drop(strong_service);
             sleep(INTERVAL).await;

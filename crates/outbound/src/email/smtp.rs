@@ -127,13 +127,14 @@ impl Transport {
 
     /// Returns once the SMTP server has accepted the email.
     pub(super) async fn send(&self, email: &OutgoingEmail<'_>) -> Result<(), EmailError> {
+        // These two live outside the conversation, so that they survive its failure or timeout.
         let mut step = Step::Connection;
-        let mut open = None;
+        let mut open_connection = None;
         let conversation = async {
             let connection = match self.begin_on_idle(email).await {
-                Some(connection) => open.insert(connection),
+                Some(connection) => open_connection.insert(connection),
                 None => {
-                    let connection = open.insert(self.connect().await?);
+                    let connection = open_connection.insert(self.connect().await?);
                     step = Step::Login;
                     self.log_in(connection).await?;
                     step = Step::Sender;
@@ -155,16 +156,19 @@ impl Transport {
         };
         let limit = self.timeout.lock().limit(EMAIL_TIMEOUT);
         let started = Instant::now();
-        // The future is large, and the requests that send email would have to hold it.
+        // The future is large. Boxing it keeps it out of the futures of all requests that may send
+        // email.
         let sent = timeout(limit, Box::pin(conversation)).await;
         self.timeout.lock().record(EMAIL_TIMEOUT, started.elapsed());
         let sent = sent.unwrap_or(Err(EmailError::Timeout(step, limit)));
-        let is_answered = match &sent {
+        // A connection without a final reply is in an unknown state, and is dropped. Otherwise it
+        // is kept for the next email if the server has accepted the login and the sender.
+        let has_reply = match &sent {
             Ok(()) => true,
             Err(error) => error.status().is_some(),
         };
-        if let Some(connection) = open
-            && is_answered
+        if let Some(connection) = open_connection
+            && has_reply
         {
             if matches!(step, Step::Recipient | Step::Data | Step::Text) {
                 self.release(connection, sent.is_err()).await;
@@ -256,6 +260,7 @@ impl Transport {
         }
     }
 
+    /// Keeps a connection for the next email, or closes it if enough are idle.
     async fn release(&self, connection: Connection, needs_reset: bool) {
         let mut idle = self.idle.lock().await;
         if idle.len() == IDLE_CONNECTIONS_MAX {
@@ -327,6 +332,8 @@ async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result
             line = Zeroizing::new(format!("{}\r\n", *response));
         }
         let reply = connection.command(line.as_str()).await?;
+        // A challenge at this point explains a rejection. The server sends its final error only
+        // after an empty line.
         if reply.has_code(334) {
             return connection.command("\r\n").await;
         }

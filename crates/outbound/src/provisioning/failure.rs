@@ -60,8 +60,8 @@ impl Failure {
         }
     }
 
-    /// Returns a successful answer, and converts all others. `secret` is removed from the target's
-    /// text.
+    /// Returns the response if its status is 2xx, and otherwise a failure. `secret` is removed from
+    /// the failure's text.
     pub(super) fn check(sent: Result<Answer, Error>, secret: &str) -> Result<Answer, Self> {
         let answer = sent.map_err(|error| {
             let blame = match error {
@@ -116,12 +116,16 @@ impl Failure {
     /// The pause that the target has asked for, as seconds or as a date (RFC 9110, section 10.2.3).
     pub(super) fn requested_pause(&self, now: Time) -> Duration {
         let text = self.retry_after.as_deref().unwrap_or_default().trim();
-        let until = || {
+        let until_date = || {
             let time = jiff::fmt::rfc2822::parse(text).ok()?.timestamp();
             let ms = u64::try_from(time.as_millisecond()).ok()?;
             Some(Duration::from_millis(ms.saturating_sub(now.0)))
         };
-        let requested = text.parse().ok().map(Duration::from_secs).or_else(until);
+        let requested = text
+            .parse()
+            .ok()
+            .map(Duration::from_secs)
+            .or_else(until_date);
         requested.unwrap_or_default().min(RETRY_AFTER_MAX)
     }
 }

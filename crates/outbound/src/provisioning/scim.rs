@@ -8,6 +8,10 @@
 //! resources, `creation` adds them, `offboarding` deactivates them, `forms` and `members` try the
 //! forms of a request, and `search` reads. Presets only set attributes of the app; servers know
 //! none.
+//!
+//! A *copy* ([`RemoteCopy`]) is the stored record of what the target has for an object. A
+//! *comparison* checks all objects against their copies. The *threshold* holds back a large number
+//! of deactivations, and optionally of creations, until an admin approves them.
 
 mod comparison;
 mod creation;
@@ -41,18 +45,18 @@ use super::worker::{Stop, Worker};
 
 /// Number of changes or objects that are read at once.
 const PAGE: usize = 64;
-/// Maximum number of failed items that a new task tries at once, so that `resume` need not wait for
-/// their pauses.
+/// Maximum number of failed items that are retried as soon as the target's task starts, so that
+/// they need not wait for their retry times after an admin resumes the target.
 const RETRIED_MAX: usize = 1_000;
 /// Maximum time between two checks for due work.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// An object to compare with its copies.
+/// An object to bring up to date at the target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Task {
     id: ObjectId,
-    /// Whether a user may be deactivated or created even if the threshold would hold that back.
-    /// Otherwise a comparison decides.
+    /// Whether the object is exempt from the threshold. If not, a deactivation or creation that the
+    /// threshold applies to is left to a comparison, which counts them.
     is_exempt: bool,
 }
 
@@ -81,11 +85,13 @@ impl Task {
     }
 }
 
-/// Whether a copy is announced or has failed, so that the target's state is not known.
+/// Whether a request for the copy may be in flight or has failed, so that the target's state is not
+/// known.
 fn is_unknown(copy: Option<&RemoteCopy>) -> bool {
     copy.is_some_and(|copy| copy.state == CopyState::Unknown)
 }
 
+/// The queues of one target, and the sender that works through them.
 struct Schedule<'a> {
     sender: Sender<'a>,
     comparison: Comparison,
@@ -94,8 +100,9 @@ struct Schedule<'a> {
     /// Objects of the changes after the cursor, up to the revision `read_until`.
     changes: Queue,
     read_until: Revision,
-    /// Whether those changes may alter the number of users held back by the threshold.
-    has_members: bool,
+    /// Whether those changes add or remove group members, which may alter the number of users that
+    /// the threshold holds back.
+    has_member_changes: bool,
 }
 
 pub(super) async fn run(
@@ -113,7 +120,7 @@ pub(super) async fn run(
         retries: failed.iter().map(|item| Task::exempt(item.id)).collect(),
         changes: Queue::new(),
         read_until: worker.progress.cursor,
-        has_members: false,
+        has_member_changes: false,
         sender: Sender::new(worker, remote, urgent_changes, repeat_after),
     };
     loop {
@@ -122,6 +129,8 @@ pub(super) async fn run(
 }
 
 impl Schedule<'_> {
+    /// Sends urgent changes if there are any. Otherwise gives the history, the retries and the
+    /// comparison one turn each, and sleeps if none of them has work.
     async fn step(&mut self) -> Result<(), Stop> {
         self.sender.worker.wait_after_failure().await?;
         turn(&SEARCHES, None).await;
@@ -163,17 +172,19 @@ impl Schedule<'_> {
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
         after: Option<Revision>,
     ) -> Result<Queue, Stop> {
+        let is_urgent = after.is_none();
         let mut tasks = Queue::new();
         for consequences in view.consequences(records, after)? {
             tasks.extend(consequences.exempt_users.into_iter().map(Task::exempt));
             for group in consequences.ended_groups {
                 tasks.extend(view.users_in(group)?.into_iter().map(Task::exempt));
             }
-            // An urgent change may also add thousands of members, which wait for their turn.
-            let limit = if after.is_some() { usize::MAX } else { 1 };
+            // An urgent change may also add thousands of members. Only its first object is sent
+            // now; the others follow when the history reaches the change.
+            let limit = if is_urgent { 1 } else { usize::MAX };
             let changed = consequences.changed_objects.into_iter().take(limit);
             tasks.extend(changed.map(Task::changed));
-            self.has_members |= consequences.changes_members && after.is_some();
+            self.has_member_changes |= consequences.changes_members && !is_urgent;
             if consequences.needs_comparison {
                 self.comparison.request(&mut self.sender.worker.progress);
             }
@@ -192,7 +203,8 @@ impl Schedule<'_> {
         if self.changes.is_empty() {
             let progress = &mut self.sender.worker.progress;
             progress.cursor = self.read_until;
-            if std::mem::take(&mut self.has_members)
+            // Only a comparison can count the users that the threshold holds back again.
+            if std::mem::take(&mut self.has_member_changes)
                 && progress.pending_deactivations + progress.pending_creations > 0
             {
                 self.comparison.request(progress);
@@ -201,9 +213,13 @@ impl Schedule<'_> {
         Ok(true)
     }
 
+    /// Queues the objects of the next page of the history. Returns false if there are no new
+    /// changes.
     fn read_changes(&mut self) -> Result<bool, Stop> {
         let view = self.sender.worker.view()?;
         match view.backlog(self.read_until, PAGE)? {
+            // The history no longer has the changes up to `floor`. A comparison finds their effects
+            // instead.
             Backlog::Lost(floor) => {
                 self.read_until = floor;
                 self.comparison.request(&mut self.sender.worker.progress);
@@ -225,9 +241,9 @@ impl Schedule<'_> {
         if self.retries.is_empty() {
             let view = self.sender.worker.view()?;
             let due = view.due(PAGE)?;
-            let now = due.iter().take_while(|(time, _)| *time <= view.now);
+            let due_now = due.iter().take_while(|(time, _)| *time <= view.now);
             self.retries
-                .extend(now.map(|(_, item)| Task::exempt(item.object)));
+                .extend(due_now.map(|(_, item)| Task::exempt(item.object)));
             if self.retries.is_empty() {
                 return Ok(due.first().map_or(IDLE_MAX, |(time, _)| {
                     IDLE_MAX.min(Duration::from_millis(time.0 - view.now.0))

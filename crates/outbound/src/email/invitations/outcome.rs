@@ -17,7 +17,8 @@ const SERIES_MIN: u32 = 10;
 /// wrong, and then no accepted email would ever end the series.
 const SERIES_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
-/// Converts the results of emails, in their order.
+/// Classifies the results of emails. It must get them in the order of sending, to recognize a
+/// series of rejections.
 #[derive(Default)]
 pub(super) struct Outcomes {
     series: Option<Series>,
@@ -61,6 +62,7 @@ impl Outcomes {
                 }
                 DeliveryOutcome::Refused(why)
             }
+            // The text was sent, but no reply confirms or rejects it: the email may have arrived.
             EmailError::Server {
                 step: Step::Text,
                 status: None,
@@ -77,7 +79,8 @@ impl Outcomes {
         }
     }
 
-    /// Counts the refusal of a recipient. Returns whether it belongs to a series.
+    /// Counts the rejection of a recipient. Returns whether it is part of a series that points to
+    /// the SMTP server: one that reached [`SERIES_MIN`] less than [`SERIES_TIMEOUT`] ago.
     fn is_suspicious_series(&mut self, status: u16, text: &str) -> bool {
         let now = Instant::now();
         let codes = (status, enhanced_status(text).map(str::to_owned));
@@ -113,9 +116,12 @@ fn blames_recipient(status: u16, text: &str) -> bool {
         return false;
     }
     match enhanced_status(&text).and_then(|code| code.split_once('.')) {
+        // 5.1.x is about an address, and 5.1.7 and 5.1.8 about that of the sender.
         Some(("1", detail)) => !matches!(detail, "7" | "8"),
+        // 5.2.x is about the recipient's mailbox.
         Some(("2", _)) => true,
-        // Providers report the limits of the sending account as congestion.
+        // 5.3.x is about the mail system. 5.4.5 means congestion, which is how providers report the
+        // limits of the sending account.
         Some(("3", _) | ("4", "5")) => false,
         Some(_) | None => !has_word(&["relay", "auth", "client", "helo"]),
     }

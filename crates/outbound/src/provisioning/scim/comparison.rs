@@ -1,8 +1,12 @@
-//! Comparisons of all objects with their copies, after a change that may concern any number of
-//! them.
+//! Compares all objects with their copies, after a change that may concern any number of them. A
+//! *copy* is the stored record of what the target has for an object.
 //!
-//! One pass finds the users who lose access. Another finds everything else, and waits for the
-//! first. Each has a threshold. Once a day, the target's own lists are read before them.
+//! The `leavers` pass finds the users who lose access. The `others` pass finds everything else, and
+//! waits for the first. Once a day, the target's own lists of users and groups are read too, which
+//! also waits for the `leavers` pass.
+//!
+//! If a pass finds more deactivations or creations than the *threshold* allows, it holds all of
+//! them back until an admin approves their number.
 
 use std::time::Duration;
 
@@ -30,6 +34,7 @@ pub(super) struct Comparison {
     /// New users that the `others` pass has found. If the threshold applies to creations, they wait
     /// until the pass ends.
     arrivals: Vec<ObjectId>,
+    /// The daily reading of the target's lists, while it runs.
     lists: Option<Lists>,
     no_lists_before: Time,
 }
@@ -49,17 +54,18 @@ impl Pass {
         self.is_requested || self.is_running || !self.queue.is_empty()
     }
 
-    /// Compares the next objects. An empty list is the end.
+    /// Returns the next page of objects, each with the plan that brings it up to date. An empty
+    /// list marks the end. Objects without a copy are skipped unless `includes_unsent` is set.
     fn next(
         &mut self,
         sender: &Sender<'_>,
-        with_others: bool,
+        includes_unsent: bool,
     ) -> Result<Vec<(ObjectId, Plan)>, Stop> {
         if !self.is_running {
             self.is_requested = false;
         }
         let view = sender.worker.view()?;
-        let ids = view.objects(with_others, self.after, PAGE)?;
+        let ids = view.objects(includes_unsent, self.after, PAGE)?;
         self.after = ids.last().copied();
         self.is_running = !ids.is_empty();
         let plans = view.plans(&ids)?;
@@ -86,8 +92,8 @@ impl Comparison {
         self.others.is_requested |= std::mem::take(&mut sender.needs_comparison);
         let now = sender.worker.now();
         let last_read = sender.worker.progress.last_listing;
-        let is_scan_due = last_read.is_none_or(|time| time.after(DAY_MS) <= now);
-        if self.lists.is_none() && self.no_lists_before <= now && is_scan_due {
+        let is_listing_due = last_read.is_none_or(|time| time.after(DAY_MS) <= now);
+        if self.lists.is_none() && self.no_lists_before <= now && is_listing_due {
             self.lists = Some(Lists::new());
             sender.worker.progress.is_comparing = true;
         }
@@ -115,6 +121,7 @@ impl Comparison {
             let progress = &mut sender.worker.progress;
             let app = &sender.worker.app;
             if std::mem::take(&mut progress.is_comparing) {
+                // The comparison is complete. Approvals must not carry over to the next one.
                 progress.approved_deactivations = 0;
                 progress.approved_creations = 0;
                 progress.is_synchronized = true;
@@ -128,6 +135,8 @@ impl Comparison {
         Ok(true)
     }
 
+    /// Examines the next page of the `leavers` pass. At the end of the pass, queues the collected
+    /// deactivations, or holds them back if they exceed the threshold.
     fn find_leavers(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         for (id, plan) in self.leavers.next(sender, false)? {
             if plan.lacks_access && plan.steps.iter().any(Step::deactivates) {
@@ -197,6 +206,7 @@ impl Comparison {
         Ok(())
     }
 
+    /// Queues the creation of the new users, or holds them back if they exceed the threshold.
     fn decide_on_arrivals(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         let arrivals = std::mem::take(&mut self.arrivals);
         let count = arrivals.len() as u64;

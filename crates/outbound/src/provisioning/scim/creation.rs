@@ -2,6 +2,11 @@
 //!
 //! Some targets answer a `POST` by updating the user who has that name or address. So none is sent
 //! while an account is known to have either.
+//!
+//! A user's or group's *copy* is the stored record of what the target has for it. A *holder* is a
+//! resource at the target that has the name or the address now. A *predecessor* is another user's
+//! account that was last sent one of them. A *claim* is the name stored in the copy before a
+//! `POST`, by which the new resource is recognized if the response is lost.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -40,6 +45,15 @@ pub(super) struct Creations {
     has_read_back: bool,
 }
 
+/// Another user's account that was last sent the username or the address of a new user.
+#[derive(PartialEq, Eq)]
+struct Predecessor {
+    /// The target's id of the account.
+    id: String,
+    /// Whether the account should be inactive.
+    is_inactive: bool,
+}
+
 impl Creations {
     /// Records the username and email address that were sent for a user.
     pub(super) fn note(&mut self, user: ObjectId, copy: &RemoteCopy) {
@@ -50,7 +64,8 @@ impl Creations {
 }
 
 impl Sender<'_> {
-    /// Adopts an existing resource with the same name, or creates a new one.
+    /// Updates a resource with the same name if Quorid created it or may adopt it, and otherwise
+    /// creates a new one.
     pub(super) async fn create_or_adopt(
         &mut self,
         desired: Desired<'_>,
@@ -62,6 +77,8 @@ impl Sender<'_> {
             user_name: local_user.user_name.clone(),
             mail: local_user.mail.clone(),
         });
+        // Search for an existing resource: under the name of an earlier claim, under the current
+        // name, and by address.
         let mut namesakes = Vec::new();
         if !copy.claimed_name.is_empty() && copy.claimed_name != name {
             namesakes = self.remote.find_by_name(kind, &copy.claimed_name).await?;
@@ -75,7 +92,9 @@ impl Sender<'_> {
             predecessors = self.predecessors(desired.object, names).await?;
         }
         namesakes.extend(holders.iter().cloned());
-        let is_free = namesakes.is_empty();
+        let is_name_free = namesakes.is_empty();
+        // Use one of them if possible. Otherwise a user is not created while the `POST` could
+        // overwrite a holder or a predecessor.
         if let Some(resource) = self.choose(desired, namesakes, copy)? {
             let id = resource.id.clone();
             return Ok(self.change(desired, &id, Some(resource), copy).await?);
@@ -85,10 +104,11 @@ impl Sender<'_> {
             self.check_predecessors(names, &predecessors, copy).await?;
         }
         let had_claim = copy.claimed_name == name;
-        self.claim(desired, is_free, step, copy).await?;
+        self.claim(desired, is_name_free, step, copy).await?;
         let mut failure = match self.create(desired).await {
+            // The target has returned an existing account instead of creating one.
             Ok((created, _))
-                if predecessors.iter().any(|(id, _)| *id == created.id)
+                if predecessors.iter().any(|account| account.id == created.id)
                     || copy.other_ids.contains(&created.id) =>
             {
                 let failure = self.undo_takeover(created, &predecessors, copy).await;
@@ -131,14 +151,14 @@ impl Sender<'_> {
     async fn claim(
         &mut self,
         desired: Desired<'_>,
-        is_free: bool,
+        is_name_free: bool,
         step: &Step,
         copy: &mut RemoteCopy,
     ) -> Result<(), Stop> {
-        let is_marked = desired.kind == Kind::User
+        let is_found_by_external_id = desired.kind == Kind::User
             && self.remote.keeps_external_id
             && !self.remote.is_lacking(Feature::ExternalIdFilter);
-        if !is_free || is_marked {
+        if !is_name_free || is_found_by_external_id {
             copy.claimed_name.clear();
         } else if copy.claimed_name != desired.name {
             desired.name.clone_into(&mut copy.claimed_name);
@@ -190,7 +210,8 @@ impl Sender<'_> {
         if let Some((addresses, _)) = &mut self.creations.listed {
             addresses.extend(created.addresses().map(|address| digest(&address)));
         }
-        // Without this proof, a later 404 would not show that the user is gone.
+        // Read one new user back, to learn whether the target supports reads by id. Otherwise a
+        // later 404 would not prove that a user is gone.
         if !self.remote.shows_by_id && !self.creations.has_read_back {
             let filters = desired.filters();
             let read = self.remote.lookup(Kind::User, &created.id, &filters).await;
@@ -204,7 +225,8 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// The users with an address. Without a filter, the list is read once for many creations.
+    /// The target's users who have an email address. If the target cannot filter by address, its
+    /// list of users is read once and cached for many creations.
     async fn holders_of_address(&mut self, address: &str) -> Result<Vec<Resource>, Failure> {
         let filter = Filter::Address(address);
         let is_fresh = |(_, until): &(_, Instant)| Instant::now() < *until;
@@ -233,7 +255,8 @@ impl Sender<'_> {
         }
     }
 
-    /// Fails if accounts have the user's name or address, and keeps them as evidence.
+    /// Fails if accounts have the user's name or address. They are recorded in `copy`, so that a
+    /// later deprovisioning does not overlook them.
     fn check_holders(
         &self,
         user: ObjectId,
@@ -267,13 +290,13 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// The ids of other users' accounts that were last sent one of these names, each with whether
-    /// it should be inactive. A target may hide them from searches.
+    /// Other users' accounts that were last sent one of these names. They are found in the stored
+    /// copies, because a target may hide them from searches.
     async fn predecessors(
         &mut self,
         user: ObjectId,
         names: &SentNames,
-    ) -> Result<Vec<(String, bool)>, Stop> {
+    ) -> Result<Vec<Predecessor>, Stop> {
         let sent = match self.creations.sent.take() {
             Some(sent) => sent,
             None => self.read_sent_names().await?,
@@ -282,6 +305,8 @@ impl Sender<'_> {
         let view = self.worker.view()?;
         let mut accounts = Vec::new();
         for name in names.iter().map(digest) {
+            // `sent` is ordered by digest, and still has names that a user no longer uses. So each
+            // match is checked against the user's copy.
             let later = sent.range((name, ObjectId::from_bytes([0; 16]))..);
             for (_, other) in later.take_while(|(sent, _)| *sent == name) {
                 let copy = view.copy(other)?.filter(|copy| {
@@ -289,7 +314,10 @@ impl Sender<'_> {
                         && !copy.id.is_empty()
                         && sent_names(copy).any(|sent| sent == name)
                 });
-                accounts.extend(copy.map(|copy| (copy.id, copy.state == CopyState::Inactive)));
+                accounts.extend(copy.map(|copy| Predecessor {
+                    is_inactive: copy.state == CopyState::Inactive,
+                    id: copy.id,
+                }));
             }
         }
         accounts.dedup();
@@ -318,10 +346,10 @@ impl Sender<'_> {
     async fn check_predecessors(
         &mut self,
         names: &SentNames,
-        predecessors: &[(String, bool)],
+        predecessors: &[Predecessor],
         copy: &RemoteCopy,
     ) -> Result<(), Failure> {
-        for (id, _) in predecessors {
+        for Predecessor { id, .. } in predecessors {
             let has_names = match self.remote.locate(id, &[]).await? {
                 Lookup::Found(user) => names
                     .iter()
@@ -344,21 +372,23 @@ impl Sender<'_> {
     async fn undo_takeover(
         &mut self,
         account: Resource,
-        predecessors: &[(String, bool)],
+        predecessors: &[Predecessor],
         copy: &mut RemoteCopy,
     ) -> Failure {
         let id = account.id.clone();
         copy.claimed_name.clear();
         copy.record(Observation::Unlisted(&id));
-        if !predecessors.contains(&(id.clone(), false))
-            && let Err(failure) = self.deactivate(&id, Some(account), &[]).await
-        {
+        let has_active_owner = predecessors
+            .iter()
+            .any(|other| other.id == id && !other.is_inactive);
+        if !has_active_owner && let Err(failure) = self.deactivate(&id, Some(account), &[]).await {
             return failure;
         }
         let why = "it responded to the create request with another user's account; check that account in the app";
         Failure::object(why)
     }
 
+    /// A hint on how to resolve a conflict of names, to append to the failure's text.
     fn advice(&self) -> &'static str {
         if self.remote.options.adopts_existing {
             "; a match that is inactive or belongs to someone else is not adopted, so rename or delete it in the app"

@@ -23,6 +23,8 @@ use crate::provisioning::{
 /// No further page is read once this many users are listed.
 const USERS_MAX: usize = 500;
 
+/// Finds out which features the target is missing, which options it needs, and which of its users
+/// have the name of a local user.
 pub(in crate::provisioning) async fn examine(
     service: &DirectoryService,
     client: &Client,
@@ -45,7 +47,8 @@ pub(in crate::provisioning) async fn examine(
     if !remote.is_lacking(Feature::Groups) && remote.has_no_groups().await.unwrap_or(false) {
         remote.lacks.insert(Feature::Groups);
     }
-    // No user has this id. A `PUT` is not safe, because some servers create what it names.
+    // Test `PATCH` on the id `NOBODY`, which no user has. `PUT` cannot be tested this way, because
+    // some servers would create the user.
     let deactivation = Attribute::Active.to(false).operation(&Value::Null);
     if !remote.is_lacking(Feature::Patch)
         && let Err(failure) = remote
@@ -121,7 +124,8 @@ async fn refuses_group_patch(remote: &mut Remote) -> bool {
     patched.is_err_and(|failure| failure.is(StatusCode::NOT_FOUND))
 }
 
-/// Searches for listed users, because some servers answer an unknown filter with an empty list.
+/// Finds out which filters work. It searches for values of the listed `users`, because some servers
+/// return an empty list for a filter that they do not support.
 async fn try_searches(remote: &mut Remote, users: &[Resource]) -> Result<(), Failure> {
     let name = users
         .iter()
@@ -145,6 +149,7 @@ async fn try_searches(remote: &mut Remote, users: &[Resource]) -> Result<(), Fai
             remote.lacks.insert(filter.feature());
         }
     }
+    // The result is not needed: `remote` learns from it whether the target supports reads by id.
     if let (Some(user), Some(name)) = (users.first(), &name) {
         remote
             .lookup(Kind::User, &user.id, &[Filter::Name(name)])

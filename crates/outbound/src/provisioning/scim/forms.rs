@@ -1,5 +1,9 @@
 //! Changes a user or a group. The forms of the request are tried in turn until the target shows the
 //! result.
+//!
+//! Targets support different parts of SCIM, and some accept a request but ignore it. A *form* is
+//! one way to express the same edits: one of three kinds of `PATCH`, or a `PUT`. A set of
+//! attributes is a `u32` with one bit for each.
 
 use http::{Method, StatusCode};
 use quorid_directory::provisioning::{Feature, Features};
@@ -23,7 +27,8 @@ enum Form {
     Pathless,
     /// A `PUT` of what was read, with the edits.
     Put,
-    /// A `PATCH` for each attribute, for a target that refuses all because it does not know one.
+    /// A separate `PATCH` for each attribute, for a target that rejects a whole request if it does
+    /// not know one of them.
     Singly,
 }
 
@@ -35,7 +40,8 @@ pub(super) struct Update<'a> {
     pub(super) current: Option<Resource>,
     /// All values that it should have.
     pub(super) values: &'a [Edit],
-    /// The bits of `RemoteCopy::unmanaged_bits`.
+    /// The attributes whose values at the target Quorid does not manage
+    /// (`RemoteCopy::unmanaged_bits`).
     pub(super) unowned: u32,
     /// Searches that find it after the change.
     pub(super) filters: &'a [Filter<'a>],
@@ -58,7 +64,7 @@ impl Update<'_> {
     fn feature(&self, form: Form, edits: &[Edit]) -> Feature {
         match (form, self.kind) {
             (Form::Paths, Kind::Group) => Feature::GroupPath,
-            (Form::Paths, Kind::User) if edits.iter().all(is_activation) => Feature::ActivePath,
+            (Form::Paths, Kind::User) if edits.iter().all(sets_active) => Feature::ActivePath,
             (Form::Paths, Kind::User) => Feature::UserPaths,
             (Form::Pathless, _) => Feature::PathlessPatch,
             (Form::Put, _) => Feature::Put,
@@ -75,10 +81,11 @@ impl Remote {
         if all_edits.is_empty() {
             return Ok(0);
         }
+        // `remaining` has the edits that the target does not show yet.
         let mut remaining = all_edits.clone();
-        let mut refused = Vec::new();
+        let mut refused_features = Vec::new();
         let mut first_failure = None;
-        let mut is_accepted = false;
+        let mut was_any_accepted = false;
         for form in self.forms(&update, &all_edits) {
             let feature = update.feature(form, &all_edits);
             // Separate requests per attribute only help if the combined request was rejected.
@@ -87,11 +94,13 @@ impl Remote {
             }
             // After an accepted request, only a `PUT` is worth trying for attributes that the
             // target does not show.
-            let is_settled = is_accepted
+            let has_only_unshown_edits = was_any_accepted
                 && update.current.is_some()
                 && !remaining.iter().any(|edit| update.is_contradicted(edit))
-                && !remaining.iter().any(is_activation);
-            if (is_settled || refused.contains(&Feature::Patch)) && form != Form::Put {
+                && !remaining.iter().any(sets_active);
+            if (has_only_unshown_edits || refused_features.contains(&Feature::Patch))
+                && form != Form::Put
+            {
                 continue;
             }
             let answer = match self.send_form(form, &update, &remaining).await {
@@ -102,7 +111,7 @@ impl Remote {
                 {
                     let lacks_method =
                         failure.is(StatusCode::METHOD_NOT_ALLOWED) && form != Form::Put;
-                    refused.push(if lacks_method {
+                    refused_features.push(if lacks_method {
                         Feature::Patch
                     } else {
                         feature
@@ -115,8 +124,9 @@ impl Remote {
                 }
                 Err(failure) => return Err(failure),
             };
-            is_accepted = true;
-            let resource = match self.result(&update, answer).await? {
+            was_any_accepted = true;
+            // The target has accepted the request. Check whether it has applied it.
+            let resource = match self.resource_after(&update, answer).await? {
                 Lookup::Found(resource) => resource,
                 Lookup::Unreadable if update.deactivates() => {
                     let why = "it accepts the deactivation, but does not show the user";
@@ -124,13 +134,15 @@ impl Remote {
                 }
                 // Some targets delete a user instead of deactivating it.
                 Lookup::Absent | Lookup::Unreadable => {
-                    self.learn(&refused, form, feature);
+                    self.learn(&refused_features, form, feature);
                     return Ok(0);
                 }
             };
             let has_effect = remaining.iter().any(|edit| resource.shows(edit));
             remaining.retain(|edit| !resource.shows(edit));
-            // An attribute that was ignored before is worth no further request.
+            // An edit is pending if the target shows another value. The exception is an unmanaged
+            // attribute other than `active`, if this form has changed something else: the target
+            // probably ignores that attribute.
             let is_pending = |edit: &Edit| {
                 resource.contradicts(edit)
                     && (edit.attribute == Attribute::Active
@@ -138,10 +150,11 @@ impl Remote {
                         || update.unowned & edit.attribute.bit() == 0)
             };
             if has_effect {
-                self.learn(&refused, form, feature);
+                self.learn(&refused_features, form, feature);
             } else if remaining.iter().any(is_pending) {
-                refused.push(feature);
+                refused_features.push(feature);
             }
+            // Stop if nothing is pending and this form is known to work.
             let is_done =
                 !remaining.iter().any(is_pending) && (has_effect || self.proven.contains(feature));
             update.current = Some(resource);
@@ -156,10 +169,10 @@ impl Remote {
         {
             return Ok(0);
         }
-        let has_wrong_state = remaining.iter().any(is_activation);
+        let has_wrong_state = remaining.iter().any(sets_active);
         let unchanged = bits(remaining.iter().filter(|edit| update.is_contradicted(edit)));
         match first_failure {
-            Some(failure) if !is_accepted || has_wrong_state => Err(failure),
+            Some(failure) if !was_any_accepted || has_wrong_state => Err(failure),
             // The server may have failed temporarily on the only form that works, so retry.
             Some(failure) if !failure.is_refusal() && unchanged != 0 => Err(failure),
             _ if has_wrong_state && update.deactivates() => Err(Failure::object(
@@ -189,8 +202,10 @@ impl Remote {
                 .iter()
                 .any(|edit| edit.attribute != Attribute::ExternalId),
             (Form::Put, Kind::User) => {
-                // If the target has no `PATCH`, earlier `PUT`s have already replaced everything.
                 let configured_missing = self.options.missing_features;
+                // A target that is configured as unreadable may get a `PUT` anyway. For a
+                // deactivation it must also have no `PATCH`: then earlier `PUT`s have already
+                // replaced everything.
                 let allows_blind_put = configured_missing.contains(Feature::Read)
                     && (!update.deactivates() || configured_missing.contains(Feature::Patch));
                 update.current.is_some() || allows_blind_put
@@ -199,14 +214,16 @@ impl Remote {
             (Form::Paths | Form::Pathless, _) => true,
         };
         let mut forms = vec![Form::Paths, Form::Pathless, Form::Put, Form::Singly];
+        // Drop the forms that an admin has configured as unsupported. Those that only seemed
+        // unsupported (`lacks`) are tried last, like `Singly`.
         forms.retain(|form| is_safe(*form) && !needs_any(*form, self.options.missing_features));
         forms.sort_by_key(|form| *form == Form::Singly || needs_any(*form, self.lacks));
         forms
     }
 
-    /// Records that `form` worked after the `refused` features did not.
-    fn learn(&mut self, refused: &[Feature], form: Form, feature: Feature) {
-        for feature in refused {
+    /// Records that `form` worked after the `refused_features` did not.
+    fn learn(&mut self, refused_features: &[Feature], form: Form, feature: Feature) {
+        for feature in refused_features {
             self.note_refused(*feature);
         }
         self.prove(feature);
@@ -255,7 +272,8 @@ impl Remote {
                 self.patch(&path, vec![json!({"op": "replace", "value": value})])
                     .await
             }
-            // A search leaves the members out.
+            // `current` may come from a search, which leaves the members out. Read the whole group,
+            // so that the `PUT` does not remove them.
             Form::Put if update.kind == Kind::Group => match self.group(update.id).await? {
                 Lookup::Found(group) => {
                     self.check_put(&group, update.unowned & FOREIGN_MEMBERS != 0)?;
@@ -283,7 +301,11 @@ impl Remote {
 
     /// The resource after a request: from its answer, or read again. An answer may only repeat the
     /// request, so a deactivation is read back wherever that is possible.
-    async fn result(&mut self, update: &Update<'_>, answer: Value) -> Result<Lookup, Failure> {
+    async fn resource_after(
+        &mut self,
+        update: &Update<'_>,
+        answer: Value,
+    ) -> Result<Lookup, Failure> {
         let required_attribute = if update.deactivates() {
             "active"
         } else {
@@ -304,7 +326,7 @@ impl Remote {
 }
 
 /// Whether an edit activates or deactivates the user.
-fn is_activation(edit: &Edit) -> bool {
+fn sets_active(edit: &Edit) -> bool {
     edit.attribute == Attribute::Active
 }
 

@@ -3,6 +3,9 @@
 //! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or
 //! if it has a name that was free when its creation was sent. One that only has the name is a
 //! *namesake*, and is changed only with `scim_adopts`.
+//!
+//! An object's *copy* is the stored record of what the target has for it. To *adopt* a namesake is
+//! to manage it from now on.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -78,8 +81,8 @@ impl Desired<'_> {
         }
     }
 
-    /// The values for a second attempt after a refusal, if the user has only one name. Several
-    /// targets need two.
+    /// The values for a second attempt, if the target has rejected a user without a family name.
+    /// Several targets require one, so the display name is used for it.
     pub(super) fn with_family_name<T>(
         &self,
         values: &[Edit],
@@ -96,7 +99,8 @@ impl Desired<'_> {
         Some(values)
     }
 
-    /// Whether Quorid created the resource, although its id is not stored.
+    /// Whether Quorid created the resource, although its id is not stored: it has the object's id
+    /// as `externalId`, or it has the claimed name and looks like what was sent.
     fn owns(&self, resource: &Resource, copy: &RemoteCopy) -> bool {
         let shown_name = resource.get(Attribute::DisplayName);
         let is_as_sent =
@@ -121,7 +125,8 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
     ) -> Result<(), Error> {
         let object = step.item.object;
-        // A late request may have made a second resource.
+        // A copy with a retry time had an earlier request, which may have arrived late and created
+        // a second resource.
         let is_repetition = step
             .copy
             .as_ref()
@@ -144,8 +149,9 @@ impl Sender<'_> {
                 local_user: None,
             },
             DesiredState::Inactive { names, is_admitted } => {
-                // Otherwise anybody could deactivate an account at the target by choosing its
-                // username.
+                // Namesakes are deactivated only for a user who would have access if they could
+                // log in, or whose creation conflicted. Otherwise anybody could deactivate an
+                // account at the target by choosing its username.
                 let adopts =
                     self.remote.options.adopts_existing && (*is_admitted || copy.has_conflict);
                 return self
@@ -168,8 +174,9 @@ impl Sender<'_> {
                 return Ok(());
             }
         };
+        // Find the object's own resources: first by the stored id, and then by `externalId`.
         let mut own = Vec::new();
-        let mut unseen_id = None;
+        let mut vanished_id = None;
         if !copy.id.is_empty() {
             let id = copy.id.clone();
             let filters = desired.filters();
@@ -178,10 +185,12 @@ impl Sender<'_> {
                     if self.is_reassigned(desired.kind, object, &resource)? => {}
                 Lookup::Found(resource) => own.push(resource),
                 Lookup::Absent => {}
+                // Update the resource without reading it. A 404 means that it is missing, provided
+                // that the target itself still responds to `probe`.
                 Lookup::Unreadable => match self.change(desired, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
                         self.remote.probe(desired.kind).await?;
-                        unseen_id = (desired.kind == Kind::User).then_some(id);
+                        vanished_id = (desired.kind == Kind::User).then_some(id);
                     }
                     changed => return Ok(changed?),
                 },
@@ -192,10 +201,13 @@ impl Sender<'_> {
             marked.retain(|resource| own.iter().all(|known| known.id != resource.id));
             own.extend(marked);
         }
+        // Without an own resource, create or adopt one. Otherwise update the first, and deactivate
+        // a user's duplicates.
         let mut own = own.into_iter();
         let Some(first) = own.next() else {
             let result = self.create_or_adopt(desired, step, copy).await;
-            if let Some(id) = unseen_id.filter(|id| *id != copy.id) {
+            // The account may only be hidden, so its id is remembered for deprovisioning.
+            if let Some(id) = vanished_id.filter(|id| *id != copy.id) {
                 copy.record(Observation::Unlisted(&id));
             }
             return result;
@@ -223,7 +235,8 @@ impl Sender<'_> {
         Ok(marked)
     }
 
-    /// Gives a resource the object's attributes, and keeps its id.
+    /// Gives the resource `id` the object's attributes, and stores that id in `copy`. `current` is
+    /// the resource as it was read; `None` if it cannot be read.
     pub(super) async fn change(
         &mut self,
         desired: Desired<'_>,
@@ -232,14 +245,14 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
     ) -> Result<(), Failure> {
         let mut values = desired.values(current.as_ref());
-        let is_new = copy.id != id;
+        let is_newly_linked = copy.id != id;
         if current
             .as_ref()
-            .is_none_or(|current| is_new && !current.belongs_to(desired.object))
+            .is_none_or(|current| is_newly_linked && !current.belongs_to(desired.object))
         {
             values.push(Attribute::ExternalId.to(desired.object));
         }
-        if is_new {
+        if is_newly_linked {
             let is_created = current
                 .as_ref()
                 .is_some_and(|current| desired.owns(current, copy));
@@ -248,14 +261,15 @@ impl Sender<'_> {
                 copy.record(Observation::Names(&current.names()));
             }
         }
-        let sent = desired.local_user.map(|_| digests(&values));
+        let sent_digests = desired.local_user.map(|_| digests(&values));
         if desired.local_user.is_some()
             && let Some(current) = current.as_ref()
         {
             values.retain(|edit| !is_targets_choice(edit, current, copy));
         }
         let unowned = copy.unmanaged_bits;
-        // Even if the request fails, the target may now have these values.
+        // Mark these attributes as managed before the request: even if it fails, the target may
+        // have their values afterwards.
         copy.unmanaged_bits &= !bits(values.iter().filter(|edit| !edit.value.is_empty()));
         let filters = desired.filters();
         let update = |values| Update {
@@ -273,8 +287,9 @@ impl Sender<'_> {
             updated = self.remote.update(update(values)).await;
         }
         let ignored = updated?;
-        copy.sent_digests = sent.unwrap_or_default();
+        copy.sent_digests = sent_digests.unwrap_or_default();
         let values = completed.as_ref().unwrap_or(&values);
+        // Attributes that the target has ignored, or that are empty here, are left to it.
         copy.unmanaged_bits |= ignored | bits(values.iter().filter(|edit| edit.value.is_empty()));
         Ok(())
     }
@@ -344,8 +359,9 @@ impl Sender<'_> {
         Ok(false)
     }
 
-    /// The users with one of these names or addresses. `own_name` is a username that no other
-    /// user can have, and `is_expected` means that a match was seen before.
+    /// The target's users with one of these names or addresses. `own_name`, unless empty, is a
+    /// username that no other user can have, so it is not searched for as a username. `is_expected`
+    /// means that a match was seen before.
     pub(super) async fn find_by_names(
         &mut self,
         names: &[String],
@@ -386,6 +402,7 @@ pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
     copy.unmanaged_bits = if is_created { 0 } else { u32::MAX };
 }
 
+/// The set of attributes that the edits change, with one bit for each.
 pub(super) fn bits<'a>(edits: impl Iterator<Item = &'a Edit>) -> u32 {
     edits.fold(0, |bits, edit| bits | edit.attribute.bit())
 }
