@@ -43,6 +43,7 @@ impl RoleWatch {
         let filter = async move {
             while metrics.changed().await.is_ok() {
                 let now = metrics.pick(Clone::clone);
+                // Copy this field first, so that the comparison ignores it.
                 seen.last_leader_contact = now.last_leader_contact;
                 if seen != now {
                     seen = now;

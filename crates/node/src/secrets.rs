@@ -1,5 +1,8 @@
 //! The cluster secrets: their storage and distribution. This file looks for a missing secret in
 //! damaged files, and has the advice for admins.
+//!
+//! A *cluster secret* is 32 random bytes that encrypt the signing keys and TOTP seeds in the state.
+//! Each server keeps it in a file; the state names it only by its fingerprint.
 
 pub(crate) mod secret_store;
 pub(crate) mod share_secrets;

@@ -10,6 +10,7 @@ pub(crate) mod start_refusal;
 use std::{
     collections::BTreeMap,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use openraft::errors::{InitializeError, RaftError};
@@ -177,7 +178,9 @@ impl StartingClusterNode {
             is_empty: _,
         } = self;
         let revoked = peer_tls.revoked.clone();
-        let dialer = PeerDialer::new(Arc::clone(&seams.network), peer_tls, config.timing.lease());
+        // The limit for connecting to another server, and for its responses.
+        let peer_timeout = Duration::from_millis(config.timing.election_max_ms);
+        let dialer = PeerDialer::new(Arc::clone(&seams.network), peer_tls, peer_timeout);
         let local = &service.local;
         let known = local.identity.known().clone();
         let has_identity = known.is_some();
@@ -191,12 +194,14 @@ impl StartingClusterNode {
         let log = log
             .await?
             .map_err(|error| ServerStartError::Log { error, is_alone })?;
-        let state = log.state();
-        let is_log_empty = state.last.is_none() && state.vote.is_none();
+        let log_summary = log.state();
+        let is_log_empty = log_summary.last.is_none() && log_summary.vote.is_none();
         if !has_identity && !is_log_empty {
             return Err(StartRefusal::IdentityGone.into());
         }
-        let start = bootstrap::find_cluster(
+        // Find this server's cluster id and server id. An empty server waits here until it forms a
+        // cluster or is added to one.
+        let enlistment = bootstrap::find_cluster(
             &local.identity,
             &config,
             &dialer,
@@ -204,7 +209,7 @@ impl StartingClusterNode {
             is_log_empty,
         )
         .await?;
-        let identity = start.identity;
+        let identity = enlistment.identity;
         let disk = Arc::clone(&seams.disk);
         let options = config.store.clone();
         let open = move || fetch_state::open(&disk, &options);
@@ -218,7 +223,7 @@ impl StartingClusterNode {
         if store.durable().applied.is_some() && level > supports {
             return Err(ServerStartError::Level { level, supports });
         }
-        if let Some(last) = state.last {
+        if let Some(last) = log_summary.last {
             let checkpoint = store.durable().applied.map_or(0, |at| at.index);
             let last_log = last.index;
             info!(
@@ -229,8 +234,11 @@ impl StartingClusterNode {
                  {last_log}"
             );
         }
-        StartRefusal::check_log(&identity, &state, &store.durable())?;
-        warn_of_repeated_replay(&local.identity, &state, &store)?;
+        // Do not start if the log has lost entries or votes that this server acknowledged.
+        StartRefusal::check_log(&identity, &log_summary, &store.durable())?;
+        warn_of_repeated_replay(&local.identity, &log_summary, &store)?;
+        // Record this start. From here on, calls to other members carry this server's id and
+        // progress.
         let registry = &local.registry;
         registry.begin(OwnIdentity {
             cluster_id: identity.cluster_id.clone(),
@@ -243,16 +251,21 @@ impl StartingClusterNode {
             dialer,
             Arc::clone(&seams.threads),
             Arc::clone(registry),
-            config.timing.lease(),
+            peer_timeout,
             Arc::clone(&local.succession),
         );
         bootstrap::check_address(&config, &identity, &peers).await?;
-        let engine = config
+        let engine_config = config
             .engine(&identity.cluster_id)
             .validate()
             .or_fault("configuring the engine")?;
+        // Fetch the state from another member if the log cannot restore it. The log and the vote
+        // must be adjusted to a fetched state (`truncate_superseded`, `raise_vote`) before the
+        // engine starts.
+        let complete_state =
+            fetch_state::complete(&config, &identity, &log_summary, &store, &peers);
         tokio::select! {
-            completed = fetch_state::complete(&config, &identity, &state, &store, &peers) => completed?,
+            completed = complete_state => completed?,
             // If this server was removed or has lost data, no member will send it a snapshot, so
             // the startup fails instead of waiting.
             refused = registry.wait_membership_end() => return Err(refused.into()),
@@ -260,6 +273,8 @@ impl StartingClusterNode {
         fetch_state::truncate_superseded(&*log, &store)
             .await
             .or_fault("truncating the log")?;
+        // Old data is below the oldest feature level that this version serves. The other members
+        // may then still run a release with which this one cannot share a cluster.
         let may_have_old_data = match old_data::stored_level(&store, &log, &seams.threads).await? {
             Some(level) => level < config.oldest_served(),
             // The state will come from an existing cluster, which may have any level.
@@ -271,6 +286,7 @@ impl StartingClusterNode {
         fetch_state::raise_vote(&*log, &store, identity.server_id)
             .await
             .or_fault("saving a vote")?;
+        // Start the Raft engine, and then let the other servers call it.
         let fault = watch::Sender::new(None);
         let log_store = RaftLogStore::new(
             Arc::clone(&log),
@@ -293,7 +309,7 @@ impl StartingClusterNode {
         let checkpoints = state_machine.checkpoints().clone();
         let raft = RaftEngine::new(
             identity.server_id,
-            Arc::new(engine),
+            Arc::new(engine_config),
             peers.clone(),
             log_store,
             state_machine,
@@ -308,7 +324,7 @@ impl StartingClusterNode {
             Arc::clone(&seams.threads),
         );
 
-        if is_log_empty && let Some(members) = start.initial_members {
+        if is_log_empty && let Some(members) = enlistment.initial_members {
             form(&raft, &identity.cluster_id, members).await?;
         }
         let secrets = ClusterSecretStore::new(
@@ -356,15 +372,15 @@ fn warn_of_repeated_replay(
     if log.last.is_none_or(|last| last.index <= checkpoint) {
         return Ok(());
     }
-    let earlier = identity.note_replay(checkpoint)?;
-    if earlier >= 2 {
+    let earlier_starts = identity.note_replay(checkpoint)?;
+    if earlier_starts >= 2 {
         warn!(
             event = "replay_repeated",
             checkpoint,
-            "the last {earlier} starts ended before the server had applied the log beyond revision \
-             {checkpoint}; this is normal while no majority is available; if the server ran out of \
-             memory, give it more for one start, or copy the data directory to a larger host and \
-             run this command there: quorid recover"
+            "the last {earlier_starts} starts ended before the server had applied the log beyond \
+             revision {checkpoint}; this is normal while no majority is available; if the server \
+             ran out of memory, give it more for one start, or copy the data directory to a larger \
+             host and run this command there: quorid recover"
         );
     }
     Ok(())
@@ -379,19 +395,20 @@ fn progress_reader(
 ) -> Box<dyn Fn() -> DurableProgress + Send + Sync> {
     let last_vote = Arc::clone(&local.last_vote);
     // Term of the last Raft vote that the server gave before this start.
-    let term = log.state().vote.map_or(0, |vote| vote.term);
+    let term_at_start = log.state().vote.map_or(0, |vote| vote.term);
     Box::new(move || {
         let log = log.state();
         let applied = store.durable().applied;
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
         let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
-        let term = last_vote.persisted_term().max(term);
+        let term = last_vote.persisted_term().max(term_at_start);
         DurableProgress {
             term,
             last_index: index(log.last).max(index(applied)),
             committed: index(applied),
-            // The last entry may be committed although this server has not learned it, or has
-            // forgotten it in a crash.
+            // The term of the last log entry counts, up to the term of the last vote, because that
+            // entry may be committed although this server has not learned it, or has forgotten it
+            // in a crash.
             entry_term: term_of(log.last).min(term).max(term_of(applied)),
         }
     })
@@ -410,8 +427,8 @@ async fn form(
         members.len()
     );
     match raft.initialize(members).await {
-        // This server had already started the new cluster's log before a crash, and another server
-        // has become the leader since.
+        // `NotAllowed` is no failure: this server had already started the new cluster's log before
+        // a crash, and another server has become the leader since.
         Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
         Err(error) => Err(Fault::new("beginning the log", error).into()),
     }

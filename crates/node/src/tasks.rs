@@ -52,8 +52,9 @@ pub(crate) async fn first_value<T: Clone>(mut channel: watch::Receiver<Option<T>
 }
 
 /// Writes checkpoints of the directory's state: at the latest `checkpoint_interval` after a change,
-/// and earlier after many changes. They continue until no rows are deferred, because the journal of
-/// deferred rows may still contain values that were purged.
+/// and earlier after many changes. *Deferred* rows wait for a checkpoint to merge them into their
+/// tables. Checkpoints continue until none are left, because the journal of deferred rows may still
+/// contain values that were purged.
 pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
     let store = &parts.store;
     let mut timer = ticker(parts.config.checkpoint_interval);
@@ -63,6 +64,7 @@ pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
             () = store.checkpoint_due() => timer.reset(),
         }
         let applied = parts.raft.metrics().pick(|now| now.last_applied);
+        // Skip the checkpoint if nothing was applied since the last one, and no rows are deferred.
         if applied.map(|last| last.index) <= store.durable().applied.map(|at| at.index) {
             let store = Arc::clone(store);
             let has_deferred_rows = move || store.has_deferred_rows();
@@ -95,16 +97,16 @@ pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
 pub(super) async fn note_members(parts: Arc<NodeParts>) {
     let registry = &parts.local.registry;
     let configured = &parts.config.own;
-    let mut metrics = parts.role.clone();
+    let mut role = parts.role.clone();
     let mut progress = parts.raft.metrics();
     while progress.pick(|now| now.last_log_index).is_none() {
         if progress.changed().await.is_err() {
             return;
         }
     }
-    let mut known = None::<NamedServer>;
+    let mut last_registered = None::<NamedServer>;
     loop {
-        let (effective, committed) = metrics.pick(|now| {
+        let (effective, committed) = role.pick(|now| {
             let effective = Arc::clone(&now.membership_config);
             (effective, Arc::clone(&now.committed_membership_config))
         });
@@ -112,9 +114,9 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
         let (member_as_of, members) = registry.identity_members();
         let registered = members.iter().find(|member| member.name == configured.name);
         let registered = registered.map(NamedServer::from);
-        if registered != known {
+        if registered != last_registered {
             warn_if_address_differs(registered.as_ref(), configured);
-            known = registered;
+            last_registered = registered;
         }
         let identity = Arc::clone(&parts.local.identity);
         let save = move || identity.note_members(member_as_of, members);
@@ -123,9 +125,9 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
             Ok(Err(fault)) => return parts.fail(fault),
             Err(_) => return,
         }
-        let every = parts.config.compare_interval;
+        let save_interval = parts.config.compare_interval;
         tokio::select! {
-            changed = timeout(every, metrics.changed()) => if let Ok(Err(_)) = changed {
+            changed = timeout(save_interval, role.changed()) => if let Ok(Err(_)) = changed {
                 return;
             },
             () = registry.wait_new_start() => {}
@@ -136,13 +138,13 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
 /// Writes new addresses of members to the log once this server leads. An admin has set the
 /// addresses while all servers were stopped.
 pub(super) async fn commit_moves(parts: Arc<NodeParts>) {
-    let mut metrics = parts.role.clone();
+    let mut role = parts.role.clone();
     loop {
         let moved = parts.local.registry.moved();
         if moved.is_empty() {
             return;
         }
-        let (leads, members) = metrics.pick(|now| {
+        let (leads, members) = role.pick(|now| {
             let leads = now.state == ServerState::Leader;
             (leads, Arc::clone(&now.membership_config))
         });
@@ -170,7 +172,7 @@ pub(super) async fn commit_moves(parts: Arc<NodeParts>) {
                 Err(error) => debug!("the members' new addresses are not in the log yet: {error}"),
             }
         }
-        if let Ok(Err(_)) = timeout(MOVES_RETRY, metrics.changed()).await {
+        if let Ok(Err(_)) = timeout(MOVES_RETRY, role.changed()).await {
             return;
         }
     }

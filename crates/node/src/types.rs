@@ -91,6 +91,7 @@ impl fmt::Display for EncodedLogCommand {
 pub(crate) struct ApplyResult {
     /// Reply to the command in the log entry; `None` if the entry has no command.
     pub(crate) reply: Option<CommandReply>,
+    /// Whether the holders of read leases must learn of the entry before it is acknowledged.
     pub(crate) impact: Impact,
     /// Time at which the server began to apply the batch that includes this log entry.
     pub(crate) began: Instant,

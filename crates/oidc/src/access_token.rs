@@ -1,4 +1,7 @@
 //! Access tokens (RFC 9068): for the userinfo endpoint, or for an API.
+//!
+//! An *API* is a resource server that is registered in the directory. An *M2M app* is a client that
+//! gets tokens for itself, without a user.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -137,6 +140,8 @@ impl OauthAccessTokenClaims {
             (None, Some([only])) => json!(only),
             (None, Some(several)) => json!(several),
         };
+        // `to_map` leaves out null values, so a `None` omits its claim. `account_id` is omitted if
+        // it equals `sub`.
         to_map(vec![
             ("iss", json!(issuer.as_str())),
             ("sub", json!(self.subject)),
@@ -175,6 +180,8 @@ impl OauthAccessTokenClaims {
         issuer: &OidcIssuerUrl,
         keys: &[JwtVerificationKey],
     ) -> Result<Self, OauthError> {
+        // A token in Keycloak's format has the header type of ID tokens, so the filter must keep
+        // real ID tokens out.
         let claims = verify(text, ACCESS_TOKEN_TYPE, keys)
             .or_else(|| verify(text, ID_TOKEN_TYPE, keys).filter(is_access_token))
             .ok_or_else(|| invalid("The access token is invalid."))?;
@@ -190,6 +197,8 @@ impl OauthAccessTokenClaims {
         Ok(())
     }
 
+    /// The reverse of [`Self::claims`]. `None` if the token has another issuer, or a required claim
+    /// is missing or invalid.
     fn from_claims(claims: &Map<String, Value>, issuer: &OidcIssuerUrl) -> Option<Self> {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         let time_ms = |name| claims.get(name).and_then(Value::as_u64)?.checked_mul(1_000);
@@ -211,6 +220,8 @@ impl OauthAccessTokenClaims {
                 .collect(),
             scopes: custom_scopes(),
         });
+        // A token is for an API unless it is in Keycloak's format, or is for the userinfo endpoint
+        // and has no `rev`. A token for an API must have `rev`.
         let api = match claims.get("rev") {
             _ if keycloak.is_some() => None,
             None if text("aud")? == issuer.url(USERINFO_PATH) => None,

@@ -32,7 +32,8 @@ impl OidcAppRegistration {
         registered.any(|uri| redirect_uri_matches(uri, url))
     }
 
-    /// Whether a URL is a page below one of the redirect URIs, and the app allows such URLs.
+    /// Whether a URL is a *page* of the app: a subpath of a registered redirect URI. Always false
+    /// unless the app `allows_path_wildcards`.
     pub(crate) fn has_page(&self, url: &str) -> bool {
         self.allows_path_wildcards && self.redirect_uris.iter().any(|base| is_below(base, url))
     }

@@ -60,7 +60,8 @@ impl ClientAssertion {
         Ok((Self(text), client_id.to_owned()))
     }
 
-    /// The assertion as the token of a workload, if its issuer differs from its subject.
+    /// The assertion as a workload token: a JWT that an identity provider has issued to the client.
+    /// `None` unless its issuer differs from its subject.
     pub fn workload(&self) -> Option<WorkloadToken<'_>> {
         WorkloadToken::parse(self.0.expose())
     }
@@ -102,12 +103,12 @@ impl SignedAssertion {
         now_ms: u64,
     ) -> Result<VerifiedAssertion, OauthError> {
         let claims = &self.claims;
-        let is_type = |typ: &str| {
+        let is_assertion_type = |typ: &str| {
             ["JWT", "client-authentication+jwt"]
                 .iter()
                 .any(|known| known.eq_ignore_ascii_case(typ))
         };
-        if !self.typ.as_deref().is_none_or(is_type) {
+        if !self.typ.as_deref().is_none_or(is_assertion_type) {
             return Err(invalid_client(
                 "The typ of the client_assertion indicates a different kind of token.",
             ));
@@ -117,17 +118,17 @@ impl SignedAssertion {
                 "Both iss and sub of the client_assertion must be the client id.",
             ));
         }
-        // Another server could advertise this server's token endpoint as its own, and replay here
-        // the assertions that clients send to it. The issuer cannot be faked in this way
-        // (CVE-2025-27370).
-        let is_own = |audience: &Value| {
+        // By default, only the issuer is accepted as the audience. Another server could advertise
+        // this server's token endpoint as its own, and replay here the assertions that clients send
+        // to it. The issuer cannot be faked in this way (CVE-2025-27370).
+        let is_own_url = |audience: &Value| {
             let path = audience
                 .as_str()
                 .and_then(|url| url.strip_prefix(issuer.as_str()));
             path.is_some_and(|path| path.is_empty() || ENDPOINTS.contains(&path))
         };
         let audiences = audiences(claims);
-        let names_own_endpoints = !audiences.is_empty() && audiences.iter().all(is_own);
+        let names_own_endpoints = !audiences.is_empty() && audiences.iter().all(is_own_url);
         let is_valid_audience =
             audiences == [issuer.as_str()] || (allows_endpoint && names_own_endpoints);
         if !is_valid_audience {

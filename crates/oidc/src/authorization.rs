@@ -92,10 +92,12 @@ pub struct AuthorizationRequest {
     pub has_redirect_uri: bool,
     /// Requested scopes of OpenID Connect.
     pub scopes: OauthScopeSet,
-    /// Requested scopes among the `optional_scope` of the app. The caller chooses them.
+    /// The requested scopes that the app lists in its `optional_scope` attribute. Empty until the
+    /// caller of [`OauthAuthorizationRequest::check`] fills it in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub optional_scopes: Vec<String>,
-    /// The API for the access token. The caller chooses it by [`OauthAuthorizationRequest::api`].
+    /// The API for the access token. `None` until the caller of `check` selects it from
+    /// [`OauthAuthorizationRequest::api`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<ChosenApi>,
     /// The other APIs, if the request names several.
@@ -119,7 +121,8 @@ pub struct AuthorizationRequest {
     /// Whether the request fails unless one of the `acr_values` is known.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_acr_essential: bool,
-    /// The known levels among the requested ones. The caller chooses them.
+    /// The requested authentication levels (values of `acr`) that are defined for the app. Empty
+    /// until the caller of `check` fills it in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub levels: Vec<String>,
     /// PKCE challenge, which a public app always has.
@@ -180,12 +183,14 @@ impl AuthorizationRequest {
     }
 
     /// Whether the app's registration, which may have changed since the request arrived, still
-    /// allows it.
+    /// allows it. A subpath of a redirect URI (`has_page`) is allowed only with PKCE. SAML has no
+    /// PKCE, so it is exempt from `needs_pkce`.
     pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
         let uri = &self.target.redirect_uri;
         let has_pkce = self.code_challenge.is_some();
         let is_uri_allowed = app.has_redirect_uri(uri) || (has_pkce && app.has_page(uri));
-        is_uri_allowed && (!app.needs_pkce || has_pkce || self.saml.is_some())
+        let meets_pkce_rule = !app.needs_pkce || has_pkce || self.saml.is_some();
+        is_uri_allowed && meets_pkce_rule
     }
 
     /// Makes the login need a second factor.
@@ -304,7 +309,8 @@ impl OauthAuthorizationRequest {
         }
     }
 
-    /// The reference to a pushed request, which then replaces all other parameters.
+    /// The `request_uri`, if it refers to a pushed authorization request (RFC 9126). That request
+    /// then replaces all other parameters.
     pub fn pushed_uri(&self) -> Option<&str> {
         let uri = self.parameters.get("request_uri").ok()??;
         uri.starts_with(pushed::URN).then_some(uri)
@@ -337,6 +343,8 @@ impl OauthAuthorizationRequest {
         // them.
         let mode = self.response_mode();
         let state = self.parameters.text("state");
+        // `redirect_uri` has been accepted, so unless it is registered itself, it is a *page*: a
+        // subpath of a registered URI.
         let is_page = !app.has_redirect_uri(&redirect_uri);
         let mut target = OauthRedirectTarget::new(
             redirect_uri,
@@ -350,6 +358,8 @@ impl OauthAuthorizationRequest {
         checked.map_err(|error| OauthAuthorizationError::Redirect { target, error })
     }
 
+    /// Returns the URI for the response: `uri` if the app's registration allows it, or the app's
+    /// only redirect URI if the request names none.
     fn redirect_uri(
         &self,
         app: &OidcAppRegistration,
@@ -463,7 +473,7 @@ impl OauthAuthorizationRequest {
         let values = values.chain([&acr["value"]]).filter_map(Value::as_str);
         let mut values: Vec<_> = values.map(str::to_owned).collect();
         let is_essential = acr["essential"] == true;
-        // A voluntary claim must not replace the parameter.
+        // Values that are not essential must not replace the parameter `acr_values`.
         if !is_essential && self.parameters.has("acr_values") {
             values.clear();
         }

@@ -74,14 +74,14 @@ pub struct OidcUserClaims {
     /// Claims that an admin has mapped from other claims. They need no scope, and replace claims of
     /// the same name; `null` removes a claim.
     pub mapped: Map<String, Value>,
-    /// Additional data that the service's templates refer to. These are not claims.
+    /// Values that the templates of `mapped` claims can refer to. They are not claims themselves.
     pub sources: Map<String, Value>,
     /// Whether one of the `mapped` claims has the names of groups.
     pub maps_groups: bool,
 }
 
 impl OidcUserClaims {
-    /// The names of the groups that the [`claims`](Self::claims) have.
+    /// The names of the groups that appear in the [`claims`](Self::claims) for these scopes.
     pub fn claimed_groups(&self, scopes: OauthScopeSet) -> &[String] {
         if scopes.contains(OauthScope::Groups) || self.maps_groups {
             &self.groups
@@ -119,6 +119,8 @@ impl OidcUserClaims {
         if scopes.contains(OauthScope::Groups) {
             claims.push(("groups", json!(self.groups)));
         }
+        // For the same name, a standard claim replaces a `chosen` one, and a `mapped` one replaces
+        // both.
         let mut all = self.chosen.clone();
         all.extend(to_map(claims));
         all.extend(self.mapped.clone());

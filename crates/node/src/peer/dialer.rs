@@ -130,7 +130,7 @@ impl PeerDialer {
             config,
             tls: self.tls.clone(),
         };
-        stream.check()?;
+        stream.check_not_revoked()?;
         Ok(stream)
     }
 
@@ -162,7 +162,8 @@ struct RevocablePeerConnection {
 }
 
 impl RevocablePeerConnection {
-    fn check(&self) -> io::Result<()> {
+    /// Fails if the other server's certificate has been revoked.
+    fn check_not_revoked(&self) -> io::Result<()> {
         match &self.certificate {
             Some(certificate) if self.tls.revoked.has(certificate) => {
                 let reason = format!("the certificate of {} was revoked", certificate.holder);
@@ -179,7 +180,7 @@ impl AsyncRead for RevocablePeerConnection {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.check()?;
+        self.check_not_revoked()?;
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
         if let Poll::Ready(Err(error)) = &read {
             self.tls.note_failure(&self.config, error);
@@ -194,7 +195,7 @@ impl AsyncWrite for RevocablePeerConnection {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.check()?;
+        self.check_not_revoked()?;
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
@@ -203,7 +204,7 @@ impl AsyncWrite for RevocablePeerConnection {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.check()?;
+        self.check_not_revoked()?;
         Pin::new(&mut self.stream).poll_write_vectored(context, slices)
     }
 

@@ -1,6 +1,6 @@
-//! Greeting messages that the members of a cluster send each other once a second. They keep the
-//! standing connections open and exchange the list of members, and measure round trips. They also
-//! detect a server that was removed from the cluster, or that has lost data which it had
+//! Greeting messages that the members of a cluster send each other once a second. They keep
+//! connections open for a failover, exchange the list of members, and measure round trips. They
+//! also detect a server that was removed from the cluster, or that has lost data which it had
 //! acknowledged.
 
 use std::{sync::Arc, time::Duration};

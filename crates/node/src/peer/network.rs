@@ -162,6 +162,7 @@ impl PeerClientFactory {
         &self.announced_commit
     }
 
+    /// The lag that each follower has reported in its last heartbeat response.
     pub(crate) fn followers(&self) -> &Arc<FollowerLags> {
         &self.followers
     }
@@ -225,8 +226,8 @@ impl PeerClientFactory {
             .max_encoding_message_size(MESSAGE_BYTES_MAX)
     }
 
-    /// Creates a client for calls to another server that uses the connection which is kept open for
-    /// votes.
+    /// Creates a client that uses the connection which is kept open for votes. Other small calls,
+    /// such as greetings and status requests, share that connection.
     pub(crate) fn vote_client(&self, target: u64, server: &NamedServer) -> PeerGrpcClient {
         self.introduced_client(self.standing.channel(Lane::Votes, target, server), target)
     }
@@ -267,7 +268,8 @@ pub(crate) struct RaftPeerClient {
     client: PeerGrpcClient,
     /// Stream of heartbeats to the follower, if the Raft engine uses this client for heartbeats.
     heartbeats: Option<HeartbeatSender>,
-    /// Timeout of responses and pings after a transfer that was too slow for the usual ones.
+    /// Longer timeout for responses and pings, set after a transfer has timed out. `None` while the
+    /// default timeouts apply.
     retry_timeout: Option<Duration>,
     server: NamedServer,
     target: u64,
@@ -312,12 +314,16 @@ impl RaftPeerClient {
         }
     }
 
+    /// Requests a vote or a pre-vote from the other server, and records a granted vote in the
+    /// member registry.
     async fn ask_vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
         is_pre_vote: bool,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
+        // Do not begin another election while the one in which this server last voted may still
+        // succeed.
         if is_pre_vote && self.peers.succession.awaits_result() {
             let why = "the last election may still succeed";
             return Err(RPCError::Network(NetworkError::from_string(why)));
@@ -386,6 +392,7 @@ impl From<wire::MalformedPeerMessage> for RaftRpcError {
 impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = RaftSnapshotData;
 
+    /// Sends a heartbeat. Log entries are sent only by `stream_append`.
     async fn append_entries(
         &mut self,
         rpc: RaftAppendRequest,
@@ -414,13 +421,16 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     where
         S: Stream<Item = RaftAppendRequest> + OptionalSend + Unpin + 'static,
     {
+        // A client for heartbeats sends them one at a time, through `append_entries`.
         if self.heartbeats.is_some() {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
+            // Count the requests and note when they end, so that `AppendResponses` can tell whether
+            // a response is missing.
             let sent = Arc::new(RequestCount::default());
             let counter = Arc::clone(&sent);
-            let end = Arc::clone(&sent);
+            let sent_at_end = Arc::clone(&sent);
             let announced_commit = self.peers.announced_commit.clone();
             let requests = input
                 .inspect(move |request| {
@@ -429,9 +439,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 })
                 .map(wire::append_message)
                 .chain(stream::poll_fn(move |_| {
-                    end.is_finished.store(true, Ordering::Relaxed);
+                    sent_at_end.is_finished.store(true, Ordering::Relaxed);
                     Poll::Ready(None)
                 }));
+            // Open the stream. After a timeout, use a new connection whose pings may take longer.
             let mut client = match self.retry_timeout {
                 Some(limit) => {
                     self.peers
@@ -454,23 +465,24 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 received: 0,
                 time_limit,
             };
+            // Pass each response to the engine, and adjust `retry_timeout` for the next stream.
             let opened = Instant::now();
             let answers = stream::unfold(Some((self, reader)), move |state| async move {
-                let (this, mut reader) = state?;
+                let (peer_client, mut reader) = state?;
                 let began = Instant::now();
-                let answer = reader.next(this).await?;
+                let answer = reader.next(peer_client).await?;
                 if opened.elapsed() >= RESET_TIMEOUT_AFTER * time_limit {
-                    this.retry_timeout = None;
-                    reader.time_limit = this.peers.time_limit;
+                    peer_client.retry_timeout = None;
+                    reader.time_limit = peer_client.peers.time_limit;
                 } else if answer.is_err() {
                     // A new stream that timed out may just be slow, so retry with a longer timeout.
                     let was_silent = began.elapsed() >= time_limit.min(KEEP_ALIVE);
-                    this.retry_timeout = was_silent.then(|| lengthen(time_limit));
+                    peer_client.retry_timeout = was_silent.then(|| lengthen(time_limit));
                 }
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.
                 let should_continue = matches!(answer, Ok(Ok(_)));
-                Some((answer, should_continue.then_some((this, reader))))
+                Some((answer, should_continue.then_some((peer_client, reader))))
             });
             Ok(answers.boxed())
         })

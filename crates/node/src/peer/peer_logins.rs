@@ -16,8 +16,8 @@ pub(crate) type LoginsCallback =
 
 impl RaftNode {
     /// Sets the function that returns this server's logins for other servers. Call it once.
-    pub fn set_login_provider(&self, report: LoginsCallback) {
-        let set = self.inner.logins.set(report);
+    pub fn set_login_provider(&self, callback: LoginsCallback) {
+        let set = self.inner.logins.set(callback);
         assert!(set.is_ok(), "a node has one service");
     }
 
@@ -44,7 +44,7 @@ pub(crate) fn answer(
     node: &RaftNode,
     request: &RecentLoginsRequest,
 ) -> Result<RecentLoginsResponse, Status> {
-    let report = node.inner.logins.get();
-    let report = report.ok_or_else(|| Status::unavailable("this server is starting"))?;
-    Ok(report(request))
+    let callback = node.inner.logins.get();
+    let callback = callback.ok_or_else(|| Status::unavailable("this server is starting"))?;
+    Ok(callback(request))
 }

@@ -19,6 +19,9 @@ pub fn protocol(peer_service: &PeerService) -> PortProtocolConfig {
     let config = PortProtocolConfig::http(router(peer_service));
     let http = config.handler;
     let peer_service = peer_service.clone();
+    // Wrap the HTTP handler to report each closed connection of a server, because that may mean
+    // that the leader's process has exited. `holder` says to whom the client's certificate was
+    // issued.
     let handler: ConnectionHandler = Box::new(move |stream, remote, phase| {
         let peer_service = peer_service.clone();
         let holder = remote.holder.clone();
@@ -38,11 +41,11 @@ fn router(peer_service: &PeerService) -> axum::Router {
     Routes::default()
         .add_service(peer_service.service())
         .into_axum_router()
-        .layer(middleware::from_fn(name_peer))
+        .layer(middleware::from_fn(add_peer_name))
 }
 
 /// Adds the name of the calling server, as in its certificate, to a request from another server.
-async fn name_peer(mut request: Request, next: Next) -> Response {
+async fn add_peer_name(mut request: Request, next: Next) -> Response {
     let remote = request.extensions().get::<Remote>();
     match remote.map(|remote| remote.holder.clone()) {
         Some(Holder::Server(name)) => {

@@ -53,8 +53,10 @@ pub struct PeerService {
 /// already call during startup.
 pub(crate) struct LocalState {
     name: String,
+    /// This server's name and addresses, as in its configuration.
     own: proto::InitialServer,
     initial_servers: Vec<proto::InitialServer>,
+    /// The highest feature level that this server supports.
     supports: FeatureLevel,
     pub(crate) level_hold: LevelHold,
     pub(crate) identity: Arc<IdentityStore>,
@@ -88,6 +90,7 @@ impl PeerService {
         identity: Option<ServerIdentity>,
     ) -> Self {
         let disk = Arc::clone(&seams.disk);
+        // The mark is a random number that identifies this start of the server.
         let mut mark = [0; 8];
         seams.entropy.fill(&mut mark);
         let last_vote = Arc::default();
@@ -158,8 +161,8 @@ impl PeerService {
         assert!(set.is_ok(), "a node is started once");
     }
 
-    /// Checks a request that a follower forwards for its own client, and returns the node that
-    /// executes it.
+    /// Checks the caller like [`Self::engine`], and returns the node that executes the request.
+    /// Fails while the node is starting or after it has stopped; it does not check leadership.
     fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         self.engine(request)?;
         let node = self.local.node.get().and_then(WeakNode::upgrade);
@@ -200,12 +203,12 @@ impl PeerService {
     }
 
     /// Records that a cluster exists if a member calls this server while it has no identity. Only
-    /// members send an introduction, and the server id in it proves that this server has lost its
-    /// data.
+    /// members send an introduction. It names the id under which the caller knows this server
+    /// (`to`), so this server was a member and has lost its data.
     fn note_caller(&self, metadata: &MetadataMap) {
         let identity = &self.local.identity;
-        let is_empty = identity.known().is_none();
-        if is_empty && let Ok(caller) = introduction(metadata) {
+        let has_no_identity = identity.known().is_none();
+        if has_no_identity && let Ok(caller) = introduction(metadata) {
             identity.note_formed(FormedCluster {
                 cluster_id: caller.cluster_id,
                 former_id: Some(caller.to),

@@ -33,11 +33,12 @@ pub(crate) struct StandingChannels {
 }
 
 struct Channels {
+    /// Server id of the member at the other end.
     id: u64,
     votes: Channel,
     heartbeats: Channel,
     entries: Channel,
-    /// Time of the other server's last answer on this connection, or of the connection's creation.
+    /// Time of the other server's last answer on `votes`, or of the creation of the channels.
     last_answer: Instant,
 }
 
@@ -100,9 +101,9 @@ impl StandingChannels {
     }
 
     /// Records that a voter did not answer in time on its connection for votes. A connection over a
-    /// cut network path may stay silent long after the path works again. So the connection is
-    /// dropped if it was silent for longer than opening a new one takes; the next use opens a new
-    /// one. With a shorter limit, a connection to a busy server would never be completed.
+    /// cut network path may stay silent long after the path works again. So all channels to the
+    /// server are forgotten if it was silent for longer than connecting takes; the next use opens
+    /// new ones. With a shorter limit, a connection to a busy server would never be completed.
     pub(crate) fn record_time_out(&self, server: &NamedServer) {
         let time_limit = self.dialer.connects_within();
         let mut open = self.open.lock();

@@ -1,5 +1,9 @@
 //! Conversion between the types of the Raft engine and protobuf messages. The messages are sent to
 //! other servers. Log positions and memberships are also stored on disk in this form.
+//!
+//! `x_message` converts to protobuf, and `x_from` converts back. `log_pos`, `log_vote` and
+//! `payload` convert the engine's types to those of `quorid_storage`; `log_id`, `vote` and `entry`
+//! convert them back.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

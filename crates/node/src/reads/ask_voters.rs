@@ -3,6 +3,8 @@
 //!
 //! The leader has one gRPC stream to each voter, which is opened for the first check, and sends one
 //! check at a time.
+//!
+//! The code calls a check a *question*.
 
 use std::{sync::Arc, time::Duration};
 
@@ -100,6 +102,7 @@ impl LeadershipCheckStreams {
             }
         }
         let is_same = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
+        // The membership is the one of the last call, so the voters have not changed.
         if self.members.as_ref().is_some_and(is_same) {
             return;
         }
@@ -107,6 +110,8 @@ impl LeadershipCheckStreams {
         let members = members.membership();
         let server_of = |id: u64| members.get_node(&id).map(|member| &member.server);
         let is_voter = |id: u64| id != this && members.voter_ids().any(|voter| voter == id);
+        // Drop the servers that no longer vote or have new addresses, then start a task for each
+        // voter that has none.
         self.voters.retain(|voter| {
             is_voter(voter.id) && server_of(voter.id).is_some_and(|server| *server == voter.server)
         });
@@ -172,6 +177,7 @@ impl LeadershipCheckStreams {
 /// Task of the leader that sends leadership checks to one voter. Uses one gRPC stream, and a new
 /// one after an error.
 struct LeadershipCheckTask {
+    /// Server id of the voter that this task asks.
     from: u64,
     name: String,
     questions: watch::Receiver<proto::BarrierRequest>,
@@ -210,6 +216,7 @@ impl LeadershipCheckTask {
         }
     }
 
+    /// Opens a stream to the voter and forwards its answers, until the stream ends or fails.
     async fn run_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
         let response = client.barriers(newest(self.questions.clone())).await;
         let mut answers = response.map_err(StreamError::Broken)?.into_inner();

@@ -111,7 +111,9 @@ impl ReadBarrier {
             if witness.vote.leader_id == vote.leader_id
                 && is_majority(leadership.members.membership(), &pair)
             {
-                let applied = self.own.applied(|last| {
+                // Wait for the same entries as a full round: one of this leader's term, and all
+                // that it has announced as committed.
+                let applied = self.own.wait_applied(|last| {
                     last.leader_id.term >= vote.leader_id.term && last.index >= announced_index
                 });
                 return timeout(self.time_limit, applied)
@@ -161,26 +163,30 @@ impl ReadBarrierTask {
         }
     }
 
+    /// Confirms this server's leadership with a majority, then waits until it has applied every
+    /// entry that it had announced as committed when the round began.
     async fn round(&mut self) -> Result<(), ReadBarrierError> {
         let announced_index = self.own.announced_commit.index();
         let leadership = self.own.leadership()?;
         let this = leadership.this;
         let vote = leadership.vote;
-        let is_first_of_term = self.begin(&vote).await?;
+        let is_first_of_term = self.wait_for_own_term(&vote).await?;
         self.voters.follow(&leadership.members, this);
         let members = leadership.members.membership();
-        let mut first_choice = vec![this];
+        // At first, ask only as many voters as a majority needs.
+        let mut asked_first = vec![this];
         for id in self.voters.ids() {
             // The first read barrier of a Raft term asks all voters, so that the streams to them
             // are open when later barriers need them.
-            if is_first_of_term || !is_majority(members, &first_choice) {
-                first_choice.push(id);
+            if is_first_of_term || !is_majority(members, &asked_first) {
+                asked_first.push(id);
             }
         }
-        let question = self.voters.ask(&vote, |id| first_choice.contains(&id));
+        let question = self.voters.ask(&vote, |id| asked_first.contains(&id));
         let mut round = ReadBarrierRound::new(question, this);
-        let mut was_late = false;
+        let mut has_asked_all = false;
         let mut ask_all_at = Instant::now() + ASK_OTHERS_AFTER;
+        // Collect answers. At `ask_all_at`, ask every voter that has not confirmed yet.
         while !is_majority(members, &round.supporters) {
             tokio::select! {
                 biased;
@@ -191,27 +197,33 @@ impl ReadBarrierTask {
                     }
                     self.voters.ask(&vote, |id| !round.supporters.contains(&id));
                     ask_all_at = Instant::now() + self.ask_again;
-                    was_late = true;
+                    has_asked_all = true;
                 }
             }
             if round.is_lost(members) {
                 return Err(ReadBarrierError::NotLeader);
             }
         }
-        if was_late {
+        // The voters in `asked_first` were too slow, so the next round begins with those that have
+        // confirmed.
+        if has_asked_all {
             self.voters.prefer(&round.supporters);
         }
-        self.own.applied(|last| last.index >= announced_index).await
+        self.own
+            .wait_applied(|last| last.index >= announced_index)
+            .await
     }
 
     /// Waits until this leader has applied an entry of its own term, and so all entries of earlier
     /// terms. Returns true if this is the first read barrier of the term.
-    async fn begin(&mut self, vote: &RaftVote) -> Result<bool, ReadBarrierError> {
+    async fn wait_for_own_term(&mut self, vote: &RaftVote) -> Result<bool, ReadBarrierError> {
         let term = vote.leader_id.term;
         if self.confirmed_term == Some(term) {
             return Ok(false);
         }
-        self.own.applied(|last| last.leader_id.term >= term).await?;
+        self.own
+            .wait_applied(|last| last.leader_id.term >= term)
+            .await?;
         self.confirmed_term = Some(term);
         Ok(true)
     }
@@ -238,7 +250,7 @@ impl OwnState {
     }
 
     /// Waits until the last log entry that this server has applied fulfils the condition.
-    async fn applied(
+    async fn wait_applied(
         &self,
         is_enough: impl Fn(&RaftLogId) -> bool,
     ) -> Result<(), ReadBarrierError> {
@@ -257,6 +269,7 @@ impl OwnState {
 
 /// The vote that elected a leader, and the members of its cluster.
 struct Leadership {
+    /// Server id of the leader, which is this server.
     this: u64,
     vote: RaftVote,
     /// The latest membership in the Raft log, or the one before it. A read barrier may use either,

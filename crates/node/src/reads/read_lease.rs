@@ -8,6 +8,9 @@
 //!
 //! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for, and
 //! `suspensions` who gets no lease.
+//!
+//! A *change* is an applied entry with [`Impact::Change`]; logins and rejected commands do not
+//! count. A change is *settled* once no valid lease can miss it.
 
 mod holder;
 mod leader;
@@ -64,7 +67,7 @@ pub(crate) struct Leases {
     ledger: Mutex<Ledger>,
     suspensions: Mutex<Suspensions>,
     own_lease: Mutex<OwnLease>,
-    /// Wakes the renewal task.
+    /// Wakes the renewal task, which sleeps while leases are off, when the lease length changes.
     switched_on: Notify,
 }
 
@@ -136,8 +139,8 @@ impl Leases {
     }
 }
 
-/// The time by which a holder shortens a lease, and the leader lengthens it. So each clock may run
-/// 9 % fast or slow.
+/// The time by which a holder shortens a lease, and the leader lengthens it. The lease then expires
+/// at the holder first, even if each clock runs 9 % fast or slow.
 fn margin(length: Duration) -> Duration {
     length / 10
 }

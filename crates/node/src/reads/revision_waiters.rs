@@ -25,6 +25,7 @@ struct RevisionWaiterQueue {
     /// Waiting readers by the revision that they wait for. The second number in the key is unique
     /// for each reader.
     readers: BTreeMap<(Revision, u64), oneshot::Sender<()>>,
+    /// The number that was last used as the second part of a key in `readers`.
     last_ticket: u64,
     has_waker_task: bool,
 }

@@ -15,7 +15,7 @@ pub struct AppliedEntries {
     pub entries: Vec<(RaftLogPosition, LogPayload)>,
     /// Whether they include everything that was applied at the time of the call.
     pub is_complete: bool,
-    /// The row sum after the last entry, if that entry is recent.
+    /// The checksum over all rows of the state after the last entry, if that entry is recent.
     pub sum: Option<StateRowHashSum>,
     /// Identifies the history up to the last entry.
     pub history: Option<HistoryChecksum>,
@@ -88,6 +88,7 @@ impl RaftNode {
             let log = &self.parts().log;
             let end = log.end_index_within(first, applied.index + 1, bytes_max);
             entries = self.read_log(first..end)?;
+            // The log no longer begins early enough: `first` has been purged.
             if entries.first().is_none_or(|(at, _)| at.index != first) {
                 return Ok(None);
             }
@@ -110,6 +111,8 @@ impl RaftNode {
         Ok(newest.is_some_and(|(at, _)| at == applied))
     }
 
+    /// Hashes the log positions from `revision` back to the last command, and that command. `None`
+    /// if the log no longer reaches back to a command.
     fn read_history(&self, revision: u64) -> Result<Option<HistoryChecksum>, Fault> {
         let mut hash = Sha256::new();
         for index in (1..=revision).rev() {

@@ -83,6 +83,8 @@ impl CheckpointWriter {
 
     /// Waits until every log entry that was applied to the state is synced in this server's log.
     async fn wait_for_log_sync(&self) -> Result<(), Fault> {
+        // `received` is the index of the snapshot from which the state was created, if any. The
+        // entries up to it need not be in this server's log, so there is nothing to wait for.
         let received = self.store.durable().received.map(|at| at.index);
         match self.store.last_sum() {
             Some((applied, _)) if Some(applied) > received => {
@@ -112,8 +114,8 @@ impl CheckpointWriter {
         let Self { store, threads, .. } = self.clone();
         // A begun checkpoint must be finished, also if the caller is aborted.
         let task = tokio::spawn(async move {
-            // This step fills the cache of pages, which takes less memory if one thread allocates
-            // it.
+            // `begin` fills the page cache. It runs on the thread that applies commands, because
+            // the cache takes less memory if one thread allocates it.
             let pending = threads.apply(begin).await??;
             let finish = move || {
                 let _checkpoint_guard = checkpoint_guard;

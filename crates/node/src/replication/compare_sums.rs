@@ -61,7 +61,7 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
     let mut timer = ticker(parts.config.compare_interval);
     loop {
         timer.tick().await;
-        let Some((index, own)) = parts.store.last_sum() else {
+        let Some((index, own_sum)) = parts.store.last_sum() else {
             continue;
         };
         if !follows_current_log(&parts.raft) {
@@ -77,7 +77,7 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
             join_all(requests).await.into_iter().flatten().collect();
         let count = answers.len() as u64;
         checksums.count.fetch_add(count, Ordering::Relaxed);
-        let verdict = judge(own, is_voter, voters.len(), &answers);
+        let verdict = judge(own_sum, is_voter, voters.len(), &answers);
         let differs = verdict != Verdict::Same;
         checksums.differs.store(differs, Ordering::Relaxed);
         match verdict {
@@ -140,8 +140,9 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
     }
 }
 
-/// Whether this server has applied an entry of its present leader. Until then, its log may differ
-/// from the leader's, which `divergence` detects without moving the state aside.
+/// Whether this server has applied an entry of its current leader's term. Until then, checksums may
+/// differ because the logs do. The `divergence` module handles that case, and leaves the state file
+/// in place.
 fn follows_current_log(raft: &RaftEngine) -> bool {
     raft.metrics().pick(|metrics| {
         let applied_term = metrics.last_applied.map(|last| last.leader_id.term);
@@ -164,24 +165,24 @@ enum Verdict {
     Wrong(Vec<String>),
 }
 
-/// Decides which servers have a wrong state. `voters` is the number of voters, and `answers` has
-/// the names and state checksums of the other servers.
+/// Decides which servers have a wrong state. `is_voter` says whether this server's own checksum
+/// counts towards a majority. `answers` has the names and state checksums of the other voters.
 fn judge(
-    own: StateRowHashSum,
+    own_sum: StateRowHashSum,
     is_voter: bool,
-    voters: usize,
+    voter_count: usize,
     answers: &[(String, StateRowHashSum)],
 ) -> Verdict {
     let names = |matches: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
         let matching = answers.iter().filter(|(_, sum)| matches(*sum));
         matching.map(|(name, _)| name.clone()).collect()
     };
-    let differing = names(&|sum| sum != own);
+    let differing = names(&|sum| sum != own_sum);
     if differing.is_empty() || is_planted(PlantedBug::SumNotCompared) {
         return Verdict::Same;
     }
-    let majority = voters / 2 + 1;
-    for (_, other) in answers.iter().filter(|(_, sum)| *sum != own) {
+    let majority = voter_count / 2 + 1;
+    for (_, other) in answers.iter().filter(|(_, sum)| *sum != own_sum) {
         let same = names(&|sum| sum == *other);
         if same.len() >= majority {
             return Verdict::Wrong(same);

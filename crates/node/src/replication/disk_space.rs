@@ -104,7 +104,7 @@ pub(crate) struct DiskMonitor {
 
 impl DiskMonitor {
     pub(crate) fn new(disk: Arc<dyn Disk>, config: &ClusterNodeConfig) -> Self {
-        let own = Self {
+        let monitor = Self {
             disk,
             status: Mutex::new(DiskSpace {
                 data_dir: config.data_dir.display().to_string(),
@@ -113,8 +113,8 @@ impl DiskMonitor {
                 is_low: false,
             }),
         };
-        own.refresh();
-        own
+        monitor.refresh();
+        monitor
     }
 
     /// The free disk space of this server at the last check.
@@ -172,8 +172,10 @@ fn required_bytes(was_low: bool, reserve_bytes: u64) -> u64 {
 /// Free disk space of a voter, as far as this server knows it.
 #[derive(Debug, Clone)]
 enum VoterDisk {
+    /// The voter has enough free space.
     Room,
     Low(DiskSpace),
+    /// The voter has not answered for longer than [`SILENCE_MAX`].
     Silent,
 }
 
@@ -225,8 +227,8 @@ pub(crate) async fn watch_disks(
         for (id, answer) in answers {
             // A voter that never answered counts as having free disk space until it was silent for
             // too long.
-            let first = (now, VoterDisk::Room);
-            let last = last_answers.entry(id).or_insert(first);
+            let initial = (now, VoterDisk::Room);
+            let last = last_answers.entry(id).or_insert(initial);
             if let Some(space) = answer {
                 *last = (now, space);
             }
@@ -235,6 +237,7 @@ pub(crate) async fn watch_disks(
             let space = match last_answers.get(id) {
                 Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDisk::Silent,
                 Some((_, space)) => space.clone(),
+                // Every other voter has an entry, so this is the server itself.
                 None => classify(parts.local.disk_space.status()),
             };
             (server.name.clone(), space)

@@ -37,9 +37,10 @@ impl DivergenceDetector {
     pub(crate) fn check_append(&self, request: &RaftAppendRequest) -> Result<(), Status> {
         let checkpoint = self.store.durable();
         let log = self.log.state();
-        // A state that was fetched from another member may be newer than every leader that this
-        // server knows.
         let committed = log.committed.max(checkpoint.applied);
+        // Check only commits after `checkpoint.received`, the position of the snapshot from which
+        // the state was created. A state that was fetched from another member may be newer than
+        // every leader that this server knows.
         let Some(committed) = committed.filter(|at| Some(*at) > checkpoint.received) else {
             return Ok(());
         };
@@ -60,6 +61,7 @@ impl DivergenceDetector {
                 committed.index, committed.term
             )));
         }
+        // Every position that the request names must fit into one log with the committed entry.
         let entries = request.entries.iter().map(|entry| &entry.log_id);
         let mut positions = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
         match positions.find(|position| !can_share_log(*position, committed)) {
@@ -85,6 +87,7 @@ impl DivergenceDetector {
         }
     }
 
+    /// Makes this server stop as diverged, and returns the error for the leader.
     fn stop(&self, what: String) -> Status {
         let why = StartRefusal::Diverged { what };
         let status = Status::failed_precondition(why.to_string());

@@ -42,6 +42,7 @@ pub(crate) struct Lag {
 }
 
 impl Lag {
+    /// Whether the server could take over as the leader without a noticeable pause.
     pub(crate) fn is_current(self) -> bool {
         self.has_caught_up && self.time <= CURRENT_MAX
     }
@@ -58,12 +59,14 @@ pub(crate) struct LagTracker {
 struct State {
     /// Time of the last message from a leader or, on a leader, from a majority.
     contact: Option<Instant>,
-    /// The first commit since the start, or since contact was lost.
+    /// The first commit index that this process learned of since its start, or since contact was
+    /// lost. The server has caught up once it has applied that index.
     first_commit: Option<u64>,
     applied: u64,
     /// Commit indexes above `applied`, ascending, with the time at which each became known.
     pending: VecDeque<(u64, Instant)>,
-    /// The last result of [`LagTracker::keeps_up`], which selects the next limit.
+    /// The last result of [`LagTracker::keeps_up`]. While it is true, the lag may grow to
+    /// [`UNREADY_ABOVE`]; otherwise it must fall to [`READY_BELOW`].
     keeps_up: bool,
 }
 
@@ -116,6 +119,7 @@ impl LagTracker {
         let mut state = self.state.lock();
         state.first_commit.get_or_insert(commit.index);
         let lag = state.evaluate();
+        // The sum is the highest commit index that is known already.
         if commit.index <= lag.applied + lag.entries {
             return;
         }

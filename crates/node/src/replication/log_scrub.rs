@@ -21,10 +21,10 @@ use crate::{
 
 /// Reads one file of the log after each `compare_interval`, and counts the damaged ones.
 pub(crate) async fn run(parts: Arc<NodeParts>) {
-    let every = parts.config.compare_interval;
+    let interval = parts.config.compare_interval;
     let mut reported_file = None;
     loop {
-        sleep(every).await;
+        sleep(interval).await;
         let log = Arc::clone(&parts.log);
         // A log that cannot be written stops the engine, which reports that.
         let Ok(Ok(damage)) = parts.threads.run_in_pool(move || log.scrub()).await else {
@@ -50,11 +50,12 @@ pub(crate) async fn run(parts: Arc<NodeParts>) {
                  replace the file with a checkpoint; then create a backup and test the disk"
             );
         }
-        // If the file's last entry was truncated, the file is only removed by purging an entry from
-        // a later term.
-        let unpurged = parts.log.state().purged.map_or(0, |at| at.index + 1);
-        let index = last.map_or(0, |at| at.index).max(unpurged);
-        if purge(&parts.raft, index, every).await.is_err() {
+        // Purge up to `last`, the damaged file's last entry, but at least one more entry than is
+        // purged already. If `last` was truncated, the file is only removed by purging an entry
+        // from a later term.
+        let first_unpurged = parts.log.state().purged.map_or(0, |at| at.index + 1);
+        let index = last.map_or(0, |at| at.index).max(first_unpurged);
+        if purge(&parts.raft, index, interval).await.is_err() {
             return;
         }
     }
@@ -67,8 +68,8 @@ async fn purge(
     time_limit: Duration,
 ) -> Result<(), Fatal<TypeConfig>> {
     raft.trigger().snapshot().await?;
-    // The engine purges only what its last snapshot, a checkpoint, has. After a time-out, the next
-    // round does the rest.
+    // The engine purges only entries that its last snapshot includes, so wait for the checkpoint
+    // that was just triggered. After a time-out, the next round purges the rest.
     let _ = raft
         .wait(Some(time_limit))
         .metrics(

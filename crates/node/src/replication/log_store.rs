@@ -124,6 +124,8 @@ impl RaftLogStore {
     }
 }
 
+/// Replaces a large command with empty bytes, which tell [`RaftLogStore::load_command`] to read it
+/// from the log again.
 fn unload_large_command(mut entry: RaftEntry) -> RaftEntry {
     if let EntryPayload::Normal(command) = &mut entry.payload {
         command.0 = if command.0.len() >= UNLOADED_BYTES_MIN {
@@ -261,6 +263,8 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
         let first = index(entries.first());
         let last = index(entries.last());
         let bytes: usize = entries.iter().map(|(_, entry)| entry.bytes().len()).sum();
+        // Wait while too many bytes are unsynced. A batch above the limit takes all permits,
+        // because it could never get more.
         let permits = Arc::clone(&self.unsynced_bytes)
             .acquire_many_owned(bytes.min(UNSYNCED_BYTES_MAX) as u32)
             .await
@@ -282,9 +286,10 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<RaftLogId>) -> Result<(), io::Error> {
-        let index = last_log_id.map_or(0, |last| last.index + 1);
-        write_durably(|done| self.log.truncate(index, done)).await?;
-        self.synced_index.note_truncation(index.checked_sub(1));
+        let first_removed = last_log_id.map_or(0, |last| last.index + 1);
+        write_durably(|done| self.log.truncate(first_removed, done)).await?;
+        self.synced_index
+            .note_truncation(first_removed.checked_sub(1));
         Ok(())
     }
 

@@ -32,7 +32,8 @@ impl RaftNode {
         let tracker = self.parts().local.contact.tracker();
         let state = self.state();
         let leads = state.leads();
-        // A leader stays ready under any load, so an import cannot empty a load balancer.
+        // A leader stays ready under any load. Otherwise a large import could make all servers
+        // unready, and leave a load balancer without a target.
         let keeps_up = tracker.keeps_up() || (leads && self.has_applied_term(state.term));
         if !leads && !tracker.has_contact() {
             Err(NotReady::NoLeader)

@@ -3,6 +3,9 @@
 //! **Invariant:** the log is sent and applied in pieces of bounded size, however far a server is
 //! behind. A batch also ends after 2,500 changed rows. At a start, `openraft` reads the log 64
 //! entries at a time.
+//!
+//! `is_planted` and the functions named `…_by_bug` concern deliberate bugs that only the simulation
+//! switches on. In a release, they always return false.
 
 use std::{collections::VecDeque, io, sync::Arc};
 
@@ -169,13 +172,15 @@ impl Applier {
         let mut last = first;
         let applies_twice = is_planted(PlantedBug::CommandAppliedTwice)
             && self.store.durable().applied == self.store.read()?.position()?.applied;
-        let (level, new_level) = self.store.write(|state| {
-            let level = state.level()?;
+        let (old_level, new_level) = self.store.write(|state| {
+            let old_level = state.level()?;
             while state.changed_rows() < BATCH_ROWS
                 && let Some((entry, responder)) = pending.pop_front()
             {
                 last = entry.log_id.index;
                 let at = wire::log_pos(&entry.log_id);
+                // `impact` says whether read leases must learn of the entry. An entry without a
+                // command counts like a rejected command, which changes nothing.
                 let mut impact = Impact::Answer;
                 let reply = match entry.payload {
                     EntryPayload::Blank => {
@@ -205,6 +210,7 @@ impl Applier {
                         None
                     }
                 };
+                // Record the entry within the transaction, before any reader can see it.
                 self.leases.applied(at, impact, state.read_lease());
                 let result = ApplyResult {
                     reply,
@@ -213,9 +219,9 @@ impl Applier {
                 };
                 answers.extend(responder.map(|responder| (responder, result)));
             }
-            Ok((level, self.check_level(state.level()?)?))
+            Ok((old_level, self.check_level(state.level()?)?))
         })?;
-        if new_level != level {
+        if new_level != old_level {
             info!(
                 event = "level_raised",
                 level = new_level.0,

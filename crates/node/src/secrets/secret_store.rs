@@ -71,7 +71,8 @@ impl ClusterSecretStore {
             && current != *self.lost_fingerprint.lock()
     }
 
-    /// Stops [`is_fetching`](Self::is_fetching) for a secret. The directory works without it.
+    /// Records that no reachable member has this secret, so that [`is_fetching`](Self::is_fetching)
+    /// returns false and the server can become ready. The directory works without the secret.
     pub(crate) fn mark_lost(&self, fingerprint: [u8; 16]) {
         *self.lost_fingerprint.lock() = Some(fingerprint);
     }
@@ -137,7 +138,8 @@ impl ClusterSecretStore {
         }
         let mut secrets = self.all();
         secrets.insert(0, Arc::new(secret));
-        // An admin may have put a file back since the start.
+        // Keep the secrets that are in the file but not in memory: an admin may have restored the
+        // file since this server started.
         for bytes in self.disk.cluster_secrets().unwrap_or_default() {
             if !secrets.iter().any(|secret| *secret.expose() == bytes) {
                 secrets.push(Arc::new(ClusterSecret::new(bytes)));

@@ -22,7 +22,7 @@ use crate::{
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pause between two rounds in which a server asks all other members for the current cluster
 /// secret.
-const ROUND: Duration = Duration::from_secs(1);
+const ROUND_PAUSE: Duration = Duration::from_secs(1);
 /// Number of failed rounds of asking for the cluster secret after which the server logs a warning.
 /// Earlier failures are normal while other members start.
 const WARNING_ROUND: u64 = 5;
@@ -69,6 +69,8 @@ impl RaftNode {
             })
             .collect();
         let mut holders = vec![peers.this()];
+        // Each answer is the id of a server that has stored the secret, or `None` for a failed
+        // transfer. If the answers run out first, no majority has the secret.
         while !is_majority(members, &holders) {
             let answer = answers.next().await;
             holders.extend(answer.ok_or(ServerUnavailable::NoQuorum)?);
@@ -110,12 +112,12 @@ fn secret_from(bytes: &[u8]) -> Option<ClusterSecret> {
 pub(crate) async fn fetch_current(parts: Arc<NodeParts>) {
     let secrets = &parts.secrets;
     let mut current = secrets.current();
-    let mut rounds = 0;
+    let mut failed_rounds = 0;
     loop {
         let fingerprint = *current.borrow_and_update();
         let Some(missing) = fingerprint.filter(|fingerprint| secrets.get(*fingerprint).is_none())
         else {
-            rounds = 0;
+            failed_rounds = 0;
             if current.changed().await.is_err() {
                 return;
             }
@@ -127,21 +129,21 @@ pub(crate) async fn fetch_current(parts: Arc<NodeParts>) {
             // Storing the secret fails only with a disk error, which stops the server.
             Err(_) => return,
         }
-        rounds += 1;
+        failed_rounds += 1;
         let members = current_members(&parts.raft);
         let is_alone = members.nodes().all(|(id, _)| *id == parts.peers.this());
-        if is_alone || rounds == WARNING_ROUND {
+        if is_alone || failed_rounds == WARNING_ROUND {
             secrets.mark_lost(missing);
         }
-        if rounds == WARNING_ROUND {
+        if failed_rounds == WARNING_ROUND {
             warn!(
                 event = "secret_missing",
                 "this server lacks the cluster secret, and no reachable member has it, so single \
                  sign-on is unavailable on this server; try: {ADVICE}"
             );
         }
-        match timeout(ROUND, current.changed()).await {
-            Ok(Ok(())) => rounds = 0,
+        match timeout(ROUND_PAUSE, current.changed()).await {
+            Ok(Ok(())) => failed_rounds = 0,
             Ok(Err(_)) => return,
             Err(_) => {}
         }

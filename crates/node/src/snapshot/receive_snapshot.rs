@@ -34,7 +34,15 @@ pub(crate) async fn receive(
     let threads = &*engine.threads;
     let guard = Arc::clone(&engine.snapshot_lock).lock_owned().await;
     let why = "the leader's log no longer has the entries that this server is missing";
-    let (vote, snapshot) = load(&engine.store, threads, supports, parts, 0, why).await?;
+    let (vote, snapshot) = load(
+        &engine.store,
+        threads,
+        supports,
+        parts,
+        /* revision_min */ 0,
+        why,
+    )
+    .await?;
     let check = move || check(&vote, &snapshot).map(|()| snapshot);
     let snapshot = threads.run_in_pool(check).await.or_internal()??;
     // Once the installation of a snapshot has started, it is completed even if the leader cancels
@@ -48,13 +56,13 @@ pub(crate) async fn receive(
 }
 
 /// Receives a snapshot into a second file beside the state file. Returns an error if the snapshot
-/// is older than `revision`. `why` is the reason for the transfer, for the log line.
+/// is older than `revision_min`. `why` is the reason for the transfer, for the log line.
 pub(crate) async fn load(
     store: &Arc<DirectoryStore>,
     threads: &dyn Executor,
     supports: FeatureLevel,
     mut parts: Streaming<proto::SnapshotPart>,
-    revision: u64,
+    revision_min: u64,
     why: &str,
 ) -> Result<(RaftVote, RaftSnapshot), Status> {
     let Some(Part::Head(head)) = next_part(&mut parts).await? else {
@@ -65,10 +73,10 @@ pub(crate) async fn load(
     let store = Arc::clone(store);
     let begin = move || SnapshotReceiver::begin(&store, supports, head);
     let mut receiver = threads.run_in_pool(begin).await.or_internal()??;
-    if receiver.revision() < revision {
+    if receiver.revision() < revision_min {
         let actual = receiver.revision();
         return Err(Status::failed_precondition(format!(
-            "it is behind: it is at revision {actual}, but revision {revision} is required"
+            "it is behind: it is at revision {actual}, but revision {revision_min} is required"
         )));
     }
     info!(

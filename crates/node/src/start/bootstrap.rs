@@ -8,6 +8,9 @@
 //!
 //! **Invariant:** an empty server that finds the cluster formed waits to be added, and gets a new
 //! id. Under its old one it could undo votes and changes that it acknowledged.
+//!
+//! The *initial servers* are the list in the configuration. To *enlist* a server is to give it its
+//! cluster id and server id. A cluster is *formed* once its log has begun.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -61,13 +64,13 @@ pub(crate) struct Enlistment {
 /// Determines the cluster id and server id of this server. In a new cluster, waits until all
 /// initial servers are ready.
 pub(crate) async fn find_cluster(
-    own: &IdentityStore,
+    identity_store: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
     entropy: &dyn RandomByteSource,
     log_is_empty: bool,
 ) -> Result<Enlistment, StartRefusal> {
-    let known = own.known().clone();
+    let known = identity_store.known().clone();
     if let Some(identity) = known {
         if identity.name != config.own.name {
             return Err(StartRefusal::OtherName {
@@ -85,12 +88,12 @@ pub(crate) async fn find_cluster(
         }
         // This server was stopped while it formed the cluster, after creating the cluster id and
         // before starting the Raft log. It resumes forming the cluster.
-        return form(own, config, dialer, identity).await;
+        return form(identity_store, config, dialer, identity).await;
     }
     if config.join {
         log_how_to_add(&config.own);
         return Ok(Enlistment {
-            identity: own.enlisted().await,
+            identity: identity_store.enlisted().await,
             initial_members: None,
         });
     }
@@ -110,19 +113,24 @@ pub(crate) async fn find_cluster(
         // server to the new cluster. The other servers may then report it as a known member, which
         // would be mistaken for lost data.
         biased;
-        identity = own.enlisted() => Ok(Enlistment { identity, initial_members: None }),
-        outcome = await_initial_servers(own, config, dialer) => {
+        identity = identity_store.enlisted() => Ok(Enlistment { identity, initial_members: None }),
+        outcome = await_initial_servers(identity_store, config, dialer) => {
             if let Some(formed) = outcome? {
                 log_formed(&config.own, &formed);
-                own.note_formed(formed);
+                identity_store.note_formed(formed);
             }
-            if own.has_found_formed() || !config.is_first() {
-                return Ok(Enlistment { identity: own.enlisted().await, initial_members: None });
+            // Only the first initial server forms a cluster, and only if none exists. Every other
+            // server waits to be enlisted.
+            if identity_store.has_found_formed() || !config.is_first() {
+                let identity = identity_store.enlisted().await;
+                return Ok(Enlistment { identity, initial_members: None });
             }
             let cluster_id = new_cluster_id(entropy);
-            own.enlist(&cluster_id, 1).map_err(|error| StartRefusal::Identity(error.to_string()))?;
-            let identity = own.enlisted().await;
-            form(own, config, dialer, identity).await
+            identity_store
+                .enlist(&cluster_id, /* server_id */ 1)
+                .map_err(|error| StartRefusal::Identity(error.to_string()))?;
+            let identity = identity_store.enlisted().await;
+            form(identity_store, config, dialer, identity).await
         }
     }
 }
@@ -204,14 +212,14 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 /// initial servers, and then for a while longer. Returns early if one of them belongs to a cluster,
 /// or if a member calls. That may be a server that was added after the initial ones.
 async fn await_initial_servers(
-    own: &IdentityStore,
+    identity_store: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
 ) -> Result<Option<FormedCluster>, StartRefusal> {
     let mut reported_at = None::<Instant>;
     let mut complete_since = None;
     loop {
-        if let Some(formed) = own.formed() {
+        if let Some(formed) = identity_store.formed() {
             return Ok(Some(formed.clone()));
         }
         let mut missing = Vec::new();
@@ -240,7 +248,7 @@ async fn await_initial_servers(
         if missing.is_empty() {
             let since = complete_since.get_or_insert_with(Instant::now);
             if since.elapsed() >= LISTEN_TIME {
-                return Ok(own.formed().cloned());
+                return Ok(identity_store.formed().cloned());
             }
         } else {
             complete_since = None;
@@ -259,6 +267,7 @@ pub(crate) enum PeerState {
     Empty,
     /// To be asked again, for this reason.
     Pending(&'static str),
+    /// A member of a cluster that exists already.
     Member(FormedCluster),
 }
 
@@ -281,6 +290,8 @@ pub(crate) fn check(
         return Err(StartRefusal::OlderPeer { other });
     }
     if answer.formed {
+        // `asker_id` is this server's id in the other server's list of members. There and in
+        // `leader_id`, 0 means none.
         let former_id = (answer.asker_id != 0).then_some(answer.asker_id);
         // A member that knows no leader may have just started, with an outdated list of members, so
         // it is asked again later.
@@ -315,6 +326,8 @@ pub(crate) fn check(
     if cluster_id.is_empty() {
         return Ok(PeerState::Empty);
     }
+    // The other server has been enlisted, but its cluster is not formed. Only the first server
+    // enlists others, so if that is this server, it has lost the identity of an earlier attempt.
     if config.is_first() {
         return Err(StartRefusal::HalfFormed { other, cluster_id });
     }
@@ -326,12 +339,15 @@ pub(crate) fn check(
 /// Tells all other initial servers their server ids, and returns them as the initial members of the
 /// cluster.
 async fn form(
-    own: &IdentityStore,
+    identity_store: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
     identity: ServerIdentity,
 ) -> Result<Enlistment, StartRefusal> {
-    debug_assert!(own.known().is_some(), "the first server is enlisted itself");
+    debug_assert!(
+        identity_store.known().is_some(),
+        "the first server is enlisted itself"
+    );
     let mut members = BTreeMap::new();
     for (id, other) in (1_u64..).zip(&config.initial_servers) {
         let mut reported_at = None::<Instant>;
@@ -421,10 +437,10 @@ pub(crate) fn status_text(status: &Status) -> String {
     let mut text = status.message().to_owned();
     let mut source = std::error::Error::source(status);
     while let Some(error) = source {
-        let more = error.to_string();
-        if !text.contains(&more) {
+        let cause = error.to_string();
+        if !text.contains(&cause) {
             text.push_str(": ");
-            text.push_str(&more);
+            text.push_str(&cause);
         }
         source = error.source();
     }

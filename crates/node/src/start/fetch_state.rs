@@ -114,6 +114,8 @@ pub(crate) async fn truncate_superseded(
     let Some((last, applied)) = log.state().last.zip(store.durable().applied) else {
         return Ok(());
     };
+    // Positions are ordered by term first. So the log is truncated only if it ends in an older term
+    // than the state, but at the same or a higher index.
     if last >= applied || last.index < applied.index {
         return Ok(());
     }
@@ -156,11 +158,12 @@ fn others(config: &ClusterNodeConfig, identity: &ServerIdentity) -> Vec<NamedSer
     others
 }
 
+/// Fetches a snapshot of at least `revision_min` from one member, and installs it.
 async fn fetch(
     config: &ClusterNodeConfig,
     identity: &ServerIdentity,
     from: &NamedServer,
-    revision: u64,
+    revision_min: u64,
     store: &Arc<DirectoryStore>,
     peers: &PeerClientFactory,
 ) -> Result<(), Status> {
@@ -177,7 +180,7 @@ async fn fetch(
     let threads = &**peers.threads();
     let why = "this server's own state is damaged or missing";
     let (_, snapshot) =
-        receive_snapshot::load(store, threads, config.supports, parts, revision, why).await?;
+        receive_snapshot::load(store, threads, config.supports, parts, revision_min, why).await?;
     match snapshot.snapshot {
         RaftSnapshotData::Incoming(loaded) => store.install(*loaded).map(drop).or_internal(),
         RaftSnapshotData::Checkpoint | RaftSnapshotData::Outgoing(_) => {

@@ -102,6 +102,7 @@ pub fn begin_new_cluster(
             Fault::new(BEGINNING, why)
         })
     };
+    // The position of the new cluster's first membership, after everything in the old cluster.
     let at = RaftLogPosition {
         term: increment(terms.into_iter().max().unwrap_or(0), 1)?,
         index: increment(last.index, SKIPPED_REVISIONS)?,

@@ -1,5 +1,7 @@
 //! Identity of this server: its cluster id and server id. The server gets them once and keeps them
 //! on disk.
+//!
+//! To *enlist* a server is to give it these ids.
 
 use std::{
     io,
@@ -48,6 +50,7 @@ pub(crate) struct IdentityStore {
     name: String,
     disk: Arc<dyn Disk>,
     known: watch::Sender<Option<ServerIdentity>>,
+    /// Set when this server, while it has no identity, finds that its cluster exists already.
     formed: OnceLock<FormedCluster>,
     /// Locked while this server's identity is changed.
     write_lock: Mutex<()>,
@@ -70,7 +73,8 @@ impl IdentityStore {
         self.known.borrow()
     }
 
-    /// Lets any leader add this server from now on, but not under its former id.
+    /// Records that the cluster exists already. From now on, any leader may add this server, but
+    /// not under its former id.
     pub(crate) fn note_formed(&self, cluster: FormedCluster) {
         self.formed.get_or_init(|| cluster);
     }
@@ -128,7 +132,9 @@ impl IdentityStore {
         Ok(())
     }
 
-    /// Stores a start of this server with its random number, and returns the number of starts.
+    /// Records a start of this server on disk, and returns the number of starts. `mark` is the
+    /// random number that identifies this start. The marks of recent starts are kept, the newest
+    /// first, to tell copies of the data directory apart.
     pub(crate) fn begin(&self, mark: u64) -> Result<u64, Fault> {
         let mut starts = 0;
         self.change(|identity| {

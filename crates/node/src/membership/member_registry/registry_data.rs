@@ -79,7 +79,7 @@ pub(super) struct RegistryData {
 }
 
 impl RegistryData {
-    /// The later one of the two lists of members.
+    /// The newer of `effective` and `committed`.
     pub(super) fn members(&self) -> &ClusterMemberList {
         if self.effective.index >= self.committed.index {
             &self.effective
@@ -103,6 +103,10 @@ impl RegistryData {
     pub(super) fn merge_acknowledged(&mut self, id: u64, reported: ExpectedProgress) -> bool {
         let known = self.acknowledged.entry(id).or_default();
         let before = *known;
+        // A report supersedes another if it has a log entry from a later term than the other's last
+        // vote. Each start of a member has a number (`starts`) and a random `mark`.
+        // `has_other_start` finds two marks for one number, which means that the data directory was
+        // copied.
         if supersedes(&reported, known) {
             *known = reported;
         } else if !supersedes(known, &reported)

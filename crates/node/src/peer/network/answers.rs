@@ -37,6 +37,8 @@ pub(super) struct RequestCount {
 }
 
 impl AppendResponses {
+    /// Waits for the next response. Returns `None` once the last request has been sent and
+    /// answered.
     pub(super) async fn next(
         &mut self,
         client: &RaftPeerClient,

@@ -1,4 +1,7 @@
 //! The handlers of the peer RPCs, and the checks of their messages.
+//!
+//! A handler that begins with `engine`, `node_for` or `node_for_secrets` thereby checks that the
+//! caller may use it. The messages are documented in `proto/peer.proto`.
 
 use std::{
     pin::Pin,
@@ -97,6 +100,8 @@ impl Peer for PeerService {
         request: Request<proto::EnlistRequest>,
     ) -> Result<Response<proto::EnlistResponse>, Status> {
         let enlistment = request.get_ref();
+        // To enlist is to give an empty server its cluster id and server id. While this server
+        // waits to form a new cluster, only the first of its initial servers may do that.
         if let Some(peer) = caller_name(&request)
             && let Some(first) = self.initial_servers().first()
             && peer != first.name
@@ -210,6 +215,8 @@ impl Peer for PeerService {
         check_vote(raft, from, &request.vote)?;
         let candidate_log = request.last_log_id;
         let mut response = raft.pre_vote(request).await.or_unavailable()?;
+        // Servers take turns to start elections. This server may deny a pre-vote that the engine
+        // has granted, if it has the better claim to be the candidate.
         let is_later = from > self.local.registry.id();
         self.local
             .succession
@@ -228,9 +235,9 @@ impl Peer for PeerService {
         if message.leadership_transfer {
             // A term has one leader, so the handover comes from the leader of the previous term. It
             // must not override the lease of any other leader.
-            let followed = raft.server_metrics().pick(|now| now.vote);
-            if followed.leader_id.term + 1 == request.vote.leader_id.term {
-                request.leadership_transfer_from = Some(followed);
+            let own_vote = raft.server_metrics().pick(|now| now.vote);
+            if own_vote.leader_id.term + 1 == request.vote.leader_id.term {
+                request.leadership_transfer_from = Some(own_vote);
             }
             self.local.contact.record_handover();
         }
@@ -387,6 +394,8 @@ impl Peer for PeerService {
     ) -> Result<Response<proto::ReadLeaseResponse>, Status> {
         let node = self.node_for(&request)?;
         let caller = introduction(request.metadata())?;
+        // The number of the caller's starts tells its processes apart. A lease belongs to one
+        // process.
         let starts = caller.own.unwrap_or_default().starts;
         answer_followers::read_lease(&node, caller.from, starts, request.into_inner())
             .await

@@ -23,7 +23,8 @@ const REQUEST_TIME: Duration = Duration::from_secs(1);
 pub(super) struct OwnLease {
     /// Expiry by the monotonic and by the wall clock; the earlier one applies. The monotonic clock
     /// stops while the host is suspended, and the wall clock can be set back.
-    end: Option<(Instant, Time)>,
+    expiry: Option<(Instant, Time)>,
+    /// The revision that this server must have applied before it serves a read with the lease.
     floor: Revision,
     /// Whether this process has permanently stopped using leases.
     is_returned: bool,
@@ -34,11 +35,11 @@ impl OwnLease {
     fn renew(&mut self, (instant, time): (Instant, Time), lease: Lease) {
         self.floor = self.floor.max(lease.floor);
         let length = lease.length - margin(lease.length);
-        self.end = Some((instant + length, time.after(length.as_millis() as u64)));
+        self.expiry = Some((instant + length, time.after(length.as_millis() as u64)));
     }
 
     fn is_valid(&self, (instant, time): (Instant, Time)) -> bool {
-        let Some((end_instant, end_time)) = self.end else {
+        let Some((end_instant, end_time)) = self.expiry else {
             return false;
         };
         !self.is_returned && instant < end_instant && time < end_time
@@ -78,6 +79,7 @@ pub(crate) async fn renew(
             leases.own_lease.lock().renew(requested_at, lease);
         }
         let next = began + (length / RENEWALS).max(INTERVAL_MIN);
+        // Renew at `next`, or earlier if the cluster changes, for example to a new leader.
         if let Ok(Err(_stopped)) = timeout_at(next, cluster.changed()).await {
             return;
         }
@@ -85,8 +87,8 @@ pub(crate) async fn renew(
 }
 
 impl RaftNode {
-    /// The revision that a read needs, if this server holds a valid lease. `None` with a wrong
-    /// clock, which would misjudge expiry times.
+    /// The revision that a read must wait for, if this server holds a valid lease. Also `None` if
+    /// this server's clock is wrong, because it could misjudge the lease's expiry.
     pub(crate) fn lease_floor(&self) -> Option<Revision> {
         let leases = &self.parts().leases;
         let own_lease = *leases.own_lease.lock();
@@ -98,13 +100,13 @@ impl RaftNode {
         (own_lease.is_valid(leases.now()) && !self.parts().own_clock.is_wrong()).then_some(floor)
     }
 
-    /// Whether a running request may have used a lease, so that the state may lack an acknowledged
-    /// login.
+    /// Whether a running request may have used a lease. Logins are acknowledged without waiting for
+    /// lease holders, so the state that such a request reads may be missing one.
     #[must_use]
     pub fn may_lack_logins(&self) -> bool {
         let leases = &self.parts().leases;
-        let end = leases.own_lease.lock().end;
-        end.is_some_and(|(end, _)| leases.clock.monotonic() < end + REQUEST_TIME)
+        let expiry = leases.own_lease.lock().expiry;
+        expiry.is_some_and(|(instant, _)| leases.clock.monotonic() < instant + REQUEST_TIME)
     }
 
     /// Stops using leases, and tells the leader, so that no change waits for this server.

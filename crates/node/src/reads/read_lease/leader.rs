@@ -1,5 +1,8 @@
 //! The leader's side: grants leases, and notifies their holders of a change before it is
 //! acknowledged.
+//!
+//! A holder's *floor* is the revision that it must have applied before it serves a read. A lease
+//! *covers* a change once its floor has reached that change.
 
 use std::time::Duration;
 
@@ -28,6 +31,7 @@ impl RaftNode {
     ) -> Result<Lease, ServerUnavailable> {
         self.read_barrier_with(witness).await?;
         let leases = &self.parts().leases;
+        // `written` is at least as high as every revision that this server has exposed to readers.
         let written = self.written();
         let mut ledger = leases.ledger.lock();
         let now = leases.clock.monotonic();
@@ -54,6 +58,8 @@ impl RaftNode {
         let wait = async {
             let holders = pending.holders.iter();
             join_all(holders.map(|holder| self.await_holder(holder, pending.revision))).await;
+            // Earlier leaders may have granted leases that this server does not know of, so it can
+            // only wait until they have expired.
             self.wait_while(pending.unknown_end, || true).await;
         };
         wait.boxed().await;
@@ -81,6 +87,8 @@ impl RaftNode {
         wait.boxed().await;
     }
 
+    /// Tells a holder to raise its floor, and waits until it has confirmed `revision`, or its lease
+    /// has been returned or has expired.
     async fn await_holder(&self, holder: &Holder, revision: Revision) {
         if is_planted(PlantedBug::HoldersNotAwaited) {
             return;
@@ -88,10 +96,10 @@ impl RaftNode {
         let ledger = &self.parts().leases.ledger;
         let ClusterMember { id, server, .. } = &holder.member;
         let began = self.parts().leases.clock.monotonic();
-        let lacks = || ledger.lock().lacks(*id, revision);
+        let lacks_revision = || ledger.lock().lacks(*id, revision);
         let notify = async {
             let _send_guard = holder.send_lock.lock().await;
-            while lacks() {
+            while lacks_revision() {
                 let floor = ledger.lock().last_change();
                 let peers = &self.parts().peers;
                 let mut client = peers.standing_client(Lane::Heartbeats, *id, server);
@@ -104,7 +112,7 @@ impl RaftNode {
         };
         tokio::select! {
             biased;
-            () = self.wait_while(holder.end, lacks) => {}
+            () = self.wait_while(holder.end, lacks_revision) => {}
             () = notify => {}
         }
         self.suspend_if_late(&holder.member, began);

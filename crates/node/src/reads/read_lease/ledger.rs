@@ -18,7 +18,9 @@ const LENGTH_MAX: Duration = Duration::from_millis(DirectorySetting::ReadLease.m
 
 /// What this server knows about the leases that a change must wait for.
 pub(super) struct Ledger {
+    /// The setting `read_lease`; zero if leases are off.
     length: Duration,
+    /// Raft term of the last applied entry.
     term: u64,
     /// Time by which all leases with an earlier length have expired.
     earlier_lengths_end: Instant,
@@ -38,10 +40,13 @@ pub(super) struct Ledger {
 #[derive(Clone)]
 pub(super) struct Holder {
     pub(super) member: ClusterMember,
+    /// Time by which the holder's lease has expired.
     pub(super) end: Instant,
+    /// The holder is known to serve no read before it has applied this revision.
     floor: Revision,
-    /// The latest process that was given a lease.
+    /// Number of the member's starts at its latest lease, which identifies its process.
     starts: u64,
+    /// Whether that process has returned its lease.
     is_returned: bool,
     /// Lock for messages to the holder, so that the changes which wait share the next message.
     pub(super) send_lock: Arc<tokio::sync::Mutex<()>>,
@@ -56,7 +61,8 @@ impl Holder {
 /// The leases that an acknowledgement waits for.
 pub(super) struct Pending {
     pub(super) revision: Revision,
-    /// Time by which the leases of unknown holders have expired.
+    /// Time by which the leases of earlier terms, whose holders this server may not know, have
+    /// expired or include `revision`.
     pub(super) unknown_end: Instant,
     /// The holders to wait for. Later renewals include `revision`, so they do not extend these
     /// expiry times.
@@ -85,8 +91,9 @@ impl Ledger {
         self.last_change
     }
 
-    /// Records a state whose entries were not seen. Assumes the worst case: that the last entry
-    /// reduced the lease length from its maximum.
+    /// Records a state whose entries this process has not applied itself, after startup or a
+    /// snapshot. Assumes the worst case: that the last entry reduced the lease length from its
+    /// maximum.
     pub(super) fn opened(&mut self, now: Instant, revision: Revision, length: Duration) {
         let end = now + LENGTH_MAX + margin(LENGTH_MAX);
         self.length = length;
@@ -95,6 +102,7 @@ impl Ledger {
         self.last_change_end = end;
     }
 
+    /// Records an applied entry. `length` is the setting `read_lease` after that entry.
     pub(super) fn applied(
         &mut self,
         now: Instant,
@@ -102,15 +110,18 @@ impl Ledger {
         impact: Impact,
         length: Duration,
     ) {
+        // Every lease that began before this entry has expired by this time. `self.length` is still
+        // the length from before the entry.
         let end = self
             .earlier_lengths_end
             .max(now + self.length + margin(self.length));
-        if std::mem::replace(&mut self.length, length) != length {
+        if self.length != length {
+            self.length = length;
             self.earlier_lengths_end = end;
         }
-        if std::mem::replace(&mut self.term, at.term) != at.term
-            && !is_planted(PlantedBug::EarlierLeasesIgnored)
-        {
+        let is_new_term = self.term != at.term;
+        self.term = at.term;
+        if is_new_term && !is_planted(PlantedBug::EarlierLeasesIgnored) {
             self.earlier_terms_end = end;
         }
         if impact == Impact::Change {
@@ -179,7 +190,8 @@ impl Ledger {
         self.settled = self.settled.max(revision);
     }
 
-    /// The time until which a lease may lack the last change, as far as any server can tell.
+    /// The time until which a lease may be missing the last change. `None` if the change is
+    /// settled, or all leases without it have expired.
     pub(super) fn unsettled_until(&self, now: Instant) -> Option<Instant> {
         (self.settled < self.last_change && now < self.last_change_end)
             .then_some(self.last_change_end)

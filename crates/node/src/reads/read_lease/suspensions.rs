@@ -6,6 +6,8 @@ use tokio::time::Instant;
 
 /// The longest suspension, and the time without a delay after which earlier ones are forgotten.
 const SUSPENSION_MAX: Duration = Duration::from_secs(10 * 60);
+/// The first suspension lasts this many lease lengths, and each later one is longer by the same
+/// factor.
 const GROWTH: u32 = 4;
 
 /// The recent delays by server id.
@@ -39,7 +41,8 @@ impl Suspensions {
             until: now,
             next_suspension: lease * GROWTH,
         });
-        // Changes that waited for the same stall count once.
+        // Changes that waited for the same stall count once. This also skips the first delay, whose
+        // new record has `until: now`.
         if began <= record.until {
             return None;
         }

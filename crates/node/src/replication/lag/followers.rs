@@ -10,8 +10,8 @@ use super::{CURRENT_MAX, Lag};
 /// Longest delay of one bulk write. Writes are slowed rather than stopped, because after a
 /// failover the only other voter may need seconds to catch up.
 const DELAY_MAX: Duration = Duration::from_millis(100);
-/// Ratio of the excess lag to the delay. A delay of a few milliseconds lets an equally fast
-/// follower catch up.
+/// The delay is the lag above [`CURRENT_MAX`], divided by this number. A delay of a few
+/// milliseconds lets an equally fast follower catch up.
 const LAG_PER_DELAY: u32 = 16;
 
 /// The followers' latest heartbeat responses.
@@ -24,6 +24,7 @@ pub(crate) struct FollowerLags {
 #[derive(Default)]
 struct State {
     voters: Vec<u64>,
+    /// Time at which this server last became the leader.
     elected: Option<Instant>,
     responses: BTreeMap<u64, (Instant, Lag)>,
 }
