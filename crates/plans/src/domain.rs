@@ -24,7 +24,7 @@ const RESEND: bool = true;
 pub struct StrandedUsers {
     /// Users with neither an authenticator app nor recovery codes. They cannot log in.
     pub locked_out: Vec<LockedOutUser>,
-    /// Number of users who have an authenticator app or recovery codes.
+    /// Number of users who lose their passkeys, but have an authenticator app or recovery codes.
     pub others: usize,
     /// Usernames of the `others` who have no password, without which their codes are useless.
     pub without_password: Vec<String>,
@@ -59,13 +59,16 @@ impl StrandedUsers {
                 .await?;
             Ok((account, factors))
         };
-        let holders = client.accounts_where(&filter, Read::Linearizable);
-        let mut holders = holders.map_ok(with_factors).try_buffered(IN_FLIGHT).boxed();
+        let passkey_users = client.accounts_where(&filter, Read::Linearizable);
+        let mut passkey_users = passkey_users
+            .map_ok(with_factors)
+            .try_buffered(IN_FLIGHT)
+            .boxed();
         let mut stranded = Self {
             invitations: invitations_elsewhere(issuer.host(), client).await?,
             ..Self::default()
         };
-        while let Some((account, mfa)) = holders.try_next().await? {
+        while let Some((account, mfa)) = passkey_users.try_next().await? {
             let text = |attribute| {
                 let values = names.values(&account.attributes, attribute);
                 values.first().map_or("", String::as_str)
@@ -227,8 +230,8 @@ impl LockedOutUser {
             client.update_account(change).await?;
         }
         client.reset_factors_to_reinvite(&account[0], None).await?;
-        // The passkeys are gone, so a later run would not find this user. Report a failure per
-        // user.
+        // The passkeys are gone, so a later run would not find this user. A failure is therefore
+        // returned as `NotSent`, which names the user.
         let why = match client.send_invitations(&account, RESEND, None).await {
             Ok(mut results) => results
                 .pop()

@@ -94,7 +94,8 @@ impl Import {
         Ok(())
     }
 
-    /// Returns the positions of the rejected lines.
+    /// Like [`run`](Self::run), with a prepared importer. Returns the positions of the rejected
+    /// lines.
     async fn run_with<R: Report>(
         &self,
         importer: AccountImporter,
@@ -103,12 +104,12 @@ impl Import {
         report: &mut Recorder<R>,
     ) -> Result<HashSet<FilePosition>, R::Error> {
         let importer = Arc::new(importer);
-        let turns = UsernameLocks::new();
+        let locks = UsernameLocks::new();
         let outcomes = tasks
-            .map(|task| process(&turns, Arc::clone(&importer), task))
+            .map(|task| process(&locks, Arc::clone(&importer), task))
             .buffered(self.in_flight);
         let (deferred, mut memberships) = report_lines(outcomes, &self.schema, report).await?;
-        references::set_all(&importer, &turns, deferred, self.in_flight, report).await?;
+        references::set_all(&importer, &locks, deferred, self.in_flight, report).await?;
         if let Some(mut remainder) = remainder {
             memberships
                 .add_primary_groups(
@@ -164,11 +165,11 @@ async fn report_lines<R: Report>(
         // An earlier line for this account has deferred references. Defer this line's too, so that
         // the earlier ones do not overwrite them.
         if deferred_usernames.contains(&username) {
-            let mut own = line.attributes;
-            own.retain(|attribute| {
+            let mut line_references = line.attributes;
+            line_references.retain(|attribute| {
                 difference::is_reference(schema, attribute) && !references.contains(attribute)
             });
-            references.extend(own);
+            references.extend(line_references);
         }
         // Whether an existing account changes is known only when its references are compared.
         let mut unreported = None;
@@ -193,8 +194,9 @@ async fn report_lines<R: Report>(
     Ok((deferred, memberships))
 }
 
+/// Imports one line. A line with a known effect needs no request.
 async fn process(
-    turns: &UsernameLocks,
+    locks: &UsernameLocks,
     importer: Arc<AccountImporter>,
     task: Result<Task, ImportReadError>,
 ) -> (FilePosition, LineOutcome) {
@@ -234,7 +236,11 @@ async fn process(
         let outcome = LineOutcome::Done(object, Box::new(line), Vec::new());
         return (position, outcome);
     }
-    let _turn = turns.get(&line.login_name).lock().await;
+    // Lines with the same username must not run concurrently.
+    let _guard = locks.get(&line.login_name).lock().await;
+    // A derived username (one that the file does not state) may be another user's, so an update
+    // must identify the account by other values. In a sync, which has a `writer`, the planner has
+    // done that.
     if line.has_derived_name
         && importer.update
         && importer.writer.is_none()

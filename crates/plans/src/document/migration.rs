@@ -1,5 +1,10 @@
 //! Copies the groups, clients and providers of a realm, and keeps them up to date in later runs.
 //!
+//! The *source* is the Keycloak realm, and a *record* is one of its groups, clients or providers.
+//! Each record becomes an *object* in the directory: a group or a service account. An *orphan* is
+//! an object of this migration whose record is gone. The *baseline* of an object lists what the
+//! last run has set in it. A variable named `client` is the API client, not a Keycloak client.
+//!
 //! **Invariant:** a record is matched by its id at the source, and a run removes only what an
 //! earlier run has set.
 //!
@@ -27,7 +32,7 @@ use quorid_formats::keycloak::{self, Site};
 
 use self::{
     matching::{Match, Matcher, State},
-    values::Values,
+    values::{DeactivationCause, Values},
 };
 use super::{
     difference::{Action, Difference},
@@ -77,8 +82,9 @@ impl Section {
 
 /// The records of a realm, each with its object in the directory.
 pub struct Migration<'a> {
+    /// The realm's records. `providers`, `clients` and `groups` match them by index.
     site: &'a Site,
-    /// Value of `managed_by`.
+    /// The value of `managed_by` that marks an object as this migration's.
     owner: &'a str,
     options: Options,
     directory: Directory,
@@ -130,7 +136,7 @@ impl<'a> Migration<'a> {
             .chain(&groups)
             .filter_map(Match::id)
             .collect();
-        // Services come first, because groups may grant access to them.
+        // `rev` puts services before groups, because groups may grant access to them.
         let owned = directory
             .objects
             .iter()
@@ -205,7 +211,7 @@ impl<'a> Migration<'a> {
                         matched.state = State::Stored(id.clone());
                     }
                 }
-                Err(error) => matched.state = State::Skipped(record_error(error.into())?),
+                Err(error) => matched.state = State::Skipped(tolerate_record_error(error.into())?),
             }
         }
         self.refresh(client).await.map_err(Into::into)
@@ -221,6 +227,8 @@ impl<'a> Migration<'a> {
         progress: &mut P,
     ) -> Result<(), P::Error> {
         let site = self.site;
+        // First take away what the source no longer grants, so that a run that stops early has
+        // already revoked it. `members` keeps the additions of each group for the last step.
         let mut members = Vec::new();
         for (group, matched) in site.groups().iter().zip(&self.groups) {
             let stored = self.stored(matched);
@@ -228,6 +236,7 @@ impl<'a> Migration<'a> {
         }
         self.remove_orphans(client, progress).await?;
         self.refresh(client).await?;
+        // Rename before any client is saved, so that the old client ids are free for reuse.
         for index in 0..self.clients.len() {
             match self.rename(index, client).await {
                 Ok(Some(difference)) => progress.done(&difference, None)?,
@@ -239,6 +248,7 @@ impl<'a> Migration<'a> {
             }
         }
 
+        // Save providers, clients and then groups, whose grants refer to the clients.
         for (index, provider) in site.providers.iter().enumerate() {
             let matched = &self.providers[index];
             let result =
@@ -267,14 +277,15 @@ impl<'a> Migration<'a> {
         }
         for (index, group) in site.groups().iter().enumerate() {
             let matched = &self.groups[index];
-            if index == site.factor_group() && !needs_factor_group && matched.id().is_none() {
+            let is_unused_mfa_group = index == site.factor_group() && !needs_factor_group;
+            if is_unused_mfa_group && matched.id().is_none() {
                 continue;
             }
-            let changed = (members[index] != MemberChanges::default())
+            let member_change = (members[index] != MemberChanges::default())
                 .then(|| members::to_change(&members[index]));
             let result =
                 send_unless_skipped(matched, self.send_group(group, matched, client)).await;
-            let result = result.map(|changes| changes.into_iter().chain(changed).collect());
+            let result = result.map(|changes| changes.into_iter().chain(member_change).collect());
             self.report(Section::Groups, index, result, client, progress)
                 .await?;
         }
@@ -297,9 +308,12 @@ impl<'a> Migration<'a> {
                 continue;
             }
             for member in self.members_to_add(group, &members[index].add) {
-                let place = format!("its member `{}` is missing", members::name(&member));
+                let context = format!("its member `{}` is missing", members::name(&member));
                 if let Err(error) = add_members(client, matched.id_or_name(), vec![member]).await {
-                    progress.failed(&matched.name, record_error(error.into())?.context(&place))?;
+                    progress.failed(
+                        &matched.name,
+                        tolerate_record_error(error.into())?.context(&context),
+                    )?;
                 }
             }
         }
@@ -324,11 +338,13 @@ impl<'a> Migration<'a> {
                 continue;
             };
             let removal = async {
-                let object = self.deactivation(*kind, stored)?;
+                let object = self.deactivation(*kind, stored, DeactivationCause::Orphaned)?;
                 object
                     .apply(client, &self.directory.schema, Some(stored))
                     .await?;
                 let source_id = self.directory.text(stored, SOURCE_ID);
+                // The group of a role that all users or none have is not needed, so it is deleted
+                // even without `deletes`.
                 if self.options.deletes || self.site.has_spare_role(source_id) {
                     return stored.delete(*kind, client).await;
                 }
@@ -346,14 +362,14 @@ impl<'a> Migration<'a> {
             let deletion = Difference::one_sided(Action::Delete, kind.label(), &stored.name);
             match removal.await {
                 Ok(()) => progress.done(&deletion, None)?,
-                Err(error) => progress.failed(&stored.name, record_error(error)?)?,
+                Err(error) => progress.failed(&stored.name, tolerate_record_error(error)?)?,
             }
         }
         Ok(())
     }
 
     /// The unique attributes to clear before a service is deleted, so that another client can use
-    /// their values.
+    /// their values. Empty if this run does not delete.
     fn released_values(&self, stored: &StoredObject) -> Values {
         let attributes = UNIQUE.into_iter().filter(|attribute| {
             self.options.deletes && !self.directory.values(stored, *attribute).is_empty()
@@ -438,13 +454,13 @@ impl<'a> Migration<'a> {
                 let difference = Difference::new(label, &name, is_new, changes);
                 return difference.map_or(Ok(()), |difference| progress.done(&difference, None));
             }
-            Err(error) => record_error(error)?,
+            Err(error) => tolerate_record_error(error)?,
         };
         let mut outcome = "is left out";
         if let Some(id) = matched.id().map(str::to_owned) {
             let directory = Directory::read(client).await?;
             if let Some(stored) = directory.by_id(&id) {
-                let object = self.deactivation(kind, stored)?;
+                let object = self.deactivation(kind, stored, DeactivationCause::Failed)?;
                 self.send(&object, Some(stored), client).await?;
             }
             outcome = if kind == Kind::Group {
@@ -495,7 +511,7 @@ async fn send_unless_skipped(
 
 /// Returns `Ok(error)` if the error affects only one record, and `Err(error)` if it must abort the
 /// run.
-fn record_error(error: Error) -> Result<Error> {
+fn tolerate_record_error(error: Error) -> Result<Error> {
     if error.concerns_one_object() || matches!(error.kind, ErrorKind::Input) {
         Ok(error)
     } else {

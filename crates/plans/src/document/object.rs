@@ -31,7 +31,8 @@ pub(super) struct Object {
     pub(super) attributes: BTreeMap<String, Vec<String>>,
     /// Whether the object loses the attributes that are not listed.
     pub(super) is_whole: bool,
-    /// Built-in names of the attributes that the entry sets through dedicated keys.
+    /// Built-in names of the attributes that the entry sets through keys of their own, outside its
+    /// `attributes` table. They never count as omitted.
     pub(super) keyed: BTreeSet<&'static str>,
     pub(super) members: Members,
     pub(super) secret: Option<Password>,
@@ -51,7 +52,8 @@ impl Object {
         }
     }
 
-    /// Checks and adds attributes. `is_allowed` rejects those that another key of the file sets.
+    /// Checks and adds attributes. Fails for one that `is_allowed` rejects, for example because
+    /// another key of the file sets it.
     pub(super) fn set_all(
         &mut self,
         schema: &Schema,
@@ -72,6 +74,7 @@ impl Object {
         Ok(())
     }
 
+    /// Validates the values of one attribute, and sets them in normal form without duplicates.
     pub(super) fn set(&mut self, row: &SchemaAttribute, texts: &[String]) -> Result {
         let invalid = |why: String| Error::input(format!("{}: {why}", row.name));
         let (kind, plural) = match self.kind {
@@ -191,12 +194,15 @@ impl Object {
     ) -> Result {
         let Some(stored) = stored else {
             attributes.retain(|attribute| !attribute.values.is_empty());
-            if self.kind == Kind::Group {
-                let group = new_group(&self.name, attributes);
-                client.create_group(group).await?;
-            } else {
-                let service = new_service(&self.name, attributes);
-                client.create_account(service).await?;
+            match self.kind {
+                Kind::Group => {
+                    let group = new_group(&self.name, attributes);
+                    client.create_group(group).await?;
+                }
+                Kind::Service => {
+                    let service = new_service(&self.name, attributes);
+                    client.create_account(service).await?;
+                }
             }
             return Ok(());
         };
@@ -205,14 +211,17 @@ impl Object {
         }
         let edit = |attribute: Attribute| replace_or_clear(&attribute.name, attribute.values);
         let edits = attributes.into_iter().map(edit).collect();
-        if self.kind == Kind::Group {
-            let mut change = group_update(GroupName::meant_by(&stored.id), edits);
-            change.etag = Some(stored.etag.clone());
-            client.update_group(change).await?;
-        } else {
-            let mut change = account_update(AccountName::meant_by(&stored.id), edits);
-            change.etag = Some(stored.etag.clone());
-            client.update_account(change).await?;
+        match self.kind {
+            Kind::Group => {
+                let mut change = group_update(GroupName::meant_by(&stored.id), edits);
+                change.etag = Some(stored.etag.clone());
+                client.update_group(change).await?;
+            }
+            Kind::Service => {
+                let mut change = account_update(AccountName::meant_by(&stored.id), edits);
+                change.etag = Some(stored.etag.clone());
+                client.update_account(change).await?;
+            }
         }
         Ok(())
     }

@@ -1,5 +1,9 @@
-//! Compares a whole file with the directory, and makes the changes in an order in which every name
-//! exists when it is needed.
+//! Compares a configuration file (a *document*) with the directory, and makes the changes in an
+//! order in which every name exists when it is needed.
+//!
+//! A file *owns* the objects that have its `managed_by`. To *prune* is to delete the owned objects
+//! that it no longer lists. A file is *whole* if it sets `whole`, and so claims to be complete:
+//! what it omits is removed or reported. A *target* is a SCIM target or a webhook.
 
 mod checks;
 mod dangers;
@@ -80,12 +84,13 @@ pub struct Plan<'a> {
     sources: site::Sources,
     /// Applied last, because they may impose stricter requirements on the admin who runs the plan.
     settings: Option<site::Step>,
-    /// Services before groups, which may grant access to them.
+    /// The objects to delete. Services come before groups, which may grant access to them.
     pruned: Vec<(Kind, Difference)>,
     leftovers: Leftovers,
     /// Listed users who do not exist.
     absent: BTreeSet<String>,
-    /// Number of stored memberships that the lists of the document decide.
+    /// Number of stored memberships that were compared with the document. `dangers` measures the
+    /// removals against it.
     compared_members: usize,
     /// Warnings about the rules of groups.
     warnings: Vec<String>,
@@ -108,6 +113,7 @@ impl<'a> Plan<'a> {
         files: &'a dyn Files,
     ) -> Result<Self> {
         let mut directory = Directory::read(client).await?;
+        // Renames come first: they are applied to `directory`, so the rest sees the new names.
         let mut identities = identities::find_renames(document, &mut directory, client).await?;
         let (attributes, schema) = site::attributes(document, &directory.schema)?;
         let prerequisites: Vec<_> = site::sso(document, client)
@@ -116,6 +122,8 @@ impl<'a> Plan<'a> {
             .chain(site::email_and_backups(document, client).await?)
             .chain(attributes)
             .collect();
+        // Read the entries, and find what is restored and pruned. Only then is it known which names
+        // will exist, so that references can be checked.
         let mut specs = entries::read(document, &options, &schema, &directory, client).await?;
         identities.extend(identities::find_restores(&specs, document, &directory, client).await?);
         let mut unlisted = leftovers::unlisted(&specs, &directory);
@@ -129,12 +137,13 @@ impl<'a> Plan<'a> {
         }
         let absent =
             checks::references(document, &specs, &pruned, &directory, &schema, client).await?;
-        let planned = planned(&specs, &identities, &prerequisites, &directory);
+        let planned = planned_names(&specs, &identities, &prerequisites, &directory);
         let apps = Batch::new(&document.app, mode(document), planned, client, files).await?;
         for spec in &mut specs {
             spec.complete(&apps, &absent);
         }
 
+        // Record what the run leaves alone, and compare the remaining parts.
         let mut leftovers = Leftovers::default();
         leftovers
             .add_directory(document, &unlisted, &directory, client)
@@ -180,6 +189,8 @@ impl<'a> Plan<'a> {
         let stored = object.stored(directory);
         let stored_app = if spec.label == "app" { stored } else { None };
         let mut secrets = Secrets::read(client, stored_app, object.secret.as_ref()).await?;
+        // Only `outdated` secrets are revoked. An entry without a secret revokes none, and a whole
+        // entry with a secret revokes all others.
         if object.secret.is_none() {
             secrets.generated.append(&mut secrets.outdated);
         } else if object.is_whole {
@@ -220,6 +231,8 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
+    /// Adds the steps for targets. A stored target that the file omits, although it lists its app,
+    /// is removed if the app is owned and the run prunes. Otherwise a whole file reports it.
     async fn compare_targets(&mut self, client: &Client) -> Result {
         let document = self.document;
         let directory = &self.directory;
@@ -340,7 +353,7 @@ impl<'a> Plan<'a> {
         self.apps.validate(&client).await
     }
 
-    /// Makes the changes.
+    /// Makes the changes. After renames and restores, plans the other steps again.
     pub async fn execute<P: Progress>(
         &self,
         client: &Client,
@@ -367,6 +380,7 @@ impl<'a> Plan<'a> {
         }
         self.execute_objects(client).await?;
         for step in &self.objects {
+            // `execute_apps` reports the apps.
             if step.spec.label != "app" {
                 progress.done(&step.difference, None)?;
             }
@@ -416,6 +430,7 @@ impl<'a> Plan<'a> {
             };
             result.await.map_err(|error| error.context(&object.place))?;
         }
+        // All objects exist now, so a second pass can set their references and members.
         let directory = Directory::read(client).await?;
         for step in &self.objects {
             let object = &step.spec.object;
@@ -517,6 +532,7 @@ impl<'a> Plan<'a> {
             .await
     }
 
+    /// Drops the changes that set a reference, whose object may not exist yet.
     fn without_references(&self, mut changes: Vec<Attribute>) -> Vec<Attribute> {
         changes.retain(|change| {
             change.values.is_empty() || !self.schema.by_name(&change.name).is_ok_and(is_reference)
@@ -534,13 +550,13 @@ fn mode(document: &Document) -> Mode {
 }
 
 /// The names that the apps may use although the directory does not have them yet.
-fn planned(
+fn planned_names(
     specs: &[Spec],
     identities: &[IdentityChange],
     prerequisites: &[site::Step],
     directory: &Directory,
 ) -> PlannedNames {
-    let new = |label| {
+    let new_names = |label| {
         let objects = specs.iter().filter(move |spec| spec.label == label);
         let new = objects.filter(|spec| spec.object.stored(directory).is_none());
         new.map(|spec| name_key(&spec.object.name)).collect()
@@ -558,8 +574,8 @@ fn planned(
     };
     PlannedNames {
         apis: BTreeSet::new(),
-        groups: new("group"),
-        providers: new("provider"),
+        groups: new_names("group"),
+        providers: new_names("provider"),
         attributes: site::added_attributes(prerequisites),
         renamed: identities_with(Kind::Group, Action::Change)
             .map(|(name, group)| (name, group.id.clone()))

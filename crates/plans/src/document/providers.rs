@@ -1,4 +1,4 @@
-//! The providers of a file. The servers store all settings of one in a single request.
+//! The upstream identity providers of a file. One request stores all settings of a provider.
 
 use quorid_api::{Client, Password, Provider, ProviderSettings};
 use quorid_directory::{PROVIDER_QUIRK, Schema, providers::Permission};
@@ -27,17 +27,19 @@ impl ProviderUpdate {
         let new = settings(entry, &old)?;
         let secret = entry.secret.clone();
         let fingerprint = stored.map_or("", |provider| &provider.secret_fingerprint);
+        // A client id needs a secret, and the stored one is never sent to another issuer.
         if !new.client_id.is_empty()
             && secret.is_none()
             && (fingerprint.is_empty() || old.issuer != new.issuer)
         {
-            let stored = (!fingerprint.is_empty())
+            let reason = (!fingerprint.is_empty())
                 .then(|| format!(", because the stored secret is for {}", old.issuer));
             return Err(Error::input(format!(
                 "it needs a secret_file{}",
-                stored.unwrap_or_default()
+                reason.unwrap_or_default()
             )));
         }
+        // Send the secret only if it is new, or is for a new issuer.
         let secret = secret.filter(|secret| {
             secret_fingerprint(secret.reveal().as_bytes()) != fingerprint
                 || old.issuer != new.issuer
@@ -47,6 +49,7 @@ impl ProviderUpdate {
             .map(|((name, before), (_, after))| Change::between(name, &before, &after))
             .filter(|change| !change.old.is_empty() || !change.new.is_empty())
             .collect();
+        // Compare the keys as JSON, so that formatting is no change.
         let keys = |text: &str| {
             serde_json::from_str::<serde_json::Value>(text).map_err(|_| text.to_owned())
         };
@@ -129,7 +132,8 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
             )
         })?,
         None => match Preset::for_issuer(&issuer) {
-            // The provider's links depend on its stored preset.
+            // Keep the stored preset while the issuer stays, because users' links to the provider
+            // depend on it.
             Some(known) if issuer == stored.issuer => {
                 Preset::parse(&stored.preset).unwrap_or(known)
             }

@@ -18,9 +18,9 @@ const SUPPLIED: &str = "from a file";
 pub(super) struct Secrets {
     /// Whether the supplied secret is not stored.
     pub(super) is_missing: bool,
-    /// The currently supplied secret, if it is stored.
+    /// The id of the supplied secret, if it is stored.
     pub(super) current: Option<String>,
-    /// Those that were supplied earlier.
+    /// The secrets to revoke. `read` puts those here that were supplied earlier.
     pub(super) outdated: Vec<String>,
     /// Those that the servers have generated.
     pub(super) generated: Vec<String>,
@@ -34,11 +34,14 @@ impl Secrets {
     ) -> Result<Self> {
         let mut secrets = Self::default();
         if let Some(app) = app {
+            // Stored secrets are recognized by their token id. The supplied one is either an
+            // arbitrary text, whose id is derived from it and the app, or a Quorid token, which
+            // contains its id.
             let chosen = supplied.zip(app.id.parse().ok());
             let chosen = chosen
                 .and_then(|(secret, id)| PresentedToken::from_chosen_secret(&id, secret.reveal()));
             let parsed = supplied.and_then(|secret| PresentedToken::parse(secret.reveal()));
-            let ids: Vec<_> = chosen
+            let supplied_ids: Vec<_> = chosen
                 .into_iter()
                 .chain(parsed)
                 .map(|token| token.id.to_string())
@@ -46,7 +49,7 @@ impl Secrets {
             let stored =
                 client.client_secrets(Some(&AccountName::meant_by(&app.id)), Read::Linearizable);
             for Token { id, label, .. } in stored.try_collect::<Vec<_>>().await? {
-                if ids.contains(&id) {
+                if supplied_ids.contains(&id) {
                     secrets.current = Some(id);
                 } else if label == SUPPLIED {
                     secrets.outdated.push(id);

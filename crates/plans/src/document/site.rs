@@ -104,7 +104,8 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             failure.hint("issuer = \"https://id.example.org\" under [sso], or quorid sso init")
         );
     }
-    let replaces_issuer = !["", issuer].contains(&stored.issuer.as_str());
+    let replaces_issuer = !stored.issuer.is_empty() && stored.issuer != issuer;
+    // Replacing the issuer breaks apps and passkeys, so the file must name the old one.
     let former_issuer = entry.former_issuer.as_deref().unwrap_or_default();
     if replaces_issuer && former_issuer.trim_end_matches('/') != stored.issuer {
         let failure = Error::input(format!(
@@ -120,6 +121,8 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
     } else {
         Vec::new()
     };
+    // The request has only the values that differ. If the file describes the whole directory, an
+    // omitted name, color or text is cleared.
     let clear_if_whole = || (document.whole == Some(Whole::Directory)).then(String::new);
     let mut change = ChangeSsoRequest {
         issuer: if stored.issuer == issuer { "" } else { issuer }.to_owned(),
@@ -173,8 +176,8 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             value,
         }));
     }
-    let fields = changes.into_iter().flatten().collect();
-    let difference = Difference::new("single sign-on", "", stored.issuer.is_empty(), fields);
+    let changes = changes.into_iter().flatten().collect();
+    let difference = Difference::new("single sign-on", "", stored.issuer.is_empty(), changes);
     Ok(difference.map(|difference| Step {
         difference,
         warnings,
@@ -262,6 +265,7 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
         };
         let value =
             settings::parse(name, &text, &stored).map_err(|error| error.context(&entry.place))?;
+        // Validate the value now, so that the run does not fail at its last steps.
         if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
             quorid_directory::SettingChange::new(setting, Some(value))
                 .map_err(|why| Error::input(why.to_string()).context(&entry.place))?;

@@ -46,21 +46,18 @@ impl Step {
             client_id: entry.client_id.clone(),
             scope: entry.scopes.clone(),
         };
+        let has_adopt_or_delete = entry.adopt.is_some() || entry.delete.is_some();
         let (protocol, address) = match (&entry.scim, &entry.webhook) {
             (Some(_), None) if entry.header_file.is_some() => {
                 return Err(Error::input("header_file applies only to webhooks"));
             }
             (Some(address), None) => (Protocol::Scim, address),
-            (None, Some(_))
-                if entry.adopt.or(entry.delete).is_none() && options != ScimOptions::default() =>
-            {
+            (None, Some(_)) if !has_adopt_or_delete && options != ScimOptions::default() => {
                 return Err(Error::input(
                     "a webhook takes only secret_file and header_file",
                 ));
             }
-            (None, Some(address)) if entry.adopt.or(entry.delete).is_none() => {
-                (Protocol::Webhook, address)
-            }
+            (None, Some(address)) if !has_adopt_or_delete => (Protocol::Webhook, address),
             _ => {
                 return Err(Error::input(
                     "it needs either scim or webhook; adopt and delete apply only to scim",
@@ -72,6 +69,8 @@ impl Step {
         let stored = targets.iter().find(|target| {
             target.app.eq_ignore_ascii_case(&entry.app) && target.protocol == protocol.as_str()
         });
+        // The secret and the header are sent only if their fingerprints differ from the stored
+        // ones.
         let fingerprint = stored.map_or("", |target| &target.secret_fingerprint);
         let secret = entry.secret.clone();
         match &secret {
@@ -151,7 +150,7 @@ impl Step {
     }
 }
 
-/// The attributes of a target's app.
+/// The attributes in which an app stores a target. Without an `address`, the target is removed.
 fn object(
     schema: &Schema,
     name: &str,

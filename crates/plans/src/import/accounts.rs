@@ -1,4 +1,8 @@
 //! Imports single lines: creates the account of a line, updates it, or finds it unchanged.
+//!
+//! A *reference* is an attribute that names another account, such as `manager`. A *sync* is an
+//! import that makes the directory follow a source; it has matched its lines to accounts in
+//! advance.
 
 mod mfa;
 mod partial;
@@ -62,11 +66,13 @@ pub(super) struct AccountImporter {
     pub(super) schema: Schema,
     /// Whether the import changes accounts that exist already.
     pub(super) update: bool,
+    /// Whether a permission error rejects only its line. Otherwise it stops the import.
     pub(super) rejects_denied: bool,
     /// Rules of privileged groups. No change may make an existing account match one.
     pub(super) privileged_rules: PrivilegedRules,
     /// Set during a sync. A line then has an id if and only if its account exists.
     pub(super) writer: Option<Writer>,
+    /// The unique values that a sync has removed from their holders, so that others can get them.
     pub(super) released: ReleasedValues,
     /// The group for users whose MFA methods could not be imported.
     pub(super) mfa_group: MfaGroup,
@@ -99,8 +105,8 @@ impl AccountImporter {
         }
     }
 
-    /// Any failure that concerns more than one line stops the import, because other lines would
-    /// fail too.
+    /// The outcome of a failed line. A failure that concerns more than this line stops the import,
+    /// because other lines would fail too.
     pub(super) fn failed(&self, username: String, failure: Error) -> LineOutcome {
         Rejection::from_error(username, failure, self.rejects_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
@@ -123,6 +129,7 @@ impl AccountImporter {
             line.assign_posix_number,
             &line.attributes,
         ));
+        // References to accounts that do not exist yet are set after all lines.
         let mut references = self.take_unknown_references(line).await?;
         let (mut effect, mut fields, account) = self.write_with_mfa(line).await?;
         if let Some(writer) = &self.writer {
@@ -150,6 +157,8 @@ impl AccountImporter {
             object.warning = access_warning(&self.schema, line, &account.attributes);
         }
         if effect != Effect::Unchanged {
+            // A dry run checks these attributes for conflicts between lines, so they include the
+            // username, but not a POSIX number that the server chooses.
             object.attributes = account.attributes;
             let is_assigned = |attribute: &Attribute| {
                 line.assign_posix_number && attribute.name == POSIX_NUMBER_NAME
@@ -169,7 +178,7 @@ impl AccountImporter {
             "it looks like a hash without a scheme; put hashes in password_hash, with their scheme prefix"
                 .to_owned()
         } else {
-            match self.write_unmodified(line).await {
+            match self.write_as_given(line).await {
                 Err(error) if error.is_rejection(&Reason::WeakPassword) => error.message,
                 Err(error)
                     if error.is_rejection(&Reason::InvalidPasswordHash)
@@ -186,7 +195,7 @@ impl AccountImporter {
             return Err(Error::refused(Reason::WeakPassword, why));
         }
         line.drop_password();
-        let (effect, fields, account) = self.write_unmodified(line).await?;
+        let (effect, fields, account) = self.write_as_given(line).await?;
         // Without `replaces_password`, an existing password would have been kept anyway.
         if !account.has_password {
             line.left_out
@@ -199,7 +208,8 @@ impl AccountImporter {
         Ok((effect, fields, account))
     }
 
-    async fn write_unmodified(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
+    /// Writes a line with whatever password it has, in the way that the kind of import requires.
+    async fn write_as_given(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
         if let Some(writer) = &self.writer {
             self.update_partially(writer, line).await
         } else if self.update {
@@ -279,6 +289,8 @@ impl AccountImporter {
         self.with_password_limit(line, request).await
     }
 
+    /// Creates the account of a line. An existing account counts as unchanged if it matches the
+    /// line, and is an error otherwise.
     async fn create(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
         if self.last_existed.load(Ordering::Relaxed) {
             let name = AccountName::Login(line.login_name.clone());
@@ -296,6 +308,7 @@ impl AccountImporter {
             }
             Err(error) => return Err(error.into()),
         };
+        // The username is taken. That is no error if an earlier run has imported this line.
         let holder = rejected.metadata.get("account_id");
         let name = match holder.and_then(|id| Uuid::try_parse(id).ok()) {
             Some(id) => AccountName::Id(id),
@@ -334,7 +347,7 @@ impl AccountImporter {
                             .preserving_holds(&self.schema, &account),
                     };
                     let mut fields = difference.fields();
-                    let is_unchanged = fields.is_empty();
+                    let needs_no_update = fields.is_empty();
                     // Import MFA methods first, so that a new password never works without them.
                     if let Some(credentials) = &line.credentials
                         && (credentials.replace || !has_factor(&self.schema, &account))
@@ -346,7 +359,7 @@ impl AccountImporter {
                             account = self.client.import_credentials(&name, values).await?;
                         }
                     }
-                    if is_unchanged {
+                    if needs_no_update {
                         let effect = if fields.is_empty() {
                             Effect::Unchanged
                         } else {
@@ -469,7 +482,7 @@ impl AccountImporter {
     }
 
     /// Marks group members as unknown if their usernames were rejected as belonging to other
-    /// accounts.
+    /// accounts. `group.line.members` has the members to add, and `group.members` the unknown ones.
     pub(super) fn leave_out_namesakes(&self, groups: &mut [LdifGroup]) {
         let namesakes = self.namesakes.lock();
         if namesakes.is_empty() {

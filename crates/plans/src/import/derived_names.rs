@@ -1,4 +1,7 @@
 //! Finds the account of a row whose username was derived, in an update that is not a sync.
+//!
+//! A username is *derived* if the file does not state it, and the reader has built it from other
+//! values. It may belong to another user, so it must not select the account.
 
 use quorid_api::{AccountName, Reason};
 use quorid_formats::account::ParsedAccount;

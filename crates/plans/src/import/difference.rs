@@ -68,12 +68,9 @@ impl AccountDiff {
             .iter()
             .filter(|name| has_attribute(&account.attributes, name))
             .map(|name| AttributeEdit::clear(name));
+        let has_credentials = account.has_password || has_factor(schema, account);
         let password = match (&line.password, &line.password_hash) {
-            _ if (account.has_password || has_factor(schema, account))
-                && !line.replaces_password =>
-            {
-                PasswordChange::Keep
-            }
+            _ if has_credentials && !line.replaces_password => PasswordChange::Keep,
             (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
             (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
             (None, None)
@@ -97,8 +94,9 @@ impl AccountDiff {
         }
     }
 
-    /// Drops the edits that would lift a hold or enable the account. A plain import owns no holds,
-    /// and its file may be outdated.
+    /// Drops the edits that would lift a hold or enable the account. A *hold* keeps an account
+    /// disabled on behalf of whoever set it. A plain import owns no holds, and its file may be
+    /// outdated.
     pub(super) fn preserving_holds(mut self, schema: &Schema, account: &Account) -> Self {
         let disabled = schema.name(DISABLED).name;
         let holds = schema.name(HOLDS).name;
@@ -249,6 +247,7 @@ pub(super) fn is_stored(
     if row.syntax.is_reference() {
         return has_values(schema, stored, referenced, requested);
     }
+    // Compare the values in order, in normal form and without duplicates.
     let mut keys = BTreeSet::new();
     let mut normalized = Vec::new();
     for text in &requested.values {
@@ -280,6 +279,7 @@ pub(super) fn has_values(
     let Ok(attribute) = schema.by_name(&requested.name) else {
         return false;
     };
+    // A reference is stored as an id, but a line may give the username. Compare both as ids.
     let key = |text: &String| {
         let value = attribute.syntax.parse(text).ok()?;
         let mut referenced = referenced.iter();

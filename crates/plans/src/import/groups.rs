@@ -102,13 +102,15 @@ impl Import {
             (group, now, later)
         });
         let groups: Vec<(_, Vec<_>, Vec<_>)> = groups.collect();
+        // First pass: save each group with the members that need not wait.
         let imported = stream::iter(groups).map(async |(group, now, later)| {
             let imported = self.import_group(&group.line, now, &later).await;
             (group, imported)
         });
         let mut imported = pin!(imported.buffered(self.in_flight));
-        let mut nested = Vec::new();
+        let mut saved_groups = Vec::new();
         while let Some((group, imported)) = imported.next().await {
+            // `group.members` has only the DNs that match no account or group.
             for dn in &group.members {
                 let why = format!(
                     "its member `{dn}` is not among the accounts and groups that were read"
@@ -117,12 +119,13 @@ impl Import {
                 report.rejected(group.position, rejection)?;
             }
             match imported {
-                Ok(imported) => nested.push((group, imported)),
+                Ok(imported) => saved_groups.push((group, imported)),
                 Err(error) => self.reject_group(&group, error, report)?,
             }
         }
 
-        let nested = stream::iter(nested).map(async |(group, saved)| {
+        // Second pass: all groups exist, so add the deferred members, and report the results.
+        let saved_groups = stream::iter(saved_groups).map(async |(group, saved)| {
             let SavedGroup {
                 mut object,
                 mut errors,
@@ -141,8 +144,8 @@ impl Import {
             }
             (group, object, errors)
         });
-        let mut nested = pin!(nested.buffered(self.in_flight));
-        while let Some((group, object, errors)) = nested.next().await {
+        let mut saved_groups = pin!(saved_groups.buffered(self.in_flight));
+        while let Some((group, object, errors)) = saved_groups.next().await {
             for error in errors {
                 self.reject_group(&group, error, report)?;
             }
@@ -321,15 +324,15 @@ impl Import {
         request: GroupRequest,
         members: MemberChanges,
     ) -> Result<(Option<Group>, Vec<Error>)> {
-        let mut next = request;
+        let mut next_request = request;
         let mut group = None;
         let mut errors = Vec::new();
         for part in parts(members, NAMES_BYTES_MAX) {
             let is_empty = part == MemberChanges::default();
-            if is_empty && !next.changes_attributes() {
+            if is_empty && !next_request.changes_attributes() {
                 break;
             }
-            match self.send_group(&next, part.clone()).await {
+            match self.send_group(&next_request, part.clone()).await {
                 Ok(changed) => group = Some(changed),
                 Err(error) if is_empty || !error.rejects_one_line(self.rejects_denied) => {
                     return Err(error);
@@ -337,12 +340,16 @@ impl Import {
                 // Either a member or the group itself was rejected. To find out which, retry
                 // without members, and then with one member at a time.
                 Err(_) => {
-                    if next.changes_attributes() && group.is_none() {
-                        group = Some(self.send_group(&next, MemberChanges::default()).await?);
-                        next = self.follow_up_request(next);
+                    if next_request.changes_attributes() && group.is_none() {
+                        group = Some(
+                            self.send_group(&next_request, MemberChanges::default())
+                                .await?,
+                        );
+                        next_request = self.follow_up_request(next_request);
                     }
+                    // A limit of 0 bytes gives one member per part.
                     for member in parts(part, 0) {
-                        match self.send_group(&next, member).await {
+                        match self.send_group(&next_request, member).await {
                             Ok(changed) => group = Some(changed),
                             Err(error) if error.rejects_one_line(self.rejects_denied) => {
                                 errors.push(error)
@@ -352,7 +359,7 @@ impl Import {
                     }
                 }
             }
-            next = self.follow_up_request(next);
+            next_request = self.follow_up_request(next_request);
         }
         Ok((group, errors))
     }

@@ -13,6 +13,12 @@ use quorid_formats::entries::stored_username;
 use super::report::{Effect, GROUP, ImportResult, Rejection};
 use crate::{Error, Result};
 
+/// The first line that would create an account or a group.
+struct Creation {
+    line: u64,
+    content_hash: u64,
+}
+
 /// Accounts, groups and unique values that an import would create, recorded during its dry run.
 /// Grows with the import file.
 pub(super) struct Ledger {
@@ -20,9 +26,8 @@ pub(super) struct Ledger {
     /// Whether a second import line for the same account updates it. Otherwise a line with other
     /// values is rejected.
     update: bool,
-    /// Accounts and groups that the import would create, by name, each with its line number and a
-    /// hash of the line.
-    created: HashMap<String, (u64, u64)>,
+    /// Accounts and groups that the import would create, by name.
+    created: HashMap<String, Creation>,
     /// New usernames of existing accounts.
     renamed: HashSet<String>,
     /// For each unique attribute value in the import file, the name of the account or group that
@@ -82,20 +87,21 @@ impl Ledger {
         let mut effect = object.effect;
         if effect == Effect::Created {
             match self.created.get(&key_name) {
-                Some((_, content)) if *content == object.content => {
+                Some(earlier) if earlier.content_hash == object.content => {
                     effect = Effect::Unchanged;
                 }
                 Some(_) if self.update || object.name.starts_with(GROUP) => {
                     effect = Effect::Updated
                 }
-                Some((other_line, _)) => {
+                Some(earlier) => {
                     let subject = format!("username `{}`", object.name);
                     let reason = Reason::LoginNameTaken;
-                    return Err(taken_error(reason, subject, &object.name, *other_line));
+                    return Err(taken_error(reason, subject, &object.name, earlier.line));
                 }
                 None => {}
             }
         }
+        // Check all unique values before recording any, so that a rejected line takes none.
         let mut keys = Vec::new();
         for Attribute { name, values } in &object.attributes {
             let Ok(row) = self.schema.by_name(name) else {
@@ -128,8 +134,11 @@ impl Ledger {
         let holder = |key| (key, (key_name.clone(), line));
         self.values.extend(keys.into_iter().map(holder));
         if effect == Effect::Created {
-            let content = (line, object.content);
-            self.created.insert(key_name, content);
+            let creation = Creation {
+                line,
+                content_hash: object.content,
+            };
+            self.created.insert(key_name, creation);
         } else if object.fields.iter().any(|field| field == "login_name") {
             self.renamed.insert(key_name);
         }

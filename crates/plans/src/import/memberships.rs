@@ -49,35 +49,35 @@ impl Memberships {
         }
     }
 
-    /// Adds memberships of the directory's groups with the given numbers. Counts those whose group
-    /// is missing.
+    /// Adds each account to the stored group whose POSIX number is the account's `gidNumber`.
+    /// Counts the accounts without such a group in `ignored`.
     pub(super) async fn add_primary_groups(
         &mut self,
         client: &Client,
         mut memberships: Vec<PrimaryGroupMembership>,
-        passed_over: &mut IgnoredLdifItemCounts,
+        ignored: &mut IgnoredLdifItemCounts,
     ) -> Result {
         let rejected: HashSet<_> = self.rejected.iter().map(|position| position.line).collect();
         memberships.retain(|membership| !rejected.contains(&membership.position.line));
         if memberships.is_empty() {
             return Ok(());
         }
-        let mut names = HashMap::new();
+        let mut names_by_number = HashMap::new();
         let mut groups = pin!(client.groups(Read::Linearizable));
         while let Some(group) = groups.next().await {
             let group = group?;
             for number in values(&group.attributes, POSIX_NUMBER_NAME) {
-                names.insert(number.clone(), group.group_name.clone());
+                names_by_number.insert(number.clone(), group.group_name.clone());
             }
         }
         for membership in memberships {
-            match names.get(&membership.number) {
+            match names_by_number.get(&membership.number) {
                 Some(name) => self.add(
                     membership.position,
                     &membership.login_name,
                     vec![name.clone()],
                 ),
-                None => passed_over.count_value("gidnumber of accounts whose group is missing"),
+                None => ignored.count_value("gidnumber of accounts whose group is missing"),
             }
         }
         Ok(())

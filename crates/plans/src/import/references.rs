@@ -1,5 +1,7 @@
 //! Sets references such as `manager` after all accounts of an import exist, so that lines may refer
 //! to each other in any order, even in a cycle.
+//!
+//! An *alias* here is an employee number or an email address by which a reference names an account.
 
 use std::{collections::HashMap, pin::pin};
 
@@ -36,7 +38,7 @@ pub(super) struct DeferredReferences {
 /// that do not exist.
 pub(super) async fn set_all<R: Report>(
     importer: &AccountImporter,
-    turns: &UsernameLocks,
+    locks: &UsernameLocks,
     mut deferred: Vec<DeferredReferences>,
     in_flight: usize,
     report: &mut Recorder<R>,
@@ -48,6 +50,7 @@ pub(super) async fn set_all<R: Report>(
             value.clone_from(username);
         }
     }
+    // A dry run creates nothing, so find the referenced accounts that it would have created.
     let planned = |line: &DeferredReferences| -> Vec<String> {
         let values = line
             .references
@@ -63,7 +66,7 @@ pub(super) async fn set_all<R: Report>(
         .map(|line| (planned(&line), line))
         .collect();
     let results = stream::iter(deferred).map(async |(planned, mut line)| {
-        let _turn = turns.get(&line.login_name).lock().await;
+        let _guard = locks.get(&line.login_name).lock().await;
         let result = line.set(importer, &planned).await;
         (line, result)
     });
@@ -96,7 +99,8 @@ async fn resolve_aliases<R: Report>(
     report: &Recorder<R>,
 ) -> Result<HashMap<String, String>> {
     let schema = &importer.schema;
-    // A dry run has neither stored nor recorded the new values of these accounts.
+    // The results of existing accounts are not reported yet, so `report` does not know their new
+    // unique values. In a dry run, the server does not know them either.
     let mut unrecorded = HashMap::new();
     for object in deferred.iter().filter_map(|line| line.unreported.as_ref()) {
         for Attribute { name, values } in &object.attributes {
@@ -154,7 +158,7 @@ impl DeferredReferences {
     /// Sets the references of one account. `planned` are the accounts that a dry run would have
     /// created. Returns a message for each value that is left out.
     async fn set(&mut self, importer: &AccountImporter, planned: &[String]) -> Result<Vec<String>> {
-        // A dry run has not renamed the account.
+        // Prefer the id: a dry run has not renamed the account, so `login_name` may not find it.
         let name = match &self.unreported {
             Some(existing) if !existing.id.is_empty() => AccountName::meant_by(&existing.id),
             Some(_) | None => AccountName::Login(self.login_name.clone()),
@@ -183,7 +187,8 @@ impl DeferredReferences {
                     messages.push(left_out(&name, &value, "there is no such account"))
                 }
             }
-            // A sync does not keep a reference that its source has replaced.
+            // In a sync, the stored reference is removed even if the new one is invalid, because
+            // the source has replaced it.
             let is_outdated = importer.writer.is_some() && has_attribute(&stored, &name);
             if !valid_values.is_empty() || is_outdated {
                 if let Some(object) = &mut self.unreported {

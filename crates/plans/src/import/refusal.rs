@@ -8,7 +8,8 @@ use quorid_directory::Schema;
 use super::difference::value_key;
 use crate::Error;
 
-/// Unique attributes from which the sync releases a value first, as (attribute name, object id).
+/// The unique attributes from which a sync *releases* (removes) a value so that another object can
+/// get it, as (attribute name, id of the old holder).
 pub(super) type ReleasedValues = HashSet<(String, String)>;
 
 /// The value to which a rejection refers.
@@ -18,6 +19,7 @@ pub(super) struct RefusedValue {
     value: Option<String>,
     /// Id of the account or group that has the value.
     pub(super) holder: Option<String>,
+    /// Whether the holder no longer uses the value, which is still reserved for it.
     is_reserved: bool,
     message: String,
 }

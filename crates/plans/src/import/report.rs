@@ -138,8 +138,8 @@ impl<R: Report> Recorder<R> {
         }
     }
 
-    /// Reports a gain, checked against the result: only the server knows who set a `disabled` flag
-    /// that predates holds.
+    /// Reports a gain, unless the result shows that the account stays disabled. The plan cannot
+    /// predict that for an old `disabled` flag, because only the server knows who set it.
     fn record_gain(
         &mut self,
         position: FilePosition,
@@ -162,7 +162,8 @@ impl<R: Report> Recorder<R> {
         self.gains.insert(position, gain);
     }
 
-    /// Attributes earlier changes to a line, whose own request will find these fields up to date.
+    /// Registers fields that a sync has changed before writing the line at `position`. They are
+    /// added to the line's result, because its own request finds them up to date.
     pub(super) fn add_changed_fields(&mut self, position: FilePosition, fields: Vec<String>) {
         self.changed.entry(position).or_default().extend(fields);
     }

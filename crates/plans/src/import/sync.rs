@@ -5,6 +5,12 @@
 //! resulting [`Plan`] disables first, then adds, and removes last, so that a user who changes
 //! groups keeps access to an app that both grant.
 //!
+//! A *record* is a user as the source has it, and a *row* is a record after matching. A *key* is
+//! the immutable id by which the source knows a user. The source has *claimed* an account if a run
+//! has tied the account to it, and *adopts* an existing account by claiming it. The *deletion
+//! threshold* limits how many users a run may take access from without approval. A *replica* is one
+//! of the LDAP servers of a source.
+//!
 //! **Invariant:** nothing changes before the whole source was read and matched.
 //!
 //! **Invariant:** a source lifts only the restrictions that it has set (`status`), and removes the
@@ -145,6 +151,7 @@ impl Source {
         }
     }
 
+    /// Whether a stored id has the form `PREFIX:…`, with the prefix of this LDAP source.
     fn is_own_id(&self, key: &str) -> bool {
         let rest = key.strip_prefix(self.key_prefix());
         self.mode.is_ldap() && rest.is_some_and(|rest| rest.starts_with(':'))

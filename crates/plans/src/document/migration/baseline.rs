@@ -29,7 +29,8 @@ impl Baseline {
             .join(" ")
     }
 
-    /// `key` is an attribute's built-in name, or a constant that names another fact.
+    /// Whether the run has set this value. `key` is an attribute's built-in name, or a constant for
+    /// something that is not an attribute, such as a group's member.
     pub(super) fn has(&self, key: &str, value: &str) -> bool {
         self.0.contains(&digest(&[key, value], DIGEST_BYTES))
     }
@@ -53,6 +54,7 @@ impl Baseline {
         stored: &[String],
         is_single: bool,
     ) -> Vec<String> {
+        // A value that is in the baseline but not stored was removed by an admin.
         let from_source = source
             .iter()
             .filter(|value| !self.has(key, value) || stored.contains(value));

@@ -73,15 +73,18 @@ impl Migration<'_> {
                     continue;
                 };
                 current_ids.insert(member.id.as_str());
+                // Versions before 0.4 stored no baseline. Then only this migration's own groups
+                // count as added by it.
                 let was_added = match &previous {
                     Some(previous) => previous.has(MEMBER, self.directory.text(member, SOURCE_ID)),
                     None => kind == Kind::Group && self.owns(member),
                 };
-                let is_member = |other: &Member<'_>| other.matched.id() == Some(&member.id);
-                if was_added && !source_members.iter().any(is_member) {
+                let is_same = |other: &Member<'_>| other.matched.id() == Some(&member.id);
+                if was_added && !source_members.iter().any(is_same) {
                     changes.remove.push(member_name(kind, &member.name));
                 }
             }
+            // `changes` has only removals at this point.
             if !client.is_dry_run() {
                 change_members(client, &stored.id, changes.clone()).await?;
             }

@@ -1,4 +1,7 @@
 //! Finds the object for each record of the source by its id, or chooses the name of a new one.
+//!
+//! The source is a Keycloak realm, and a record is one of its groups, clients or providers. An
+//! object's *owner* is its `managed_by`, and its *baseline* lists what the last run has set.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -41,6 +44,7 @@ impl Match {
     pub(super) fn id_or_name(&self) -> &str {
         self.id().unwrap_or(&self.name)
     }
+
     pub(super) fn id(&self) -> Option<&str> {
         match &self.state {
             State::Stored(id) => Some(id),
@@ -49,11 +53,18 @@ impl Match {
     }
 }
 
+/// An object that a record may map to.
+#[derive(Clone, Copy)]
+struct Candidate<'a> {
+    stored: &'a StoredObject,
+    is_deleted: bool,
+}
+
 pub(super) struct Matcher<'a> {
     owner: &'a str,
     directory: &'a Directory,
     /// The objects of this migration by their ids at the source, including deleted ones.
-    by_source: HashMap<(Kind, &'a str), &'a StoredObject>,
+    by_source: HashMap<(Kind, &'a str), Candidate<'a>>,
     /// Normalized names that are already in use.
     taken: BTreeSet<(Kind, String)>,
     /// Source ids that were already matched.
@@ -68,20 +79,23 @@ impl<'a> Matcher<'a> {
         directory: &'a Directory,
         deleted: &'a [DeletedObject],
     ) -> Self {
-        let deleted = deleted.iter().map(|object| (object.kind, &object.stored));
+        let deleted = deleted
+            .iter()
+            .map(|object| (object.kind, &object.stored, true));
         let present = directory
             .objects
             .iter()
-            .map(|((kind, _), stored)| (*kind, stored));
+            .map(|((kind, _), stored)| (*kind, stored, false));
         let mut by_source = HashMap::new();
         let mut taken = BTreeSet::new();
-        for (kind, stored) in deleted.chain(present) {
+        for (kind, stored, is_deleted) in deleted.chain(present) {
             taken.insert((kind, name_key(&stored.name)));
             // Include objects that a file has taken over. Exclude those of other realms, whose ids
             // may collide.
             let current_owner = directory.owner(stored);
             if current_owner == owner || !current_owner.starts_with(KEYCLOAK_SOURCE) {
-                by_source.insert((kind, directory.text(stored, SOURCE_ID)), stored);
+                let candidate = Candidate { stored, is_deleted };
+                by_source.insert((kind, directory.text(stored, SOURCE_ID)), candidate);
             }
         }
         Self {
@@ -107,6 +121,7 @@ impl<'a> Matcher<'a> {
             .collect();
     }
 
+    /// Matches a record by its source id, or else by its name.
     pub(super) fn find(&mut self, section: Section, record: &Record) -> Match {
         let kind = section.kind();
         let is_provider = section == Section::Providers;
@@ -119,13 +134,21 @@ impl<'a> Matcher<'a> {
         }
         let directory = self.directory;
         let same_name = directory.get(kind, &record.name);
-        // Versions before 0.4 stored no ids, and an admin can hand an object to the migration.
+        // An object without a source id is matched by name: versions before 0.4 stored no ids, and
+        // an admin can hand an object to the migration.
         let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&name_key(&record.name));
         let without_source_id = same_name
             .filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
+        // An object of another owner is matched too, so that the check below reports the conflict.
         let of_other_owner = same_name.filter(|stored| directory.owner(stored) != self.owner);
         let by_id = self.by_source.get(&(kind, record.source_id.as_str()));
-        let Some(stored) = by_id.copied().or(without_source_id).or(of_other_owner) else {
+        let by_name = without_source_id
+            .or(of_other_owner)
+            .map(|stored| Candidate {
+                stored,
+                is_deleted: false,
+            });
+        let Some(Candidate { stored, is_deleted }) = by_id.copied().or(by_name) else {
             return Match {
                 name: self.free_name(kind, record),
                 state: State::New,
@@ -133,22 +156,24 @@ impl<'a> Matcher<'a> {
         };
         let current_owner = directory.owner(stored);
         // An interrupted run may have saved a provider, without setting its owner.
-        let is_unmarked = is_provider
+        let is_unowned_provider = is_provider
             && current_owner.is_empty()
             && !directory.values(stored, PROVIDER_ISSUER).is_empty();
-        if current_owner != self.owner && !is_unmarked {
+        if current_owner != self.owner && !is_unowned_provider {
             return skipped(
                 Object::new(kind, &stored.name, "").name_taken_error(current_owner, self.owner),
             );
         }
         let baseline_text = directory.text(stored, MIGRATED_VALUES);
         let baseline = Baseline::parse(baseline_text);
-        let is_deleted = directory.by_id(&stored.id).is_none();
+        // A run marks an object as `ORPHANED` before it deletes it. Any other deletion was
+        // somebody's decision, which the run must not undo.
         if is_deleted && !baseline.has(ORPHANED, "") {
             let hint = format!("quorid restore or quorid purge for `{}`", stored.name);
             return skipped(Error::input("it was deleted in Quorid").hint(hint));
         }
-        // Never rename a provider: users' links refer to it by name.
+        // Follow a rename only if the name has changed at the source since the last run, so that a
+        // name chosen by an admin stays. Never rename a provider: users' links refer to it by name.
         let is_renamed = !is_provider
             && !baseline_text.is_empty()
             && !baseline.has(NAME, &record.source_name)
@@ -167,6 +192,7 @@ impl<'a> Matcher<'a> {
         }
     }
 
+    /// Reserves the record's name, with a number appended if it is taken.
     fn free_name(&mut self, kind: Kind, record: &Record) -> String {
         let is_free = |name: &String| self.taken.insert((kind, name_key(name)));
         let free = match kind {

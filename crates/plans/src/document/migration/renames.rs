@@ -1,4 +1,6 @@
 //! Removes the old client ids of renamed clients, so that the ids stop working and can be reused.
+//!
+//! An object's *baseline* lists the values that the last run has set in it.
 
 use quorid_api::{AccountName, AttributeEdit, Client};
 use quorid_directory::{CLIENT_ALIAS, GRANTS, LOGIN_NAME, SAML_ENTITY};
@@ -21,6 +23,7 @@ impl Migration<'_> {
         (0..self.clients.len()).any(|index| self.renamed(index).is_some())
     }
 
+    /// The object of the client with this index, if its client id has changed since the last run.
     fn renamed(&self, index: usize) -> Option<&StoredObject> {
         let stored = self.stored(&self.clients[index])?;
         let previous = self.baseline(stored)?;
@@ -62,6 +65,7 @@ impl Migration<'_> {
         let mut values = Values::new();
         for attribute in [CLIENT_ALIAS, SAML_ENTITY] {
             let mut kept = self.directory.values(stored, attribute).to_vec();
+            // `remove` is true for a value that a run has set, so only an admin's values stay.
             kept.retain(|value| !next_baseline.remove(default_name(attribute), value));
             values.insert(attribute, kept);
         }

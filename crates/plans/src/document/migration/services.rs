@@ -1,4 +1,7 @@
 //! Sends the clients and providers of a migration.
+//!
+//! `source` is the record in Keycloak, and `client` is the API client. `previous` is the
+//! *baseline*: the values that the last run has set, as opposed to those of an admin.
 
 use std::time::UNIX_EPOCH;
 
@@ -58,6 +61,8 @@ impl Migration<'_> {
                 format!("was enabled in Quorid, although {reasons}")
             });
         }
+        // Without a stored baseline (before version 0.4), a URI may be an admin's, so it is kept
+        // with a warning.
         if let Some(stored) = stored.filter(|stored| self.baseline(stored).is_none()) {
             for uri in self.directory.values(stored, REDIRECT_URI) {
                 if !previous.has(default_name(REDIRECT_URI), uri)
@@ -88,7 +93,7 @@ impl Migration<'_> {
             let open_to = builtin_row(&self.directory.schema, OPEN_TO);
             object.set(open_to, &[EVERYBODY.to_owned()])?;
         }
-        // A revocation changes the etag.
+        // Revoking a secret changes the service's etag, so read the service again afterwards.
         let reloaded: Directory;
         let mut stored = stored;
         if !client.is_dry_run() && !secrets.outdated.is_empty() {
@@ -130,8 +135,10 @@ impl Migration<'_> {
             && secrets.current.is_none();
         let (text, expiry_s) = match &source.secret {
             Secret::Known(text, expiry_s) if !is_replaced => (text, *expiry_s),
+            // The client no longer has a secret, so the `outdated` ones are revoked.
             Secret::None => return 0,
             Secret::Known(..) | Secret::Hidden => {
+                // There is no secret to import, so add and revoke nothing.
                 *secrets = Secrets::default();
                 return 0;
             }
@@ -141,8 +148,11 @@ impl Migration<'_> {
         let was_accepted = secrets.current.is_some();
         let expiry = expiry_s.unwrap_or_default().to_string();
         let has_expired = expiry_s.is_some_and(|expiry_s| expiry_s <= now_s);
+        // A baseline without the client's name is a reconstructed or outdated one. Then a secret
+        // without an expiry does not count as changed.
         let expiry_changed = !previous.has(SECRET_EXPIRY, &expiry)
             && (expiry_s.is_some() || previous.has(NAME, &source.record.source_name));
+        // Revoke the stored secret. Unless it has expired, import it again with its new expiry.
         if has_expired || expiry_changed {
             secrets.outdated.extend(secrets.current.take());
             secrets.is_missing = !has_expired;
@@ -185,10 +195,11 @@ impl Migration<'_> {
         let is_unchanged = previous
             .as_ref()
             .is_none_or(|previous| previous.has(ADMISSION, &admission));
-        let kept = current
+        let stored_settings = current
             .as_ref()
             .and_then(|provider| provider.settings.clone());
-        let kept = kept.filter(|kept| kept.client_id == settings.client_id && is_unchanged);
+        let kept =
+            stored_settings.filter(|kept| kept.client_id == settings.client_id && is_unchanged);
         let entry = ProviderEntry {
             secret: Some(Password::from(source.secret.as_str())),
             ..kept.unwrap_or(settings).into()
@@ -198,6 +209,7 @@ impl Migration<'_> {
             .as_ref()
             .map(|update| update.changes.clone())
             .unwrap_or_default();
+        // Saving the provider creates or changes its service account, so read that again.
         let reloaded: Directory;
         let mut stored: Option<&StoredObject> = stored;
         if !client.is_dry_run()

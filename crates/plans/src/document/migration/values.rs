@@ -1,4 +1,7 @@
 //! The attributes that a run gives to a group or a service.
+//!
+//! An object's *baseline* lists the values that a run has set in it, so that the next run can tell
+//! them from an admin's. `previous` is the last run's baseline, and `next` is this run's.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +27,15 @@ use crate::{
 const RESTRICTION: &str = "restriction";
 
 pub(super) type Values = BTreeMap<AttributeNumber, Vec<String>>;
+
+/// Why an object is deactivated.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DeactivationCause {
+    /// The source no longer has its record.
+    Orphaned,
+    /// The run cannot update it.
+    Failed,
+}
 
 /// An object as the source has it now.
 pub(super) struct Spec<'a> {
@@ -60,6 +72,7 @@ impl<'a> Spec<'a> {
             self.values.insert(DISABLED, vec!["true".to_owned()]);
             self.facts.add(RESTRICTION, reason);
             if !previous.has(RESTRICTION, reason) {
+                // The merge then treats `disabled` as a new value of the source, and sets it again.
                 previous.remove(default_name(DISABLED), "true");
             }
         }
@@ -137,22 +150,31 @@ impl Migration<'_> {
     /// Deactivates an object that the source no longer has, or that the run cannot update. A
     /// service is disabled, and a group loses the values that grant something. The next run that
     /// imports its record undoes this.
-    pub(super) fn deactivation(&self, kind: Kind, stored: &StoredObject) -> Result<Object> {
+    pub(super) fn deactivation(
+        &self,
+        kind: Kind,
+        stored: &StoredObject,
+        cause: DeactivationCause,
+    ) -> Result<Object> {
         let mut next = self
             .baseline(stored)
             .unwrap_or_else(|| self.legacy_grants(stored));
         let mut values = Values::new();
-        let is_orphan = self.orphans.iter().any(|(_, id)| *id == stored.id);
+        let is_orphan = cause == DeactivationCause::Orphaned;
         if is_orphan {
             values = self.released_values(stored);
         }
         if kind == Kind::Group {
+            // Merging with an empty source removes all values that a run has set. The MFA
+            // requirement is left unchanged, because it is a restriction.
             values.extend(self.merge(&Values::new(), Some(stored), &next));
             values.remove(&NEEDS_SECOND_FACTOR);
         } else if !self.directory.is_set(stored, DISABLED) {
             values.insert(DISABLED, vec!["true".to_owned()]);
             next.add(default_name(DISABLED), "true");
         }
+        // Drop the removed values from the baseline. Otherwise the next run would take them for an
+        // admin's removals, and not set them again.
         for (attribute, kept) in &values {
             for value in self.directory.values(stored, *attribute) {
                 if *attribute != DISABLED && !kept.contains(value) {

@@ -21,9 +21,10 @@ use crate::{
 /// Number of users that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
 
-/// Rejects a name that will not exist, and groups that would contain themselves. Returns the listed
-/// users who do not exist, if the file is whole: a departed user's deleted account must not stop
-/// the pipeline.
+/// Rejects a name that will not exist, and groups that would contain themselves.
+///
+/// If the file sets `whole`, users who do not exist are returned instead of rejected: deleting a
+/// departed user's account must not make every later run of the file fail.
 pub(super) async fn references(
     document: &Document,
     specs: &[Spec],
@@ -32,6 +33,7 @@ pub(super) async fn references(
     schema: &Schema,
     client: &Client,
 ) -> Result<BTreeSet<String>> {
+    // The groups and services that exist after the run.
     let mut names: BTreeSet<_> = directory.objects.keys().cloned().collect();
     for Spec { object, .. } in specs {
         names.insert((object.kind, name_key(&object.name)));
@@ -53,7 +55,8 @@ pub(super) async fn references(
     for entry in &document.receiver {
         require(Kind::Service, &entry.value.app, &entry.place)?;
     }
-    // Any other unknown group of an app is found by its own plan, which also takes ids.
+    // Reject only an app's groups that this run prunes. The app's own plan checks the others,
+    // because they may be given by id.
     for entry in &document.app {
         for name in entry.value.group_names() {
             if directory.get(Kind::Group, name).is_some() {
@@ -61,6 +64,7 @@ pub(super) async fn references(
             }
         }
     }
+    // `directory` has no users, so collect their names, and look them up afterwards.
     let mut users = BTreeMap::new();
     for Spec { object, .. } in specs {
         let members = &object.members;
@@ -84,13 +88,13 @@ pub(super) async fn references(
                 continue;
             };
             // A group may keep following a provider that no longer exists.
-            let is_stored = directory
+            let already_follows = directory
                 .get(Kind::Group, &object.name)
                 .is_some_and(|group| {
                     let mut claims = directory.values(group, FOLLOWS_CLAIM).iter();
                     claims.any(|claim| claim.starts_with(&format!("{provider}:")))
                 });
-            if !is_stored && !exists(Kind::Service, provider) {
+            if !already_follows && !exists(Kind::Service, provider) {
                 let why = format!("there is no identity provider `{provider}`");
                 return Err(Error::input(why).context(place));
             }

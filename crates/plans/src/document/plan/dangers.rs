@@ -19,7 +19,7 @@ impl Plan<'_> {
     /// Returns one warning per danger. `caller` is the authenticated username, or `None` for a
     /// certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
-        let mut dangers = self.losses();
+        let mut dangers = self.mass_removals();
         let before = self.admins(client, None).await?;
         let after = self.admins(client, Some(&self.objects)).await?;
         if let Some(caller) = caller.filter(|name| before.contains(*name) && !after.contains(*name))
@@ -37,8 +37,8 @@ impl Plan<'_> {
         Ok(dangers)
     }
 
-    fn losses(&self) -> Vec<String> {
-        let mut losses = Vec::new();
+    fn mass_removals(&self) -> Vec<String> {
+        let mut mass_removals = Vec::new();
         let owner = self.document.managed_by.as_deref();
         let objects = self.directory.objects.values();
         let owned = objects
@@ -46,7 +46,7 @@ impl Plan<'_> {
             .count();
         let deleted = self.pruned.len();
         if exceeds_threshold(deleted as u64, owned as u64) || (deleted > 1 && deleted == owned) {
-            losses.push(format!(
+            mass_removals.push(format!(
                 "{deleted} of the file's {owned} objects would be deleted"
             ));
         }
@@ -59,9 +59,9 @@ impl Plan<'_> {
         let lost = removed + members_of_deleted;
         let all = self.compared_members + members_of_deleted;
         if exceeds_threshold(lost as u64, all as u64) {
-            losses.push(format!("{lost} of {all} memberships would be removed"));
+            mass_removals.push(format!("{lost} of {all} memberships would be removed"));
         }
-        losses
+        mass_removals
     }
 
     /// The usernames of the admins: now if `steps` is `None`, or else after these steps and the
@@ -79,13 +79,15 @@ impl Plan<'_> {
             .objects
             .keys()
             .filter(|(kind, _)| *kind == Kind::Group);
-        let new = steps
+        let planned = steps
             .iter()
             .map(|step| &step.spec.object)
             .filter(|object| object.kind == Kind::Group);
+        // Start at the groups with the admin role, and walk down through their nested groups. Only
+        // memberships without an expiry count.
         let mut pending: Vec<_> = stored
             .map(|(_, name)| name.clone())
-            .chain(new.map(|group| name_key(&group.name)))
+            .chain(planned.map(|group| name_key(&group.name)))
             .collect();
         pending.retain(|name| {
             self.will_have_value(steps, Kind::Group, name, ROLE, Role::Operator.as_str())
@@ -102,7 +104,7 @@ impl Plan<'_> {
                 .cloned()
                 .collect();
             let mut groups: BTreeSet<_> = permanent_members(&current.groups).cloned().collect();
-            if let Some(step) = find(steps, Kind::Group, &group) {
+            if let Some(step) = find_step(steps, Kind::Group, &group) {
                 for member in step.members.remove.iter().chain(&step.members.add) {
                     let names = match member {
                         MemberName::Account(_) => &mut accounts,
@@ -136,7 +138,7 @@ impl Plan<'_> {
     ) -> bool {
         let stored: Option<&StoredObject> = self.directory.get(kind, name);
         let changes =
-            find(steps, kind, name).map(|step| step.spec.object.changes(&self.schema, stored));
+            find_step(steps, kind, name).map(|step| step.spec.object.changes(&self.schema, stored));
         let changed = changes
             .iter()
             .flatten()
@@ -149,12 +151,12 @@ impl Plan<'_> {
         values.iter().any(|text| text == value)
     }
 
-    /// Whether one of these accounts is not disabled. The services among them are known to be
-    /// enabled.
+    /// Whether one of these admins is not disabled. Only users are looked up, because `admins` has
+    /// already dropped the disabled services.
     async fn has_enabled(&self, names: &BTreeSet<String>, client: &Client) -> Result<bool> {
         for name in names {
             if self.directory.get(Kind::Service, name).is_some()
-                || find(&self.objects, Kind::Service, name).is_some()
+                || find_step(&self.objects, Kind::Service, name).is_some()
             {
                 return Ok(true);
             }
@@ -169,7 +171,7 @@ impl Plan<'_> {
     }
 }
 
-fn find<'a>(steps: &'a [Step], kind: Kind, name: &str) -> Option<&'a Step> {
+fn find_step<'a>(steps: &'a [Step], kind: Kind, name: &str) -> Option<&'a Step> {
     let name = name_key(name);
     steps
         .iter()

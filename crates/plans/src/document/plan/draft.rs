@@ -1,4 +1,6 @@
 //! The requests of a plan that affect access, collected in a draft.
+//!
+//! A *draft* is a list of changes that are collected, but not made.
 
 use quorid_api::{Client, Draft};
 
@@ -43,7 +45,7 @@ impl Plan<'_> {
             }
         }
         for object in objects {
-            // Requests take a name wherever they take an id.
+            // A new object has no id yet, but requests take a name wherever they take an id.
             let by_name = StoredObject {
                 id: object.name.clone(),
                 ..StoredObject::default()

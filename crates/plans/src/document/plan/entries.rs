@@ -20,9 +20,9 @@ use crate::{
     names::{builtin_row, name_key},
 };
 
-/// An entry that is a group or a service account.
+/// An entry of the file that is stored as a group or a service account.
 pub(super) struct Spec {
-    /// The part of the file, such as `app`.
+    /// The table that the entry is in: `provider`, `group`, `service` or `app`.
     pub(super) label: &'static str,
     pub(super) object: Object,
     /// The settings to store, if it is a provider and they differ.
@@ -147,6 +147,8 @@ impl Reader<'_> {
             .iter()
             .filter(|row| has_own_key(row));
         object.keyed = keyed.map(builtin_name).collect();
+        // A whole object loses the attributes that its entry omits. That applies to all entries of
+        // a file with `whole`, and to the groups and services of a file with `managed_by`.
         object.is_whole =
             self.is_whole || (self.owner.is_some() && ["group", "service"].contains(&label));
         let is_allowed = |row: &SchemaAttribute| is_listed(row) && !has_own_key(row);
@@ -168,11 +170,14 @@ impl Reader<'_> {
         let Some(owner) = self.owner else {
             return Ok(());
         };
-        let other = object
+        let current_owner = object
             .stored(self.directory)
             .map_or("", |stored| self.directory.owner(stored));
-        if !other.is_empty() && other != owner && !other.starts_with(KEYCLOAK_SOURCE) {
-            return Err(object.name_taken_error(other, owner));
+        if !current_owner.is_empty()
+            && current_owner != owner
+            && !current_owner.starts_with(KEYCLOAK_SOURCE)
+        {
+            return Err(object.name_taken_error(current_owner, owner));
         }
         let row = builtin_row(self.schema, MANAGED_BY);
         object.set(row, std::slice::from_ref(owner))

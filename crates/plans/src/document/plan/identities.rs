@@ -64,6 +64,8 @@ pub(super) async fn find_renames(
     if missing.is_empty() {
         return Ok(Vec::new());
     }
+    // For each owned group that the file no longer lists: (name before its last rename, current
+    // name).
     let mut previous_names = Vec::new();
     for ((kind, name), stored) in &directory.objects {
         let is_owned = Some(directory.owner(stored)) == document.managed_by.as_deref();
@@ -93,6 +95,7 @@ pub(super) async fn find_renames(
             .former_names
             .iter()
             .chain(reverted.map(|(_, name)| name));
+        // The entry's `former_names` take precedence over the history.
         let Some(stored) = candidates.find_map(|name| directory.get(Kind::Group, name)) else {
             continue;
         };
@@ -114,7 +117,7 @@ pub(super) async fn find_renames(
     Ok(identities)
 }
 
-/// Finds the deleted objects that the file owned, and has again.
+/// Finds the deleted objects that have the file's `managed_by`, and that the file lists again.
 pub(super) async fn find_restores(
     specs: &[super::Spec],
     document: &Document,

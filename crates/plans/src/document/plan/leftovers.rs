@@ -1,5 +1,8 @@
 //! Everything that is in the directory but not in the file: objects, targets, attributes and
 //! secrets.
+//!
+//! A file is *whole* if it sets `whole`, and so claims to be complete. `Whole::Directory` extends
+//! that claim from the file's own entries to all objects and settings.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +24,7 @@ use crate::{
     names::name_key,
 };
 
-/// The parts that no run changes.
+/// What the directory has in addition to the file, and the run does not remove.
 #[derive(Default)]
 pub(super) struct Leftovers {
     /// Those that make the check of a whole file fail.
@@ -51,6 +54,8 @@ impl Leftovers {
         let mut changes: Vec<_> = kept
             .map(|(name, _)| Change::between(name, &stored.attributes[name], &[]))
             .collect();
+        // An entry that supplies a secret accounts for no generated one. Otherwise the default is
+        // one generated secret if the app needs a secret, and none if not.
         let allowed_count = match object.secret {
             Some(_) => 0,
             None => spec
@@ -111,6 +116,8 @@ impl Leftovers {
         }
         for (kind, stored) in unlisted {
             let has_role = !directory.values(stored, ROLE).is_empty();
+            // A group that an external system has provisioned need not be in the file, unless it
+            // has a role.
             let is_provisioned = *kind == Kind::Group
                 && !directory.values(stored, EXTERNAL_ID).is_empty()
                 && directory.values(stored, SHARED_ROLE).is_empty();
@@ -172,6 +179,7 @@ pub(super) async fn deletion(
     Ok(difference)
 }
 
+/// The difference for an object that only the directory has.
 fn surplus(kind: Kind, stored: &StoredObject) -> Difference {
     Difference::one_sided(Action::Delete, kind.label(), &stored.name)
         .with_history(kind.history(&stored.id))

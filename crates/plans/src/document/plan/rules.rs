@@ -12,7 +12,8 @@ use crate::{
 };
 
 impl Plan<'_> {
-    /// If the file removes a group's rule, the users whom only the rule has added leave with it.
+    /// Warns about a group's new membership rule. If the file removes the rule, adds the users whom
+    /// only the rule has added to the removals in `members`.
     pub(super) async fn follow_rule(
         &mut self,
         client: &Client,
@@ -37,12 +38,13 @@ impl Plan<'_> {
         let Some(stored) = stored else {
             return Ok(());
         };
+        // The rule is removed. If the file lists the group's users, that list decides who stays.
         if group.members.users.is_some() {
             return Ok(());
         }
         let users = client.members(GroupName::meant_by(&stored.id), Read::Linearizable);
         let mut users: Vec<_> = users.try_collect().await?;
-        let rule = Origin::Rule.to_string();
+        let rule_origin = Origin::Rule.to_string();
         users.retain(|member| {
             member.group_name.is_empty()
                 && self
@@ -52,7 +54,7 @@ impl Plan<'_> {
         });
         let (leaving, staying): (Vec<_>, Vec<_>) = users
             .into_iter()
-            .partition(|user| user.origins == [rule.as_str()]);
+            .partition(|user| user.origins == [rule_origin.as_str()]);
         if !staying.is_empty() {
             self.warnings.push(format!(
                 "group `{name}` loses its rule, but {} of its users stay, because they may not \

@@ -20,7 +20,7 @@ use crate::{
     entry::non_default,
 };
 
-const WITHOUT_KEYS: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
+const NO_RECIPIENTS_WARNING: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
     otherwise they are not encrypted";
 
 /// Compares email and backups. With `whole = "directory"`, an omitted table clears its settings.
@@ -58,7 +58,7 @@ pub(in crate::document) async fn email_and_backups(
             .map(|entry| backup_settings(&entry.value, &before))
             .unwrap_or_default();
         let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let drops_keys = after.recipients.is_empty() && !before.recipients.is_empty();
+        let drops_recipients = after.recipients.is_empty() && !before.recipients.is_empty();
         let mut changes = compare(&backups_entry(before), &backups_entry(after.clone()));
         changes.extend(new_secret(secret, &stored.bucket_secret_fingerprint));
         let request = ChangeSiteRequest {
@@ -67,8 +67,8 @@ pub(in crate::document) async fn email_and_backups(
             ..ChangeSiteRequest::default()
         };
         let mut step = step("backups", entry.map(|entry| &entry.place), changes, request);
-        if drops_keys && let Some(step) = &mut step {
-            step.warnings.push(WITHOUT_KEYS.to_owned());
+        if drops_recipients && let Some(step) = &mut step {
+            step.warnings.push(NO_RECIPIENTS_WARNING.to_owned());
         }
         steps.extend(step);
     }
@@ -86,6 +86,8 @@ pub(in crate::document) async fn export(document: &mut Document, client: &Client
     Ok(())
 }
 
+/// The step for the table `kind`, if it has changes. `place` is `None` if the file omits the table,
+/// which resets its settings.
 fn step(
     kind: &'static str,
     place: Option<&String>,
@@ -125,6 +127,7 @@ pub(super) fn compare<T: Serialize>(old: &T, new: &T) -> Vec<Change> {
     changes.collect()
 }
 
+/// The change to display if the file's secret does not have the `stored` fingerprint.
 fn new_secret(given: Option<&Password>, stored: &str) -> Option<Change> {
     (secret_fingerprint(given?.reveal().as_bytes()) != stored)
         .then(|| Change::without_values("secret"))
@@ -134,6 +137,8 @@ fn reveal(secret: Option<&Password>) -> String {
     secret.map_or("", Password::reveal).to_owned()
 }
 
+/// The settings that an entry asks for. Omitted keys are reset, unless `keeps_omitted` is set, as
+/// it is for an export of another cluster.
 fn email_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
     let base = if !entry.keeps_omitted {
         MailSettings::default()
@@ -174,6 +179,7 @@ fn email_entry(email: MailSettings) -> MailEntry {
     }
 }
 
+/// Like [`email_settings`], for backups.
 fn backup_settings(entry: &BackupsEntry, stored: &BackupSettings) -> BackupSettings {
     let base = if !entry.keeps_omitted {
         BackupSettings::default()

@@ -1,5 +1,7 @@
 //! The tables `[[source]]` of a file. No run removes a source, because its users would lose their
 //! passwords.
+//!
+//! A *source* is an LDAP server or an HR file from which users are synced.
 
 use quorid_api::{
     Client,
@@ -21,7 +23,7 @@ use crate::{
 #[derive(Default)]
 pub(in crate::document) struct Sources {
     pub(in crate::document) steps: Vec<Step>,
-    /// Stored sources that a whole directory does not list.
+    /// Stored sources that a file with `whole = "directory"` does not list.
     pub(in crate::document) surplus: Vec<Difference>,
 }
 
@@ -62,7 +64,8 @@ impl Sources {
                 continue;
             };
             let mut settings = request.settings.clone().unwrap_or_default();
-            // A new password needs single sign-on, which this run may not have set up yet.
+            // Validate without the bind DN and its new password: storing a password needs single
+            // sign-on, which this run may not have set up yet.
             if let Some(ldap) = &mut settings.ldap
                 && !request.bind_password.is_empty()
             {

@@ -1,4 +1,7 @@
 //! Keeps MFA in force while the credentials of a user are imported.
+//!
+//! A user has *lost a factor* if the source has an MFA method that cannot be imported. Such a user
+//! joins a group that requires MFA, so that the password alone is not enough.
 
 use quorid_api::{Account, AccountName, MemberName};
 use quorid_directory::{MIGRATED_STATE, NEEDS_SECOND_FACTOR};
@@ -52,10 +55,12 @@ impl AccountImporter {
         line: &mut ParsedAccount,
         group: Option<&str>,
     ) -> Result<AccountImportResult> {
-        // A new password must never work, even briefly, without the MFA methods that come with it.
+        // Remove the old password first. A password must never work, even briefly, without the MFA
+        // methods that belong to it.
         if line.replaces_password && line.credentials.is_some() {
             self.write(&mut without_password(line)).await?;
         }
+        // Join the group before the password is set.
         if line.has_lost_factor {
             let group = group.ok_or_else(|| {
                 let why = "the group for users who require MFA is left out";
@@ -86,16 +91,16 @@ impl AccountImporter {
         group: &str,
     ) -> Result<AccountImportResult> {
         let state = self.schema.name(MIGRATED_STATE).name;
-        let mut locked = ParsedAccount {
+        let mut without_credentials = ParsedAccount {
             password: None,
             password_hash: None,
             credentials: None,
             ..line.clone()
         };
-        locked
+        without_credentials
             .attributes
             .retain(|attribute| attribute.name != state);
-        let (_, fields, Account { id, .. }) = self.write(&mut locked).await?;
+        let (_, fields, Account { id, .. }) = self.write(&mut without_credentials).await?;
         self.join(group, &id).await?;
         line.id = id.parse().ok();
         let (_, _, account) = self.write(line).await?;

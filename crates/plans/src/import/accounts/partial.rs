@@ -16,14 +16,16 @@ const USERNAME: &str = "login_name";
 const ALIAS: &str = "login_alias";
 
 impl AccountImporter {
+    /// Writes a line, and retries without each value that the server rejects. Fails if the line
+    /// cannot do without that value.
     pub(super) async fn update_partially(
         &self,
         writer: &Writer,
         line: &mut ParsedAccount,
     ) -> Result<AccountImportResult> {
         let username = stored_username(&line.login_name);
-        // Fields assumed to be valid: a dry run releases no values, so it cannot validate one that
-        // moves to this account.
+        // Fields that are reported as changed without validation. A dry run does not take a value
+        // from its holder, so the server rejects one that moves to this account.
         let mut assumed = Vec::new();
         let (mut effect, mut fields, mut account) = loop {
             let error = match self.update(line).await {
@@ -33,7 +35,8 @@ impl AccountImporter {
             let Some(mut refused) = RefusedValue::from_error(&error) else {
                 return Err(error);
             };
-            // A username must not be another user's alias.
+            // If the rejected alias is not among the line's aliases, then the line's username is
+            // another user's alias. The clone makes `remove_from` a mere test.
             if refused.attribute == ALIAS
                 && refused
                     .remove_from(&self.schema, &mut line.attributes.clone())
@@ -66,7 +69,8 @@ impl AccountImporter {
         Ok((effect, fields, account))
     }
 
-    /// Removes a value from a record, and returns it. `None` if the record requires the value.
+    /// Removes a value from a record, and returns it. `None` if the record requires the value. A
+    /// rejected username is replaced with the account's current one.
     async fn leave_out(
         &self,
         writer: &Writer,

@@ -1,5 +1,9 @@
 //! Decides who gets a username or another unique value that several users want.
 //!
+//! A row is a user's record after matching. The *holder* of a value is the account that has it now.
+//! To *release* a value is to remove it from its holder before any record is written. A *swap* is a
+//! cycle of renames, in which each account takes the username of the next.
+//!
 //! An account keeps a value as long as the source still gives it that value. A free value goes to
 //! the highest-ranked claim, regardless of record order. The other records are written without it.
 
@@ -60,6 +64,7 @@ impl Planner {
         let numbers = self.groups.numbers(&self.writer);
         let taken = self.assign_values(numbers, absence, withdrawals);
         self.groups.assign_numbers(taken);
+        // A record that has lost values may now equal its account, so compare it again.
         for row in &mut self.rows {
             if let (Some(index), Some(_)) = (row.account, row.record())
                 && let Action::Write(record) = replace(&mut row.action, Action::Skip)
@@ -75,17 +80,19 @@ impl Planner {
     fn retarget_references(&mut self) {
         for (index, row) in self.rows.iter().enumerate() {
             let name = row.name.as_str();
+            let is_holder =
+                || row.account.is_some() && row.account.as_ref() == self.snapshot.by_name.get(name);
             if let Some(target) = self.names.get_mut(name)
-                && (row.is_accepted()
-                    || (row.account.is_some()
-                        && row.account.as_ref() == self.snapshot.by_name.get(name)))
+                && (row.is_accepted() || is_holder())
             {
                 *target = index;
             }
         }
     }
 
+    /// Decides which rows get the usernames that they want, and returns those that need a swap.
     fn assign_usernames(&mut self) -> Swaps {
+        // The rows that want a username which their account does not have, by that username.
         let mut claims = BTreeMap::<_, Vec<_>>::new();
         for (index, row) in self.rows.iter().enumerate() {
             let holder = self.snapshot.by_name.get(row.name.as_str()).copied();
@@ -94,19 +101,21 @@ impl Planner {
                 claims.entry(key).or_default().push(index);
             }
         }
+        // The best-ranked row wins. It is a takeover if it renames an account to a name in use.
         let mut takeovers = Swaps::new();
         for mut rows in claims.into_values() {
             if rows.len() > 1 {
                 rows.sort_by_cached_key(|row| self.rank_for_username(*row));
                 self.reject_namesakes(&rows);
             }
-            let first = &self.rows[rows[0]];
-            if let Some(&holder) = self.snapshot.by_name.get(first.name.as_str())
-                && first.account.is_some()
+            let winner = &self.rows[rows[0]];
+            if let Some(&holder) = self.snapshot.by_name.get(winner.name.as_str())
+                && winner.account.is_some()
             {
                 takeovers.insert(rows[0], holder);
             }
         }
+        // A takeover is allowed only as part of a swap, and only with `--adopt`.
         let mut swaps = Swaps::new();
         for (&row, &holder) in &takeovers {
             let why = belongs_to(&self.rows[row].name);
@@ -193,6 +202,7 @@ impl Planner {
         chain.take(takeovers.len()).any(|row| row == start)
     }
 
+    /// Cancels the rename of a row's account, and reports `why`.
     fn keep_username(&mut self, row: usize, why: &str) {
         let row = &mut self.rows[row];
         if let (Some(index), Action::Write(record)) = (row.account, &mut row.action) {
@@ -204,6 +214,7 @@ impl Planner {
 
     /// Adapts a record to the final usernames: its own, and those in its references.
     fn complete_record(&mut self, row: usize) {
+        // `Reread` is only a placeholder while the action is borrowed.
         let mut action = replace(&mut self.rows[row].action, Action::Reread);
         if let Action::Write(record) | Action::Restrict(Some(record), _) = &mut action {
             if !is_posix_name(&self.rows[row].name, FeatureLevel::SUPPORTED) {
@@ -259,6 +270,7 @@ impl Planner {
         absence: &Absence,
         withdrawals: &mut Withdrawals,
     ) -> HashMap<u64, String> {
+        // Each claim is the key of a value and the row that wants it. The best-ranked row wins.
         let mut claims = Vec::new();
         for (index, row) in self.rows.iter().enumerate() {
             let attributes = row.record().map_or(&[][..], |record| &record.attributes);
@@ -297,6 +309,7 @@ impl Planner {
                 }
             }
         }
+        // Current holders come first, then groups that keep their POSIX numbers, then the winners.
         let why_taken = |planner: &Self, key: u64| match (kept.get(&key), numbers.kept.get(&key)) {
             (Some(holders), _) => Some(belongs_to(&planner.final_name(holders[0]))),
             (None, Some(why)) => Some(why.clone()),
@@ -318,7 +331,8 @@ impl Planner {
             .collect()
     }
 
-    /// The optional unique values among these attributes, each with its key and its attribute.
+    /// The unique values among these attributes that a record can do without, each with its
+    /// [`claim_key`] and its attribute.
     fn unique_values<'a>(
         &'a self,
         attributes: &'a [Attribute],
@@ -363,6 +377,7 @@ impl Planner {
         remaining.all(|value| claim_key(attribute, value) != Some(key))
     }
 
+    /// Drops the value with this [`claim_key`] from a row's record, and reports `why`.
     fn leave_out(&mut self, row: usize, key: u64, why: &str) {
         let Action::Write(record) = &mut self.rows[row].action else {
             return;

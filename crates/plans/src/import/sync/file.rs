@@ -21,7 +21,7 @@ const KEPT: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
 const UNTERMINATED: &str = "it would rename its user or extend their access, but the file ends without a line \
      break and may be cut off; if it is complete, add one";
 
-/// The effect of the last field of a possibly truncated file.
+/// What the last field of a file decides. Without a final line break, that field may be cut off.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TruncatedField {
     /// The user's identity, or whether they can log in.
@@ -99,11 +99,11 @@ impl Planner {
         let Some((last, TruncatedField::Groups)) = self.unterminated else {
             return;
         };
-        let is_last = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if *row == last);
+        let is_last_row = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if *row == last);
         let mut joined = members
             .changes
             .iter()
-            .filter(|change| change.joiners.iter().any(is_last));
+            .filter(|change| change.joiners.iter().any(is_last_row));
         let groups = &self.groups.list;
         let is_ambiguous = joined.any(|change| {
             let name = &groups[change.group].name;
@@ -118,6 +118,7 @@ impl Planner {
 }
 
 /// Treats empty cells and JSON `null` as removals, for attributes that group rules can use.
+/// Otherwise an outdated value would keep its user in a dynamic group.
 fn clear_empty(schema: &Schema, record: &mut ParsedAccount, columns: &[&str]) {
     let nulls = std::mem::take(&mut record.nulls);
     for name in columns

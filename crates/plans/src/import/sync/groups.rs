@@ -1,5 +1,9 @@
 //! The groups of a sync: those of the directory, those that records name, and the entries of an
 //! LDAP server. `members` sets their members.
+//!
+//! A *live* source is an LDAP server that the leader syncs on a schedule. A *handle* identifies an
+//! LDAP entry within a run: it is the entry's name, or a unique text if an earlier entry has that
+//! name.
 
 mod naming;
 mod numbers;
@@ -32,11 +36,13 @@ const COPIED: [&str; 2] = ["description", POSIX_NUMBER_NAME];
 #[derive(Default)]
 pub(super) struct Groups {
     pub(super) list: Vec<PlannedGroup>,
+    /// Indexes into `list`, by normalized name.
     by_key: HashMap<String, usize>,
     /// Cache of `by_key` by raw name, to avoid normalizing the same name for each row.
     by_spelling: HashMap<String, usize>,
     /// The LDAP groups of each member, by the member's username or handle.
     memberships: HashMap<String, Memberships>,
+    /// The entries that have the name of an earlier entry.
     namesakes: Namesakes,
     /// The entries that get no group.
     rejected: Vec<(FilePosition, Rejection)>,
@@ -47,6 +53,7 @@ pub(super) struct Groups {
 #[derive(Default)]
 struct Memberships {
     groups: Vec<usize>,
+    /// Whether the source has a record for the member, even an unreadable one.
     has_record: bool,
 }
 
@@ -58,6 +65,7 @@ pub(super) struct PlannedGroup {
     pub(super) stored: Option<Group>,
     /// `None` until the group exists.
     pub(super) id: Option<String>,
+    /// `None` if the source does not have the group.
     pub(super) entry: Option<Entry>,
 }
 
@@ -165,25 +173,25 @@ impl Groups {
 
 impl Planner {
     /// Takes the groups of an LDAP server. Call it before the first record is added.
-    pub fn read_groups(&mut self, mut others: LdifRemainder) {
+    pub fn read_groups(&mut self, mut remainder: LdifRemainder) {
         let is_live = self.writer.source.mode == Mode::Live;
         self.has_groups = true;
-        self.deletes_missing = others.deletes_others;
-        self.groups.namesakes = others.namesakes;
-        let indexes = self.name_groups(&others.groups);
-        let mut handles = HashMap::new();
-        for (entry, index) in others.groups.iter().zip(&indexes) {
+        self.deletes_missing = remainder.deletes_others;
+        self.groups.namesakes = remainder.namesakes;
+        let indexes = self.name_groups(&remainder.groups);
+        let mut groups_by_handle = HashMap::new();
+        for (entry, index) in remainder.groups.iter().zip(&indexes) {
             let handle = self.groups.handle(entry.position, &entry.line.group_name);
-            handles.insert(handle, *index);
+            groups_by_handle.insert(handle, *index);
         }
-        for (entry, index) in others.groups.into_iter().zip(indexes) {
+        for (entry, index) in remainder.groups.into_iter().zip(indexes) {
             let Some(index) = index else { continue };
             for member in &entry.line.members {
                 self.groups.add_member(index, member);
             }
             let group = &mut self.groups.list[index];
             let names = entry.line.member_groups.iter();
-            let nested = names.filter_map(|name| *handles.get(name)?);
+            let nested = names.filter_map(|name| *groups_by_handle.get(name)?);
             let group_entry = group.entry.as_mut().expect("the group was named");
             group_entry.groups.extend(nested);
             // Only one-time imports report unknown members. A live source would repeat the error on
@@ -195,20 +203,21 @@ impl Planner {
             }
         }
         if !is_live {
-            for primary in others.primary_groups {
+            // An account also joins the stored group whose POSIX number is its `gidNumber`.
+            for primary in remainder.primary_groups {
                 let has_number = |group: &PlannedGroup| {
                     let numbers = values(attributes_of(group.stored.as_ref()), POSIX_NUMBER_NAME);
                     group.entry.is_none() && numbers.contains(&primary.number)
                 };
                 match self.groups.list.iter().position(has_number) {
                     Some(index) => self.groups.add_member(index, &primary.login_name),
-                    None => others
+                    None => remainder
                         .ignored
                         .count_value("gidnumber of accounts whose group is missing"),
                 }
             }
         }
-        self.groups.passed_over = Some(others.ignored);
+        self.groups.passed_over = Some(remainder.ignored);
     }
 
     /// Builds the entry of a group: its valid attributes, and those that tie it to the source.
@@ -281,10 +290,10 @@ impl Planner {
                     continue;
                 }
                 let stored = attributes_of(group.stored.as_ref());
-                let is_free = [MANAGED_BY, MEMBER_RULE]
+                let is_unmanaged = [MANAGED_BY, MEMBER_RULE]
                     .iter()
                     .all(|number| text(schema, stored, *number).is_empty());
-                let claim = (source.mode == Mode::Sync && is_free)
+                let claim = (source.mode == Mode::Sync && is_unmanaged)
                     .then(|| single_value(&schema.name(MANAGED_BY).name, &source.id));
                 group.entry = Some(Entry {
                     position: row.position,

@@ -1,4 +1,7 @@
 //! Matches a record to an account: by immutable id, or else by a trusted username.
+//!
+//! A record's *key* is its immutable id at the source. Its username is *derived* if the reader has
+//! built it from other values; such a name never selects an account.
 
 use quorid_api::Account;
 use quorid_directory::{
@@ -35,14 +38,14 @@ pub(super) fn find(
     let key_name = source.key_name();
     let key = source.key(schema, &record.attributes);
     let subject = text(schema, &record.attributes, FORMER_SUBJECT).trim();
-    let mut identified = record
+    let mut by_identifier = record
         .id
         .and_then(|id| snapshot.by_id.get(&id))
         .or_else(|| snapshot.by_key.get(key.as_deref()?));
-    if identified.is_none() && record.is_foreign {
-        identified = snapshot.by_subject.get(subject);
+    if by_identifier.is_none() && record.is_foreign {
+        by_identifier = snapshot.by_subject.get(subject);
     }
-    if identified.is_none() && record.has_derived_name && key.is_none() {
+    if by_identifier.is_none() && record.has_derived_name && key.is_none() {
         return Err(RecordError::NoKey { key_name });
     }
     let find_by_name = || {
@@ -54,13 +57,13 @@ pub(super) fn find(
             .by_name
             .get(stored_username(&record.login_name).as_str())
     };
-    let Some(&index) = identified.or_else(find_by_name) else {
+    let Some(&index) = by_identifier.or_else(find_by_name) else {
         return Ok(None);
     };
     let matched = Match {
         index,
         account: snapshot.account(index),
-        is_by_name: identified.is_none(),
+        is_by_name: by_identifier.is_none(),
     };
     let account = &matched.account;
     let name = account.login_name.clone();
@@ -89,6 +92,7 @@ pub(super) fn find(
             return Err(RecordError::OtherOwner { name, owner });
         }
     }
+    // The remaining checks decide whether the username alone can be trusted.
     if !matched.is_by_name {
         return Ok(Some(matched));
     }
@@ -105,6 +109,7 @@ pub(super) fn find(
         let other = other.to_owned();
         return Err(RecordError::OtherSource { name, other });
     }
+    // A username that its user has chosen may mean someone else, until an admin confirms it.
     if !snapshot.entries[index].is_claimed
         && confirmation::is_missing(schema, account, &snapshot.providers)
     {
@@ -129,6 +134,7 @@ pub(super) fn keep_references(
 ) {
     let references = record.attributes.iter_mut();
     for reference in references.filter(|attribute| is_reference(schema, attribute)) {
+        // Only a single value in both the record and the account is compared.
         let ([alias], [id]) = (
             reference.values.as_mut_slice(),
             values(&account.attributes, &reference.name),

@@ -1,4 +1,7 @@
 //! The memberships that a sync changes.
+//!
+//! A membership has *origins*, which say who has added it; a source is one of them. A *row* is a
+//! user's record after matching, and a *dynamic group* gets its members from a rule.
 
 mod send;
 
@@ -25,7 +28,6 @@ pub(super) struct Members {
     movers: HashSet<usize>,
 }
 
-#[derive(Default)]
 pub(super) struct GroupChange {
     /// Index of the group.
     pub(super) group: usize,
@@ -33,7 +35,8 @@ pub(super) struct GroupChange {
     pub(super) leavers: Vec<Leaver>,
     /// Whether leavers lose the whole membership, and not only this source's origin of it.
     removes_all_origins: bool,
-    /// The edit that sets the group's revocation marker before a nested group leaves it.
+    /// The edit that records which LDAP replica has removed a nested group, so that a lagging
+    /// replica cannot add it again (see `replicas`).
     pub(super) marker_edit: Option<AttributeEdit>,
 }
 
@@ -88,14 +91,14 @@ impl Members {
         let groups = &planner.groups.list;
         let mut missing: Vec<_> = groups.iter().map(|_| MissingMembers::default()).collect();
         let rows = planner.rows.iter().enumerate();
-        for (number, row) in rows.filter(|(_, row)| row.is_accepted()) {
+        for (row_index, row) in rows.filter(|(_, row)| row.is_accepted()) {
             let is_mover = row.record().is_some()
                 && row.account.is_some_and(|index| movers.contains_key(&index));
             if is_mover {
-                members.movers.insert(number);
+                members.movers.insert(row_index);
             }
             for &group in &row.groups {
-                missing[group].rows.insert(number);
+                missing[group].rows.insert(row_index);
             }
         }
         let ids = groups.iter().enumerate();
@@ -108,7 +111,7 @@ impl Members {
             nesting: HashMap::new(),
         };
         // The new nested groups, as indexes of the change, the outer group and the inner group.
-        let mut additions = Vec::new();
+        let mut nestings = Vec::new();
         for (index, mut missing) in missing.into_iter().enumerate() {
             let group = &groups[index];
             if let Some(entry) = &group.entry {
@@ -126,13 +129,15 @@ impl Members {
                 change.joiners.push(Joiner::Account(id));
             }
             for inner in missing.groups {
-                additions.push((members.changes.len(), index, inner));
+                nestings.push((members.changes.len(), index, inner));
             }
             members.changes.push(change);
         }
-        additions.sort_by_key(|(_, outer, inner)| (&groups[*outer].name, &groups[*inner].name));
+        // Sort by name, so that the order of the entries does not decide which nesting of a cycle
+        // is rejected.
+        nestings.sort_by_key(|(_, outer, inner)| (&groups[*outer].name, &groups[*inner].name));
         let mut cycles = Vec::new();
-        for (change, outer, inner) in additions {
+        for (change, outer, inner) in nestings {
             if comparison.contains(inner, outer) {
                 cycles.push((outer, groups[inner].name.clone()));
             } else {
@@ -162,7 +167,10 @@ impl Comparison<'_> {
         let group = &planner.groups.list[index];
         let mut change = GroupChange {
             group: index,
-            ..GroupChange::default()
+            joiners: Vec::new(),
+            leavers: Vec::new(),
+            removes_all_origins: false,
+            marker_edit: None,
         };
         let Some(stored) = &group.stored else {
             return Ok(group.entry.is_some().then_some(change));
@@ -173,8 +181,10 @@ impl Comparison<'_> {
             Mode::Live => owner == source.id || group.entry.is_some(),
             Mode::Migration | Mode::Realm => false,
         };
+        // A migration that deletes what it does not have also makes the members equal to its list.
         let is_mirrored =
             planner.deletes_missing && group.entry.as_ref().is_some_and(|entry| entry.is_complete);
+        // Whether a member may have been added by this source, although it does not own the group.
         let may_have_origin = !owner.is_empty() || source.mode == Mode::Migration;
         let may_remove = !has_rule(schema, stored) && (is_owned || may_have_origin);
         if !may_remove && group.entry.is_none() {
@@ -195,6 +205,7 @@ impl Comparison<'_> {
                 continue;
             };
             let row = planner.row_of[account];
+            // `remove` is true if the source lists the member, who then need not be added.
             let must_stay = row.is_some_and(|row| missing.rows.remove(&row))
                 || missing.accounts.remove(&account);
             let is_unlisted = match row.map(|row| &planner.rows[row]) {
@@ -210,6 +221,8 @@ impl Comparison<'_> {
             if !must_stay && is_unlisted && may_remove && is_removable {
                 change.leavers.push(Leaver {
                     member: MemberName::Account(AccountName::meant_by(&member.id)),
+                    // A member with another origin stays in a group that the source does not own,
+                    // and so loses nothing.
                     is_loss: !planner.deletes_missing && (is_owned || member.origins.len() == 1),
                     name: member.login_name,
                     account: Some(account),

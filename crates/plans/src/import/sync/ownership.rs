@@ -89,6 +89,7 @@ impl Writer {
         Some(names.split(',').filter(|name| !name.is_empty()).collect())
     }
 
+    /// The attribute names in a value of `source_attributes`, if the value is this source's.
     fn own_list<'a>(&self, value: &'a str) -> Option<&'a str> {
         let (source, names) = value.rsplit_once('=')?;
         (source == self.origin).then_some(names)
@@ -121,6 +122,7 @@ impl Writer {
         self.ownership(&[], &self.provided_by(record))
     }
 
+    /// The optional attributes that a record has, including those that are written later.
     fn provided_by<'a>(&self, record: &'a ParsedAccount) -> Vec<&'a str> {
         let attributes = record.attributes.iter().map(|attribute| &attribute.name);
         let names = attributes.chain(&record.deferred).map(String::as_str);
@@ -152,6 +154,7 @@ impl Writer {
             }
         }
         let mut diff = AccountDiff::exact(&self.schema, account, record, &cleared);
+        // A removed full name falls back to the one that a new account would get.
         if cleared.iter().any(|name| name == FULL_NAME) {
             diff.real_name =
                 Some(record.new_full_name()).filter(|name| !is_full_name(account, name));
@@ -171,10 +174,10 @@ pub(super) fn keep_valid(schema: &Schema, attribute: &mut Attribute, messages: &
         return;
     };
     // Readers check the descriptive values of users, and references may name later records.
-    let is_checked = (row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group))
+    let skips_check = (row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group))
         || row.syntax.is_reference();
     values.retain(|value| {
-        let error = if is_checked {
+        let error = if skips_check {
             None
         } else {
             row.syntax.parse(value).err()

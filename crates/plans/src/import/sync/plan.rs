@@ -1,5 +1,10 @@
 //! Determines from the complete set of records who loses access, and applies the deletion
 //! threshold.
+//!
+//! The *deletion threshold* limits how many users may lose access without approval. A *termination*
+//! is a record that itself locks its user out; a *missing* user has no record. An account is
+//! *claimed* if an earlier run has tied it to the source. A *dynamic group* gets its members from a
+//! rule.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -37,16 +42,19 @@ pub struct Plan {
     /// The users who lose something, by their current usernames.
     pub(super) losses: BTreeMap<String, Loss>,
     pub(super) lockouts: Vec<Lockout>,
+    /// Users who are enabled or adopted, by row.
     pub(super) gains: BTreeMap<usize, Gain>,
+    /// Why a user keeps less access than the record grants, by row.
     pub(super) warnings: BTreeSet<(usize, String)>,
     pub(super) returning: Vec<ReturningUser>,
-    /// Number of users who may lose access or regain a role.
+    /// The value of `--approve`: how many users may lose access or regain a role.
     pub(super) approved: usize,
     pub(super) groups: Groups,
     pub(super) members: Members,
+    /// Values that are removed from accounts before any record is written.
     pub(super) withdrawals: Withdrawals,
     pub(super) dynamic_losses: Vec<DynamicLoss>,
-    /// The gains that wait for another replica.
+    /// The gains that wait until another LDAP replica confirms them (see `replicas`).
     pub(super) waiting: Vec<Regain>,
     /// The value of `--approve` that approves the waiting gains.
     pub(super) approval: usize,
@@ -151,11 +159,13 @@ impl Planner {
         mut withdrawals: Withdrawals,
     ) -> Result<(Plan, Snapshot)> {
         let client = &import.client;
+        // Settle the records first, because the dynamic groups depend on their final values.
         self.check_replaced_keys()?;
         let absence = self.absence();
         self.match_other_members();
         let swaps = self.resolve_conflicts(&absence, &mut withdrawals);
         self.withdraw_unrecorded(client, &mut withdrawals).await?;
+        // Find who joins and leaves groups, and who is locked out.
         let rules = self.rules()?;
         let mut dynamic_losses = self.compare_rules(&rules);
         self.add_named_groups();
@@ -163,6 +173,8 @@ impl Planner {
         self.restrict_truncated_groups(&members);
         let mut lockouts = self.lockouts(&absence);
 
+        // A lagging replica may offer access that another replica has revoked. Such a gain has
+        // doubts, and waits unless `approved` covers all losses and all doubtful gains.
         let regains = self.regains(&rules, &members);
         let doubtful = regains.iter().filter(|regain| !regain.doubts.is_empty());
         let approval = self.losses(&lockouts, &members, &dynamic_losses).len() + doubtful.count();
@@ -172,6 +184,7 @@ impl Planner {
         for regain in &waiting {
             self.hold_back(regain, &mut members);
         }
+        // These two steps depend on which rows are rejected, so they follow all checks above.
         self.release_usernames(&swaps, &mut withdrawals);
         self.restrict_rejected(&rules, &mut dynamic_losses, &mut withdrawals);
         let movers = dynamic_losses.keys().copied().collect();
@@ -183,6 +196,7 @@ impl Planner {
             &mut withdrawals,
         );
 
+        // Count the losses again, because rejected rows may have added some.
         let losses = self.losses(&lockouts, &members, &dynamic_losses);
         let threshold_error = self.check_threshold(&losses, &mut lockouts, approved).err();
         self.gains.retain(|row, _| self.rows[*row].is_accepted());
@@ -217,6 +231,7 @@ impl Planner {
         Ok((plan, self.snapshot))
     }
 
+    /// The rules of the dynamic groups. A migration ignores them.
     fn rules(&self) -> Result<Rules> {
         let mut rules = Rules::default();
         if self.writer.source.mode.is_migration() {
@@ -232,6 +247,7 @@ impl Planner {
         Ok(rules)
     }
 
+    /// The users who count toward the deletion threshold, by their current usernames.
     fn losses(
         &self,
         lockouts: &[Lockout],
@@ -296,6 +312,7 @@ impl Planner {
             };
             let schema = &self.writer.schema;
             let (account, after) = self.before_and_after(index, record);
+            // The groups that the user joins are those that the reverse change would leave.
             let mut joined = rules
                 .groups_left(schema, &after, &account.attributes)
                 .into_iter();
@@ -338,6 +355,7 @@ impl Planner {
         }
     }
 
+    /// Decides whether the users without a row have left.
     pub(super) fn absence(&self) -> Absence {
         let mut named = HashSet::new();
         if self.rows.is_empty() {
@@ -354,8 +372,10 @@ impl Planner {
                 .by_name
                 .get(stored_username(&row.name).as_str())
             {
+                // The row is another user's, so it does not protect the account with its username.
                 Some(_) if row.is_successor => {}
                 Some(&index) => drop(named.insert(index)),
+                // The row has a key or an explicit username, so it cannot be just anybody's.
                 None if row.is_identified => {}
                 None => return Absence::Unknown,
             }
@@ -449,6 +469,7 @@ impl Planner {
             None if count <= threshold => return Ok(()),
             None => format!("{count} users would be disabled or leave a group"),
         };
+        // The plan needs approval. Terminations still apply, unless there are too many of them too.
         lockouts.retain(|lockout| !lockout.needs_approval);
         let mode = self.writer.source.mode;
         if lockouts.len() > threshold.max(approved) && !mode.is_migration() {
@@ -474,7 +495,7 @@ impl Planner {
         let matched = names.filter(|(_, index)| self.row_of[**index].is_some());
         // An invalid record still protects the account with its username, unless that account has
         // another key.
-        let doubtful = self.rows.iter().filter(|row| match row.action {
+        let protecting = self.rows.iter().filter(|row| match row.action {
             Action::Unreadable(_) => true,
             Action::Reject(_) | Action::Restrict(..) => {
                 let index = self.snapshot.by_name.get(row.name.as_str());
@@ -484,7 +505,7 @@ impl Planner {
         });
         matched
             .map(|(name, _)| name.to_string())
-            .chain(doubtful.map(|row| stored_username(&row.name)))
+            .chain(protecting.map(|row| stored_username(&row.name)))
             .collect()
     }
 }

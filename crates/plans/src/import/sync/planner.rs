@@ -1,4 +1,9 @@
 //! Compares the records of a source with the directory, one at a time.
+//!
+//! A *key* is the immutable id by which the source knows a user. An account is *claimed* if an
+//! earlier run has tied it to the source, and the source *adopts* an existing account by claiming
+//! it. A *termination* is a record that locks its user out. A *live* source is an LDAP server that
+//! the leader syncs on a schedule.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -33,8 +38,9 @@ pub struct Planner {
     pub(super) writer: Writer,
     pub(super) snapshot: Snapshot,
     pub(super) groups: Groups,
+    /// The groups that grant a role, which a file must not add anyone to. Empty in other modes.
     pub(super) privileges: Privileges,
-    /// Users with a role. A live source never adopts them.
+    /// For a live source, the groups that grant a role. It adopts neither them nor their members.
     pub(super) staff: Privileges,
     pub(super) rows: Vec<Row>,
     /// Whether the records decide the groups of their users.
@@ -65,7 +71,6 @@ pub struct Planner {
 }
 
 /// A record after matching.
-#[derive(Default)]
 pub(super) struct Row {
     pub(super) position: FilePosition,
     /// The username after the run.
@@ -85,7 +90,6 @@ pub(super) struct Row {
     pub(super) action: Action,
 }
 
-#[derive(Default)]
 pub(super) enum Action {
     /// The account is up to date. The messages name the record's invalid values.
     Keep(Vec<String>),
@@ -93,7 +97,6 @@ pub(super) enum Action {
     /// The record is accepted, and its reader provides it again during the run.
     Reread,
     /// The user has left and has no account.
-    #[default]
     Skip,
     Reject(String),
     /// The record is rejected for what it grants, and only takes access away. The record is `None`
@@ -221,7 +224,14 @@ impl Planner {
                 line: line.number,
                 bytes: line.bytes,
             },
-            ..Row::default()
+            name: String::new(),
+            account: None,
+            id: None,
+            groups: Box::default(),
+            is_identified: false,
+            is_successor: false,
+            has_left: false,
+            action: Action::Skip,
         };
         row.action = match line.content {
             Ok(record) => self
@@ -268,6 +278,7 @@ impl Planner {
             return Ok(Action::Skip);
         }
         row.is_successor = matched.is_err() && self.is_successor(&row.name, key.as_deref());
+        // Without a match, the record is a new user's.
         let Some(matched) = matched? else {
             if row.name.is_empty() {
                 return Err(RecordError::NoUsername);
@@ -282,6 +293,7 @@ impl Planner {
             return Ok(Action::Write(Box::new(record)));
         };
         let account = &matched.account;
+        // The account keeps its username unless the record states a valid one.
         let had_derived_name = record.has_derived_name;
         let is_named = !had_derived_name && !row.name.is_empty();
         let invalid_name = (is_named && row.name != account.login_name)
@@ -296,11 +308,14 @@ impl Planner {
             record.has_derived_name = false;
         }
         record.id = Some(self.snapshot.entries[matched.index].id);
-        if record.service == Some(account.kind != SERVICE) {
+        let changes_kind = record.service == Some(account.kind != SERVICE);
+        if changes_kind {
             // The importer rejects the change of kind.
             self.row_of[matched.index].get_or_insert(self.rows.len());
             return Ok(Action::Write(Box::new(record)));
         }
+        // If only the username matches, a denied adoption ends here, before the row can affect the
+        // account. Otherwise it is returned below, after `register` has recorded a termination.
         let adoption = self.check_adoption(&matched);
         if matched.is_by_name {
             adoption.clone()?;
@@ -316,6 +331,7 @@ impl Planner {
         let join_check =
             groups.try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
+        // A record that would join a privileged group is rejected, but still revokes access.
         match join_check {
             Err(why) if adoption.is_ok() => {
                 return Ok(Action::Restrict(Some(Box::new(record)), why.to_string()));
@@ -354,6 +370,7 @@ impl Planner {
         !has_account && (self.writer.source.skips_inactive || is_deleted)
     }
 
+    /// Fails if the account is not claimed yet, and the source must not adopt it.
     fn check_adoption(&self, matched: &Match) -> Result<(), RecordError> {
         if self.snapshot.entries[matched.index].is_claimed {
             return Ok(());
@@ -384,6 +401,8 @@ impl Planner {
         let current = self.rows.len();
         let restriction = status.restriction(&self.writer.schema);
         let earlier = *self.row_of[matched.index].get_or_insert(current);
+        // For a second row in a file, cancel the first row's termination unless this row also
+        // terminates, or may be cut off. In all other cases, record this row's termination.
         if earlier != current && !self.writer.source.mode.is_ldap() {
             if restriction.is_none() && self.unterminated != Some((current, TruncatedField::Access))
             {
@@ -438,6 +457,7 @@ impl Planner {
         }
     }
 
+    /// Decides whether a matched record must be written, and records its gain and its warning.
     fn compare_values(
         &mut self,
         matched: &Match,
@@ -449,14 +469,14 @@ impl Planner {
         let account = &matched.account;
         let diff = self.writer.diff(account, &record);
         let after = status::predict(schema, &account.attributes, &diff.edits);
-        let old_bar = status::bar(schema, &account.attributes);
+        let old_block = status::bar(schema, &account.attributes);
         let gain = Gain {
             is_adopted: !source.has_claimed(schema, &account.attributes)
                 && source.has_claimed(schema, &after),
             is_enabled: match status::bar(schema, &after) {
-                None => old_bar.is_some(),
+                None => old_block.is_some(),
                 Some(LoginBlock::NotYetValid) => {
-                    matches!(old_bar, Some(LoginBlock::Disabled | LoginBlock::Expired))
+                    matches!(old_block, Some(LoginBlock::Disabled | LoginBlock::Expired))
                 }
                 Some(LoginBlock::Disabled | LoginBlock::Expired) => false,
             },

@@ -1,5 +1,8 @@
 //! Finds the group of each LDAP entry, and decides on its name.
 //!
+//! A group is *linked* to an entry if it stores the entry's ID from an earlier run. An entry
+//! without a linked group *adopts* the existing group of its name, or gets a new one.
+//!
 //! **Invariant:** a group is matched by the immutable ID of its entry, and never loses its name to
 //! another entry. A live source adopts a local group only on request, and never one that grants a
 //! role.
@@ -22,7 +25,7 @@ use crate::{
 /// An entry's claim to a group name.
 struct Claim<'a> {
     /// Index of the entry.
-    number: usize,
+    entry_index: usize,
     entry: &'a LdifGroup,
     /// Its `cn` and its `sAMAccountName`, as far as they are valid.
     names: Vec<String>,
@@ -57,8 +60,9 @@ impl Planner {
         // An entry that moves while the server is read can be returned twice.
         let mut first_with_key = HashMap::new();
         let mut claims = Vec::new();
-        for (number, entry) in entries.iter().enumerate() {
-            if entry.key.is_empty() || *first_with_key.entry(&entry.key).or_insert(number) == number
+        for (entry_index, entry) in entries.iter().enumerate() {
+            if entry.key.is_empty()
+                || *first_with_key.entry(&entry.key).or_insert(entry_index) == entry_index
             {
                 let names =
                     [&entry.line.group_name, &entry.sam_name].map(|name| GroupName::parse(name));
@@ -69,7 +73,7 @@ impl Planner {
                     .collect();
                 let linked = links.get(&entry.key).copied();
                 claims.push(Claim {
-                    number,
+                    entry_index,
                     entry,
                     names,
                     linked,
@@ -88,11 +92,12 @@ impl Planner {
             claims.into_iter().partition(|claim| claim.linked.is_some());
         let linked_groups: HashSet<_> = linked.iter().filter_map(|claim| claim.linked).collect();
         let mut indexes = vec![None; entries.len()];
+        // Linked groups choose their names first. The other entries get what is left.
         let mut taken = HashSet::new();
         for (claim, name) in linked.iter().zip(self.new_names(&linked, &linked_groups)) {
             let index = self.attach(claim, claim.linked, name);
             taken.insert(name_key(&self.groups.list[index].name));
-            indexes[claim.number] = Some(index);
+            indexes[claim.entry_index] = Some(index);
         }
         let mut claims_per_name = HashMap::<_, usize>::new();
         for name in unlinked.iter().filter_map(|claim| claim.names.first()) {
@@ -102,7 +107,7 @@ impl Planner {
             match self.choose_group(claim, &taken, &linked_groups, &claims_per_name) {
                 Ok((stored, name)) => {
                     taken.insert(name_key(&name));
-                    indexes[claim.number] = Some(self.attach(claim, stored, Some(name)));
+                    indexes[claim.entry_index] = Some(self.attach(claim, stored, Some(name)));
                 }
                 Err(why) => {
                     let name = format!("{GROUP}{}", claim.entry.line.group_name);
@@ -112,9 +117,10 @@ impl Planner {
             }
         }
         self.groups.index_names();
-        for (number, entry) in entries.iter().enumerate() {
+        // An entry that was returned twice gets the group of its first copy.
+        for (entry_index, entry) in entries.iter().enumerate() {
             if let Some(&first) = first_with_key.get(&entry.key) {
-                indexes[number] = indexes[first];
+                indexes[entry_index] = indexes[first];
             }
         }
         indexes
@@ -154,9 +160,11 @@ impl Planner {
         // A group that cannot be renamed keeps its old name, which another group may have planned
         // to take. Repeat until no more groups get stuck.
         loop {
-            let blocked = claims.iter().filter(|claim| stuck.contains(&claim.number));
+            let blocked = claims
+                .iter()
+                .filter(|claim| stuck.contains(&claim.entry_index));
             let mut taken: HashSet<_> = blocked.filter_map(old_key).collect();
-            let count = stuck.len();
+            let stuck_before = stuck.len();
             let mut names = Vec::new();
             for claim in claims {
                 let is_free = |name: &&String| {
@@ -165,18 +173,18 @@ impl Planner {
                     holder.is_none_or(|holder| linked_groups.contains(holder))
                         && !taken.contains(&key)
                 };
-                let name = if stuck.contains(&claim.number) {
+                let name = if stuck.contains(&claim.entry_index) {
                     None
                 } else {
                     claim.names.iter().find(is_free)
                 };
                 match name {
                     Some(name) => taken.insert(name_key(name)),
-                    None => stuck.insert(claim.number),
+                    None => stuck.insert(claim.entry_index),
                 };
                 names.push(name.cloned());
             }
-            if stuck.len() == count {
+            if stuck.len() == stuck_before {
                 return names;
             }
         }
@@ -210,6 +218,7 @@ impl Planner {
                 }
             }
         }
+        // No name is left: either the entry's name is invalid, or other entries have it.
         GroupName::parse(&claim.entry.line.group_name).map_err(NamingError::InvalidName)?;
         Err(NamingError::Duplicate)
     }
@@ -235,7 +244,8 @@ impl Planner {
         Ok(())
     }
 
-    /// Gives an entry an existing group or a new one, and returns its index.
+    /// Gives an entry the group at `index`, or else a new one, and returns its index. Without a
+    /// `name`, the group keeps its old one, and the entry's name is reported as left out.
     fn attach(&mut self, claim: &Claim<'_>, index: Option<usize>, name: Option<String>) -> usize {
         let index = index.unwrap_or_else(|| {
             self.groups.list.push(PlannedGroup::default());

@@ -44,6 +44,8 @@ impl Groups {
                     .owned_names(stored)
                     .unwrap_or_default()
                     .contains(&POSIX_NUMBER_NAME);
+                // The group gives up its number if the source has another one, or has removed the
+                // one that it wrote.
                 if requested != current && (requested.is_some() || is_owned) {
                     entry.releases_number = current.take().is_some();
                     numbers.requested.extend(requested);

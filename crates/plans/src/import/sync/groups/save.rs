@@ -39,6 +39,8 @@ impl Groups {
             if entry.releases_number {
                 edits.push(AttributeEdit::clear(POSIX_NUMBER_NAME));
             }
+            // `by_key` has the names after the run. If another group gets this group's old name,
+            // move this one to a temporary name.
             let successor = self.by_key.get(&name_key(&stored.group_name));
             if successor.is_some_and(|successor| *successor != index) {
                 stored.group_name = interim_name(&stored.id);
@@ -194,6 +196,8 @@ impl Entry {
             edits.push(AttributeEdit::replace(NAME, [name.to_owned()]));
         }
         let attributes = self.attributes.iter();
+        // `provided` are the attributes that the source writes now, and `owned` those that it wrote
+        // before. `ownership` records the new list, and what is no longer provided is cleared.
         let provided = writer.optional_names(attributes.map(|attribute| attribute.name.as_str()));
         let owned = if self.is_complete {
             writer.owned_names(current).unwrap_or_default()
@@ -220,7 +224,8 @@ impl Entry {
     }
 }
 
-/// Returns the id of a new group.
+/// Applies edits to the `stored` group, or creates the group with them. Returns the id of a new
+/// group.
 async fn send(
     client: &Client,
     name: &str,

@@ -46,7 +46,8 @@ struct Request {
     is_added: bool,
     /// Whether a removal deletes the whole membership, regardless of its origins.
     removes_all_origins: bool,
-    /// Each member with its name. A dry run cannot refer to a member that it did not create.
+    /// Each member as requests refer to it, and its name for messages. The first is `None` if a dry
+    /// run cannot refer to the member, which is then not sent.
     members: Vec<(Option<MemberName>, String)>,
 }
 
@@ -102,6 +103,7 @@ impl Plan {
                     }
                     let context = format!("cannot remove `{name}` from {}", group.name);
                     refusal.get_or_insert(error.context(&context));
+                    // The user is still a member, so do not report the group as lost.
                     if !is_nesting && let Some(loss) = self.losses.get_mut(name) {
                         loss.groups.remove(&group.name);
                     }
@@ -138,7 +140,7 @@ impl Plan {
         if matches!(step, Step::RemoveUsers | Step::RemoveGroups) {
             return Some(self.removals(change, step));
         }
-        let is_due = |joiner: &Joiner| match *joiner {
+        let joins_in_step = |joiner: &Joiner| match *joiner {
             Joiner::Row(row) => {
                 step == Step::AddUsers && !rejected.contains(&self.rows[row].position)
             }
@@ -146,7 +148,8 @@ impl Plan {
             Joiner::Group(inner) => step == Step::AddGroups && self.groups.list[inner].is_saved(),
         };
         let group = &self.groups.list[change.group];
-        (group.entry.is_some() && group.is_saved()).then(|| self.additions(change, is_due, client))
+        (group.entry.is_some() && group.is_saved())
+            .then(|| self.additions(change, joins_in_step, client))
     }
 
     fn removals(&self, change: &GroupChange, step: Step) -> Request {
@@ -219,6 +222,7 @@ impl Plan {
         let Some(group) = &self.groups.list[request.group].id else {
             return Ok(errors);
         };
+        // An empty origin removes the whole membership.
         let origin = if request.removes_all_origins {
             ""
         } else {
