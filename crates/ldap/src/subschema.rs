@@ -13,15 +13,16 @@ use super::{
     values,
 };
 
-/// Like [`canonical_name`], for accounts and groups. A custom attribute such as `surname`
-/// takes precedence over an alias of the same name.
+/// Returns the canonical name of an attribute of accounts and groups, without options such as
+/// `;binary`. Unlike in [`canonical_name`], a custom attribute such as `surname` takes precedence
+/// over an alias of the same name.
 pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     let name = name.split(';').next().unwrap_or_default();
-    let usual = canonical_name(name);
-    if usual != name && schema.by_ldap_name(name).next().is_some() {
+    let canonical = canonical_name(name);
+    if canonical != name && schema.by_ldap_name(name).next().is_some() {
         name
     } else {
-        usual
+        canonical
     }
 }
 
@@ -76,14 +77,19 @@ fn with_custom_attributes(class: &str, schema: &Schema) -> String {
     let kind = ObjectKind::ALL
         .iter()
         .find(|kind| Some(structural(**kind)) == name);
-    let (Some(kind), Some(open)) = (kind, class.strip_suffix(" ) )")) else {
+    // The description of such a class ends with its `MAY ( a $ b )` list. Without the closing
+    // parentheses, more names can be appended to that list.
+    let (Some(kind), Some(unclosed)) = (kind, class.strip_suffix(" ) )")) else {
         return class.to_owned();
     };
+    // `row.ldap` has an attribute's standard LDAP names, so it is empty for a custom one.
     let rows = schema.rows().iter();
-    let own =
+    let custom =
         rows.filter(|row| row.ldap.is_empty() && !row.is_read_only() && row.kinds.contains(kind));
-    let names = own.flat_map(|row| row.ldap_names());
-    names.fold(open.to_owned(), |open, name| open + " $ " + &name) + " ) )"
+    let names = custom.flat_map(|row| row.ldap_names());
+    names.fold(unclosed.to_owned(), |unclosed, name| {
+        unclosed + " $ " + &name
+    }) + " ) )"
 }
 
 /// LDAP schema descriptions of the attributes that no LDAP standard defines.

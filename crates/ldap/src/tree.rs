@@ -111,6 +111,7 @@ impl LdapTreeLayout {
             .expect("the constructor rejects an empty base")
     }
 
+    /// DN of an organizational unit.
     pub(super) fn unit(&self, unit: OrgUnit) -> String {
         format!("ou={},{}", unit.name(), self.text)
     }
@@ -141,6 +142,7 @@ impl LdapTreeLayout {
         format!("cn=server,ou=system,{}", self.text)
     }
 
+    /// Determines which entry a DN refers to, from the DN alone.
     pub(super) fn entry_kind(&self, dn: &Dn) -> DnTarget {
         if dn.parts().is_empty() {
             return DnTarget::Root;
@@ -155,14 +157,17 @@ impl LdapTreeLayout {
         let Some(below) = dn.below(&self.base) else {
             return nowhere(String::new());
         };
-        let Some((last, above)) = below.split_last() else {
+        // A DN starts with its deepest component, so the last one is directly below the base.
+        let Some((unit_part, below_unit)) = below.split_last() else {
             return DnTarget::Base;
         };
-        let unit = OrgUnit::ALL.into_iter().find(|unit| is_unit(last, *unit));
+        let unit = OrgUnit::ALL
+            .into_iter()
+            .find(|unit| is_unit(unit_part, *unit));
         let Some(unit) = unit else {
             return nowhere(self.text.clone());
         };
-        match above {
+        match below_unit {
             [] => DnTarget::Unit(unit),
             [part] if part.attribute == unit.naming_attribute() => {
                 match selector(unit, &part.value) {
@@ -198,9 +203,9 @@ impl LdapTreeLayout {
     /// Returns the username in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere
     /// below the base DN, because some clients build the DN for a different tree.
     pub(super) fn username(&self, dn: &Dn) -> Option<Username> {
-        let own = dn.below(&self.base)?.first()?;
-        let name = Username::parse(&own.value).ok()?;
-        (own.attribute == "uid").then_some(name)
+        let rdn = dn.below(&self.base)?.first()?;
+        let name = Username::parse(&rdn.value).ok()?;
+        (rdn.attribute == "uid").then_some(name)
     }
 }
 

@@ -22,7 +22,7 @@ pub(super) fn format_value(
         .map_or_else(|| value.to_string(), str::to_owned);
     Ok(match LdapValueFormat::for_syntax(attribute.syntax) {
         LdapValueFormat::Flag => Some(text.to_uppercase()),
-        LdapValueFormat::Time => text.parse().ok().map(time_of),
+        LdapValueFormat::Time => text.parse().ok().map(generalized_time),
         LdapValueFormat::Account => match text.parse::<ObjectId>() {
             Ok(id) => {
                 let account = reader.find(&ObjectSelector::AccountId(id))?;
@@ -40,15 +40,16 @@ pub(super) fn parse_value(
     attribute: &SchemaAttribute,
     text: &str,
 ) -> Result<AttributeValue, ValueError> {
-    let other = match LdapValueFormat::for_syntax(attribute.syntax) {
+    // Text that is not an LDAP time or the DN of an account goes to the parser unchanged.
+    let converted = match LdapValueFormat::for_syntax(attribute.syntax) {
         LdapValueFormat::Time => parse_time(text).map(|time| timestamp(time).to_string()),
-        LdapValueFormat::Account => account_named(tree, text),
+        LdapValueFormat::Account => username_in_dn(tree, text),
         LdapValueFormat::Flag | LdapValueFormat::Text => None,
     };
-    attribute.syntax.parse(other.as_deref().unwrap_or(text))
+    attribute.syntax.parse(converted.as_deref().unwrap_or(text))
 }
 
-fn account_named(tree: &LdapTreeLayout, dn: &str) -> Option<String> {
+fn username_in_dn(tree: &LdapTreeLayout, dn: &str) -> Option<String> {
     let DnTarget::Object(_, ObjectSelector::Username(name)) = tree.entry_kind(&Dn::parse(dn).ok()?)
     else {
         return None;
@@ -63,10 +64,10 @@ pub(super) fn time_value(time: Time) -> AttributeValue {
 
 /// Formats a time in LDAP format, such as `20261231180000Z`.
 pub(super) fn time(time: Time) -> String {
-    time_of(timestamp(time))
+    generalized_time(timestamp(time))
 }
 
-fn time_of(time: Timestamp) -> String {
+fn generalized_time(time: Timestamp) -> String {
     let seconds = time.seconds;
     let text = Timestamp { seconds, nanos: 0 }.to_string();
     text.replace(['-', ':', 'T'], "")

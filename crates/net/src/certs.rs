@@ -132,12 +132,15 @@ pub fn make_server(
     options: &CertOptions,
 ) -> Result<CertPaths, CertError> {
     check_server_name(name)?;
-    let mut hosts = hosts.to_vec();
-    for dir in [&options.out_dir, &options.ca_dir.join(ISSUED)] {
-        if options.force && hosts.is_empty() {
-            hosts = existing_hosts(name, dir);
-        }
-    }
+    let hosts = if options.force && hosts.is_empty() {
+        let dirs = [options.out_dir.clone(), options.ca_dir.join(ISSUED)];
+        dirs.iter()
+            .map(|dir| existing_hosts(name, dir))
+            .find(|hosts| !hosts.is_empty())
+            .unwrap_or_default()
+    } else {
+        hosts.to_vec()
+    };
     make_leaf(name, server(name, &hosts)?, options)
 }
 
@@ -173,10 +176,10 @@ fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertError> 
 /// Returns the host names for clients in the existing certificate of server `name` in `dir`; empty
 /// if there is none.
 fn existing_hosts(name: &str, dir: &Path) -> Vec<String> {
-    let before = inspect(&CertPaths::named(dir, name).certificate);
-    let before = before.map_or_else(|_| Vec::new(), |mut all| all.swap_remove(0).hosts);
+    let chain = inspect(&CertPaths::named(dir, name).certificate);
+    let hosts = chain.map_or_else(|_| Vec::new(), |mut chain| chain.swap_remove(0).hosts);
     let for_clients = |host: &String| *host != peer_server_name(name);
-    before.into_iter().filter(for_clients).collect()
+    hosts.into_iter().filter(for_clients).collect()
 }
 
 /// Creates the certificate of the admin `name`. Admins have all permissions.
@@ -214,6 +217,7 @@ fn make_leaf(
 
 /// Encodes a DER certificate as PEM.
 pub fn to_pem(certificate: &[u8]) -> String {
+    // 48 bytes give the 64 Base64 characters of a PEM line.
     let lines = certificate.chunks(48);
     let lines: String = lines
         .map(|line| BASE64_STANDARD.encode(line) + "\n")
@@ -221,6 +225,8 @@ pub fn to_pem(certificate: &[u8]) -> String {
     format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }
 
+/// Creates the content that all certificates share. `expires` is in seconds since 1970. It is 0 for
+/// a server or admin, whose expiry `CertificateAuthority::sign` sets.
 fn params(common_name: &str, unit: &str, expires: u64) -> CertificateParams {
     let mut subject = DistinguishedName::new();
     subject.push(DnType::CommonName, common_name);
@@ -243,6 +249,7 @@ fn now() -> u64 {
         .map_or(0, |since| since.as_secs())
 }
 
+/// Returns the time that is `days` from now, in seconds since 1970.
 fn expiry(days: u32) -> u64 {
     now() + u64::from(days.clamp(1, DAYS_MAX)) * 86_400
 }

@@ -143,6 +143,8 @@ impl<'de> Visitor<'de> for NamedServerVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<NamedServer, A::Error> {
+        // This calls the inherent function that `#[serde(remote = "Self")]` derives, not the
+        // `Deserialize` implementation above.
         Self::Value::deserialize(de::value::MapAccessDeserializer::new(map))
     }
 }

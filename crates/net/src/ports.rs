@@ -78,7 +78,9 @@ pub struct Remote {
     pub certificate: Option<Issuance>,
     /// List of revoked TLS certificates.
     pub revoked: RevocationList,
+    /// Limits for the responses that this connection's client has not read yet.
     unread: Arc<UnreadResponseLimits>,
+    /// Counters of running requests, shared by all connections from the client's address.
     load: Arc<SourceLoad>,
     /// True once the client has flooded the connection with HTTP/2 frames.
     flooded: Arc<AtomicBool>,

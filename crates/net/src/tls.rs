@@ -4,6 +4,9 @@
 //! The organisational unit in a certificate gives the role of its owner: `quorid-server`, with the
 //! server's name as the common name, or `quorid-operator`. Servers verify each other by the DNS
 //! name `<server name>.server.quorid`, whatever address they connect to.
+//!
+//! A *renewal* is a later certificate for a server's key, which the CA has signed in advance. The
+//! *original* is the certificate in the server's file.
 
 pub mod acme;
 mod check;
@@ -228,11 +231,14 @@ pub struct ServerTls {
     files: ServerTlsFilePaths,
     revoked: RevocationList,
     loaded: watch::Sender<Arc<LoadedCertificates>>,
+    // The `for_*` fields are the configurations of the listening ports.
     for_browsers: watch::Sender<Arc<ServerConfig>>,
     for_clients: watch::Sender<Arc<ServerConfig>>,
     for_ldap: watch::Sender<Arc<ServerConfig>>,
     for_peers: watch::Sender<Arc<ServerConfig>>,
+    /// Configuration for outgoing connections to other servers.
     to_peers: watch::Sender<Arc<ClientConfig>>,
+    /// The last value of `to_peers` whose certificate another server has denied as revoked.
     denied: watch::Sender<Option<Arc<ClientConfig>>>,
 }
 
@@ -312,6 +318,7 @@ impl ServerTls {
         if old.check_host(own).is_ok() {
             new.check_host(own)?;
         }
+        // Create all configurations before replacing any, so that an error changes nothing.
         let for_clients = new.config_for(Clients::Any, &self.revoked)?;
         let for_ldap = new.config_for(Clients::Ldap, &self.revoked)?;
         let for_peers = new.config_for_peers(&self.revoked)?;
@@ -344,7 +351,7 @@ impl ServerTls {
         &self.revoked
     }
 
-    /// Returns the place for the certificates from the replicated state.
+    /// Returns the shared store of the certificates that come from the replicated state.
     #[must_use]
     pub fn replicated(&self) -> Arc<ReplicatedCertificates> {
         Arc::clone(&self.loaded().replicated)
@@ -353,6 +360,7 @@ impl ServerTls {
     /// Returns true if this server's own certificate was revoked.
     #[must_use]
     pub fn is_revoked(&self) -> bool {
+        // Another server's denial counts only while the denied configuration is still in use.
         let denied = self.denied.borrow().clone();
         let is_denied = denied.is_some_and(|config| Arc::ptr_eq(&config, &self.to_peers.borrow()));
         let own = self.loaded().own();
@@ -457,6 +465,7 @@ impl ServerTls {
 /// revoked.
 #[derive(Debug)]
 struct ClientCertificateVerifier {
+    /// Verifier that checks that the cluster's CA issued the certificate.
     of_ca: Arc<dyn ClientCertVerifier>,
     /// True if only certificates of servers are accepted, and those of admins are refused.
     servers_only: bool,

@@ -156,31 +156,34 @@ pub(super) async fn watch_cluster(
     let mut elected: Option<(u64, Instant)> = None;
     loop {
         let current = metrics.pick(Clone::clone);
-        let mut new = ObservedCluster::from_metrics(&cluster_id, &current);
+        let mut observed = ObservedCluster::from_metrics(&cluster_id, &current);
         let new_role = RaftRole::from_state(current.state);
-        let mut pause = parts.config.timing.heartbeat();
-        if new.leads() {
+        // The engine keeps naming a leader that has gone silent or lost its majority, so that
+        // leader is cleared here. Silence changes no metrics, so the loop also wakes after
+        // `next_check_in`.
+        let mut next_check_in = parts.config.timing.heartbeat();
+        if observed.leads() {
             let elected_at = match elected {
-                Some((term, elected_at)) if term == new.term => elected_at,
+                Some((term, elected_at)) if term == observed.term => elected_at,
                 Some(_) | None => Instant::now(),
             };
-            elected = Some((new.term, elected_at));
-            if new.votes_alone() {
-                pause = silence_max;
+            elected = Some((observed.term, elected_at));
+            if observed.votes_alone() {
+                next_check_in = silence_max;
             } else {
                 let lease_left = lease.saturating_sub(majority_silence(&parts.raft, elected_at));
                 if lease_left.is_zero() {
-                    new.leader = None
+                    observed.leader = None
                 } else {
-                    pause = pause.min(lease_left)
+                    next_check_in = next_check_in.min(lease_left)
                 }
             }
         } else if contact.silence() >= silence_max {
-            new.leader = None;
+            observed.leader = None;
         } else {
-            pause = silence_max.saturating_sub(contact.silence());
+            next_check_in = silence_max.saturating_sub(contact.silence());
         }
-        if new.leads()
+        if observed.leads()
             && let Some((_, elected_at)) = elected
         {
             contact.tracker().record_majority();
@@ -189,19 +192,19 @@ pub(super) async fn watch_cluster(
             followers.record_leadership(elected_at, voters);
         }
         let before = Arc::clone(&state.borrow());
-        log_role_change(&before, &new, role, new_role, || contact.handed_over());
-        log_member_changes(&before, &new);
+        log_role_change(&before, &observed, role, new_role, || contact.handed_over());
+        log_member_changes(&before, &observed);
         role = Some(new_role);
         state.send_if_modified(|current| {
-            let changed = **current != new;
+            let changed = **current != observed;
             if changed {
-                *current = Arc::new(new);
+                *current = Arc::new(observed);
             }
             changed
         });
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() { return },
-            () = sleep(pause) => {}
+            () = sleep(next_check_in) => {}
         }
     }
 }

@@ -41,7 +41,8 @@ impl Timing {
     /// these timeouts.
     pub(super) fn advice(self, round_trip_ms: u64) -> Option<RaftTimingPreset> {
         use RaftTimingPreset::{Busy, Lan, Wan};
-        // A heartbeat is not sent until the previous one is answered.
+        // A heartbeat is not sent until the previous one is answered, so a round trip may take at
+        // most three quarters of the heartbeat interval.
         let is_long_enough = |timing: Self| 4 * round_trip_ms <= 3 * timing.heartbeat_ms;
         let preset = [Lan, Busy]
             .into_iter()
@@ -127,8 +128,8 @@ pub struct ClusterNodeConfig {
     pub timing: Timing,
     /// Maximum time until a change of the directory is part of a checkpoint.
     pub checkpoint_interval: Duration,
-    /// Interval of the comparisons of this server's state with those of other servers, and of the
-    /// steps of the log's scrub.
+    /// Interval at which this server compares its state and clock with those of other servers, and
+    /// checks the next part of its log for damage.
     pub compare_interval: Duration,
     /// Number of new Raft log entries after which old entries up to the last checkpoint are
     /// removed.
@@ -150,6 +151,7 @@ impl ClusterNodeConfig {
         FeatureLevel::OLDEST_SERVED.min(self.supports)
     }
 
+    /// Whether this server is the first of `initial_servers`, which forms the new cluster.
     pub(super) fn is_first(&self) -> bool {
         self.initial_servers
             .first()
@@ -162,6 +164,8 @@ impl ClusterNodeConfig {
             .filter(|server| server.name != self.own.name)
     }
 
+    /// `initial_servers` as protobuf messages, which servers compare before they form a cluster.
+    /// Empty if this server joins an existing one.
     pub(super) fn initial_messages(&self) -> Vec<proto::InitialServer> {
         if self.join {
             return Vec::new();
@@ -172,6 +176,7 @@ impl ClusterNodeConfig {
             .collect()
     }
 
+    /// Creates the configuration of the Raft engine.
     pub(super) fn engine(&self, cluster_id: &str) -> openraft::Config {
         let Timing {
             heartbeat_ms,

@@ -156,7 +156,8 @@ pub struct ServerStatus {
     pub changes: u64,
     /// Total size of the changes in the stored history, in bytes.
     pub changes_bytes: u64,
-    /// Number of large changes of members that are being staged, settled or discarded.
+    /// Number of large changes of group members that are still being prepared, finished or
+    /// discarded in small steps.
     pub staged_changes: u64,
     /// Number of rows of the state that requests and commands have read since the start.
     pub rows_read: u64,
@@ -220,6 +221,7 @@ pub struct RaftNode {
 struct NodeParts {
     config: ClusterNodeConfig,
     raft: RaftEngine,
+    /// The engine's metrics about this server's role, the leader and the members.
     role: RoleWatch,
     store: Arc<DirectoryStore>,
     log: Arc<dyn DurableRaftLog>,
@@ -227,6 +229,7 @@ struct NodeParts {
     disk: Arc<dyn Disk>,
     threads: Arc<dyn Executor>,
     peers: PeerClientFactory,
+    /// State that is shared with the service that answers other servers.
     local: Arc<LocalState>,
     secrets: Arc<ClusterSecretStore>,
     leases: Arc<Leases>,
@@ -247,15 +250,16 @@ impl NodeParts {
     }
 }
 
-/// The state of a node's requests. Background tasks do not keep it alive.
+/// The state that a node's requests use. Background tasks do not keep it alive.
 struct NodeInner {
     parts: Arc<NodeParts>,
     is_stalled: AtomicBool,
     shortage: watch::Receiver<Option<Arc<DiskShortage>>>,
-    /// Grows after slow writes. With a fixed timeout, a retry would append its command again and
-    /// time out as well.
+    /// Timeout of a write, which grows after slow writes. With a fixed timeout, a retry would
+    /// append its command again and time out as well.
     write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
     barrier: ReadBarrier,
+    /// Forwards requests to the leader while this server follows.
     leader: LeaderChannel,
     // The upper layers set these callbacks, which answer requests of other servers.
     guesses: OnceLock<PasswordAttemptCallback>,
@@ -291,6 +295,9 @@ impl RaftNode {
             })
         };
         let applied = traces::split("propose", self.write(command), stages).await?;
+        // Servers with a read lease answer reads without asking the leader. So a command is
+        // acknowledged only when they all see its result. Logins are exempt: a leased read may miss
+        // them.
         match applied.impact {
             Impact::Login => {}
             Impact::Answer if is_planted(PlantedBug::RetrySkipsHolders) => {}
@@ -405,6 +412,7 @@ impl RaftNode {
         }
         let joined = self.inner.waiters.join(wanted, applied);
         let mut reader = joined.ok_or_else(|| behind(applied))?;
+        // One task wakes all waiting readers. Start it unless it is running.
         if self.inner.waiters.start_following() {
             tokio::spawn(wake_readers(
                 self.raft().metrics(),
@@ -485,7 +493,8 @@ impl RaftNode {
         self.inner.cluster.clone()
     }
 
-    /// Whether this cluster was restored as a drill.
+    /// Whether this cluster was restored as a drill: a test of a backup, which contacts no external
+    /// systems.
     #[must_use]
     pub fn is_drill(&self) -> watch::Receiver<bool> {
         self.parts().store.is_drill()

@@ -21,7 +21,7 @@ use super::{
 pub struct CertificateAuthority {
     pub(super) certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
-    /// In seconds since 1970.
+    /// Expiry of the CA's certificate, in seconds since 1970.
     pub(super) expires: u64,
     /// The directory with its files, if it was read from one.
     pub(super) dir: Option<PathBuf>,
@@ -90,14 +90,14 @@ impl CertificateAuthority {
         };
         let invalid = |problem| unusable("the CA certificate", &files.certificate, problem);
         let certificate = certificates.swap_remove(0);
-        let facts = parse_details(&certificate).map_err(|error| invalid(error.to_string()))?;
-        let expires = u64::try_from(facts.not_after).unwrap_or(0);
+        let details = parse_details(&certificate).map_err(|error| invalid(error.to_string()))?;
+        let expires = u64::try_from(details.not_after).unwrap_or(0);
         if expires <= now() {
             return Err(CertError::CaExpired(files.certificate));
         }
         let key = KeyPair::try_from(key)
             .map_err(|error| unusable("the private key", &files.key, error.to_string()))?;
-        if facts.public_key != key.public_key_raw() {
+        if details.public_key != key.public_key_raw() {
             return Err(CertError::CaMismatch {
                 certificate: files.certificate,
                 key: files.key,

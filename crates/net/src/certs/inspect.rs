@@ -60,8 +60,8 @@ pub fn inspect(path: &Path) -> Result<Vec<CertificateDetails>, CertError> {
     let what = "the certificate";
     let read = pem::certificates(what, path)?;
     let read = read.iter().map(|certificate| parse_details(certificate));
-    let facts = read.collect::<Result<_, _>>();
-    Ok(facts.map_err(|problem| PemError::new(what, path, problem))?)
+    let details = read.collect::<Result<_, _>>();
+    Ok(details.map_err(|problem| PemError::new(what, path, problem))?)
 }
 
 /// Error for bytes that are not an X.509 certificate.

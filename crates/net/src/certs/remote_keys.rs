@@ -51,8 +51,8 @@ impl CertificateAuthority {
         let key = SubjectPublicKeyInfo::from_der(public_key)?;
         let certificate = to_pem(&self.sign(applicant.params()?, &key, expiry(days))?);
         if let (NewCertificateSubject::Server { name, .. }, Some(dir)) = (applicant, &self.dir) {
-            // The copy only lets a renewal reuse the hosts. Ignore errors, so that a CA in a
-            // read-only directory can still sign.
+            // The copy only lets `make_server` reuse the hosts when it replaces the certificate.
+            // Ignore errors, so that a CA in a read-only directory can still sign.
             let copy = CertPaths::named(&dir.join(ISSUED), name).certificate;
             let _ = write_file(&copy, &certificate, 0o644, true);
         }

@@ -18,7 +18,7 @@ use crate::tls::{issuance_of, peer_server_name};
 const DAY: u64 = 86_400;
 /// Time for which two consecutive certificates are both valid, in seconds.
 const OVERLAP: u64 = 95 * DAY;
-/// Enough for 16 years.
+/// Maximum number of renewals for one certificate. Each adds two years of validity.
 const RENEWALS_MAX: usize = 8;
 /// OID of the attribute `description`.
 const DESCRIPTION: [u64; 4] = [2, 5, 4, 13];
@@ -37,13 +37,16 @@ impl CertificateAuthority {
         let (_, parsed) = X509Certificate::from_der(original).map_err(|_| not_issued())?;
         let (_, ca) = X509Certificate::from_der(&self.certificate).map_err(|_| not_issued())?;
         let verified = parsed.verify_signature(Some(ca.public_key()));
-        let mut facts = parse_details(original).map_err(|_| not_issued())?;
-        if verified.is_err() || facts.purpose != CertificatePurpose::Server || facts.name != name {
+        let mut details = parse_details(original).map_err(|_| not_issued())?;
+        if verified.is_err()
+            || details.purpose != CertificatePurpose::Server
+            || details.name != name
+        {
             return Err(not_issued());
         }
         let issued = issuance_of(original).ok_or_else(not_issued)?.issued_at;
-        facts.hosts.retain(|host| *host != peer_server_name(name));
-        let mut params = server(name, &facts.hosts)?;
+        details.hosts.retain(|host| *host != peer_server_name(name));
+        let mut params = server(name, &details.hosts)?;
         params.distinguished_name.push(
             DnType::from_oid(&DESCRIPTION),
             format!("renewal {} {}", issued.0, signed.0),
@@ -51,12 +54,12 @@ impl CertificateAuthority {
         let key = SubjectPublicKeyInfo::from_der(parsed.public_key().raw)?;
 
         let mut renewals = Vec::new();
-        let mut expires = u64::try_from(facts.not_after).unwrap_or(0);
+        let mut expires = u64::try_from(details.not_after).unwrap_or(0);
         while expires < self.expires && renewals.len() < RENEWALS_MAX {
             let begins = expires.saturating_sub(OVERLAP);
             expires = begins + u64::from(LEAF_DAYS) * DAY;
             params.not_before = date(begins);
-            // The default serial number depends on the key alone.
+            // The default serial number depends on the key alone, so all renewals would share it.
             let unique = Sha256::digest(format!("{name} {} {begins}", signed.0));
             params.serial_number = Some(SerialNumber::from_slice(&unique[..16]));
             renewals.push(self.sign(params.clone(), &key, expires)?);
@@ -77,7 +80,8 @@ pub(crate) fn renewal_times(subject: &X509Name<'_>) -> Option<(Time, Time)> {
     Some((Time(issued.parse().ok()?), Time(signed.parse().ok()?)))
 }
 
-/// Whether two certificates continue the same original: same holder, key and time of issue.
+/// Whether two certificates are the same original or renewals of it: they have the same holder, key
+/// and time of issue.
 pub fn have_same_original(one: &[u8], other: &[u8]) -> bool {
     let original = |der: &[u8]| {
         let issuance = issuance_of(&CertificateDer::from(der))?;

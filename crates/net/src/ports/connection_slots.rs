@@ -43,21 +43,28 @@ pub struct ConnectionSlotPool {
 
 #[derive(Default)]
 struct ConnectionSlotTable {
+    /// Number of normal connection slots.
     max: usize,
     /// Number of normal connection slots in use, without those that are reserved for clients with a
     /// certificate.
     open: usize,
+    /// Number of reserved connection slots in use, including those in `handshaking`.
     reserved: usize,
     sources: HashMap<SourceAddress, SourceSlots>,
     /// Reserved connection slots whose clients have not shown a certificate yet, the oldest first.
+    ///
+    /// The key is the slot's number, and the `Notify` is its `lost` signal.
     handshaking: BTreeMap<u64, (SourceAddress, Arc<Notify>)>,
+    /// Addresses that have sent a flood of frames, each with the end of its block.
     blocked: HashMap<SourceAddress, Instant>,
     /// Number of connection slots that were ever assigned. It gives each new slot a unique number.
     last_number: u64,
     loads: ActiveClientAddressCount,
 }
 
+/// Connection slots of one client address.
 struct SourceSlots {
+    /// Number of normal connection slots in use.
     open: usize,
     /// Connection slots of this client address that may be given to another address, because their
     /// clients have no certificate.
@@ -72,7 +79,7 @@ pub(super) struct ConnectionSlot {
     source: SourceAddress,
     table: Arc<Mutex<ConnectionSlotTable>>,
     open_connections: watch::Sender<usize>,
-    kind: ConnectionSlotStatus,
+    status: ConnectionSlotStatus,
     number: u64,
     lost: Arc<Notify>,
     load: Arc<SourceLoad>,
@@ -80,9 +87,15 @@ pub(super) struct ConnectionSlot {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ConnectionSlotStatus {
+    /// A normal slot that may be given to another address, because its client has shown no
+    /// certificate.
     Revocable,
+    /// A normal slot whose client has shown a certificate, and so keeps it.
     Open,
+    /// A reserved slot during the TLS handshake. The field is the reason why the client got no
+    /// normal slot, with which it is rejected if it shows no certificate.
     Handshaking(SlotRefusal),
+    /// A reserved slot whose client has shown a certificate.
     Reserved,
 }
 
@@ -126,9 +139,10 @@ impl ConnectionSlotPool {
         } else {
             (table.make_room(source), HANDSHAKES_PER_ADDRESS)
         };
-        let kind = match room {
+        let status = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,
             Err(full) => {
+                // Without a normal slot, the client may use a reserved one to show a certificate.
                 let slots = table.sources.get(&source);
                 let handshaking = slots.map_or(0, |slots| slots.handshaking);
                 let has_too_many_handshakes = handshaking >= handshakes_max;
@@ -140,7 +154,7 @@ impl ConnectionSlotPool {
                 ConnectionSlotStatus::Handshaking(full)
             }
         };
-        Ok(self.assign(&mut table, source, kind, Arc::default()))
+        Ok(self.assign(&mut table, source, status, Arc::default()))
     }
 
     /// Assigns a connection slot to a request that a reverse proxy passes on from this address.
@@ -163,14 +177,14 @@ impl ConnectionSlotPool {
         &self,
         table: &mut ConnectionSlotTable,
         source: SourceAddress,
-        kind: ConnectionSlotStatus,
+        status: ConnectionSlotStatus,
         lost: Arc<Notify>,
     ) -> ConnectionSlot {
         table.last_number += 1;
         let number = table.last_number;
         let counts = table.slots_mut(source);
         let load = Arc::clone(&counts.load);
-        if kind == ConnectionSlotStatus::Revocable {
+        if status == ConnectionSlotStatus::Revocable {
             counts.open += 1;
             counts.revocable.insert(number, Arc::clone(&lost));
             table.open += 1;
@@ -185,7 +199,7 @@ impl ConnectionSlotPool {
             source,
             table: Arc::clone(&self.table),
             open_connections: self.open_connections.clone(),
-            kind,
+            status,
             number,
             lost,
             load,
@@ -244,17 +258,20 @@ impl ConnectionSlotTable {
     /// client address that exceeds its share the most.
     fn make_room(&mut self, source: SourceAddress) -> Result<(), SlotRefusal> {
         let max = self.max;
-        let own = self.sources.get(&source).map_or(0, |source| source.open);
-        let share = max - max / OTHERS_SHARE_DIVISOR;
-        if own >= share {
-            return Err(SlotRefusal::Share(share));
+        let own_open = self.sources.get(&source).map_or(0, |source| source.open);
+        let address_max = max - max / OTHERS_SHARE_DIVISOR;
+        if own_open >= address_max {
+            return Err(SlotRefusal::Share(address_max));
         }
         if self.open < max {
             return Ok(());
         }
-        let sources = self.sources.len() + usize::from(own == 0);
-        let fair_share = max / sources;
-        if own >= fair_share {
+        // All normal slots are in use. An address with fewer than an equal share gets the newest
+        // revocable slot of the address with the most slots. The new address counts as one of those
+        // that share.
+        let address_count = self.sources.len() + usize::from(own_open == 0);
+        let fair_share = max / address_count;
+        if own_open >= fair_share {
             return Err(SlotRefusal::All(max));
         }
         let sources = self.sources.values_mut();
@@ -263,8 +280,8 @@ impl ConnectionSlotTable {
         let largest = largest
             .max_by_key(|source| source.open)
             .ok_or(SlotRefusal::All(max))?;
-        if let Some((_, last)) = largest.revocable.pop_last() {
-            last.notify_one();
+        if let Some((_, lost)) = largest.revocable.pop_last() {
+            lost.notify_one();
             largest.open -= 1;
             self.open -= 1;
         }
@@ -277,18 +294,19 @@ impl ConnectionSlot {
     pub(super) fn confirm(&mut self, has_certificate: bool) -> Result<(), SlotRefusal> {
         let mut table = self.table.lock();
         let counts = table.slots_mut(self.source);
-        match self.kind {
+        match self.status {
             ConnectionSlotStatus::Revocable
                 if has_certificate && counts.revocable.remove(&self.number).is_some() =>
             {
-                self.kind = ConnectionSlotStatus::Open;
+                self.status = ConnectionSlotStatus::Open;
             }
             ConnectionSlotStatus::Handshaking(full) => {
+                // A slot that is missing from `handshaking` was given to another connection.
                 if !has_certificate || table.handshaking.remove(&self.number).is_none() {
                     return Err(full);
                 }
                 table.slots_mut(self.source).handshaking -= 1;
-                self.kind = ConnectionSlotStatus::Reserved;
+                self.status = ConnectionSlotStatus::Reserved;
             }
             ConnectionSlotStatus::Revocable
             | ConnectionSlotStatus::Open
@@ -320,7 +338,7 @@ impl Drop for ConnectionSlot {
         let counts = table.slots_mut(self.source);
         let mut open = 0;
         let mut reserved = 0;
-        match self.kind {
+        match self.status {
             // A connection slot that is missing from `revocable` was already given to another
             // connection, so there is nothing to release.
             ConnectionSlotStatus::Revocable if counts.revocable.remove(&self.number).is_none() => {}

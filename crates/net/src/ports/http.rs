@@ -56,8 +56,8 @@ const CONNECTION_WINDOW_BYTES: u32 = 2 * STREAM_WINDOW_BYTES + 16 * 1024;
 /// HTTP/2 flow-control window of a connection with a client certificate, in bytes.
 const TRUSTED_WINDOW_BYTES: u32 = 1024 * 1024;
 /// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the
-/// window that HTTP/2 begins with: after a smaller one was announced, a client that has sent more
-/// has a negative window, and some fail then.
+/// protocol's initial window. A client may fill that before it learns of a smaller one; its window
+/// is then negative, which makes some clients fail.
 const STREAM_WINDOW_BYTES: u32 = 65_535;
 /// Maximum size of the headers of one HTTP request, in bytes. For forward authentication, a proxy
 /// sends all cookies of an application, and its address up to three times.
@@ -68,12 +68,12 @@ const BUFFER_BYTES_MAX: usize = HEADERS_BYTES_MAX as usize;
 /// Maximum time from the TLS handshake until the client has sent enough to tell HTTP/2 from
 /// HTTP/1.1. The HTTP library has no time-out for this.
 pub const OPENING_TIMEOUT: Duration = Duration::from_secs(20);
-/// Maximum size of the part of an HTTP response that is buffered for sending, in bytes.
-const UNSENT_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of the buffered part of an HTTP response to a client with a certificate, in bytes.
+const TRUSTED_UNSENT_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of the buffered part of an HTTP response to a client without a certificate, in
 /// bytes. With one byte, the next chunk of the response is created only when the previous one has
 /// been sent.
-const UNSENT_BYTES_MAX_OTHER: usize = 1;
+const UNSENT_BYTES_MAX: usize = 1;
 /// Time after which an HTTP connection without a running request is closed.
 pub const IDLE: Duration = Duration::from_secs(15 * 60);
 /// Time for sending the remaining HTTP responses when a connection is being closed.
@@ -82,6 +82,7 @@ const CLOSING_TIMEOUT: Duration = Duration::from_secs(60);
 /// detected after twice this time.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
+/// Response to a client that connects without TLS.
 const PLAIN_ANSWER: &[u8] = b"HTTP/1.1 400 Bad Request\r\n\
     Content-Type: text/plain\r\n\
     Content-Length: 37\r\n\
@@ -115,7 +116,7 @@ async fn serve(
     let Remote { port, address, .. } = remote;
     let sent = Arc::new(WriteProgress::default());
     let opened = tokio::select! {
-        opened = timeout(OPENING_TIMEOUT, opening(stream, &remote, &sent)) => opened,
+        opened = timeout(OPENING_TIMEOUT, detect_version(stream, &remote, &sent)) => opened,
         () = ShutdownPhase::Closing.reached(&mut phase) => return,
     };
     let stream = match opened {
@@ -156,14 +157,14 @@ async fn serve(
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_header_list_size(HEADERS_BYTES_MAX)
-        .max_send_buf_size(UNSENT_BYTES_MAX_OTHER)
+        .max_send_buf_size(UNSENT_BYTES_MAX)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE);
     if has_certificate {
         let mut http2 = builder.http2();
         http2.initial_stream_window_size(TRUSTED_WINDOW_BYTES);
         http2.initial_connection_window_size(TRUSTED_WINDOW_BYTES);
-        http2.max_send_buf_size(UNSENT_BYTES_MAX);
+        http2.max_send_buf_size(TRUSTED_UNSENT_BYTES_MAX);
         // By default, 20 requests that are cancelled before the server has read them end the
         // connection. That protects against floods, but would fail the other calls of a known
         // client whose requests time out together.
@@ -172,7 +173,9 @@ async fn serve(
     // The connection's future is pinned where it is created. Storing it in a variable first would
     // keep two copies of it in the state of this async function.
     let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
-    let leaving = async {
+    // At shutdown or when it is idle, the connection closes gracefully. If the client does not read
+    // its responses, it is dropped at once.
+    let should_close = async {
         tokio::select! {
             () = ShutdownPhase::Closing.reached(&mut phase) => {}
             () = idle(requests.clone()) => debug!("closing the idle connection from {address}"),
@@ -181,7 +184,7 @@ async fn serve(
     let serving = async {
         tokio::select! {
             ended = serving.as_mut() => return ended,
-            () = leaving => serving.as_mut().graceful_shutdown(),
+            () = should_close => serving.as_mut().graceful_shutdown(),
         }
         timeout(CLOSING_TIMEOUT, serving).await.unwrap_or(Ok(()))
     };
@@ -209,6 +212,7 @@ async fn respond(
     Ok(response.map(|body| in_pieces(hold_until_sent(body, guard), sent)))
 }
 
+/// Counts a request among the running requests of its connection until it is dropped.
 struct InFlightGuard(watch::Sender<usize>);
 
 impl InFlightGuard {
@@ -235,7 +239,7 @@ async fn idle(mut in_flight: watch::Receiver<usize>) {
 }
 
 /// Reads enough bytes of a connection to tell HTTP/2 from HTTP/1.1.
-async fn opening<I: AsyncRead + Unpin>(
+async fn detect_version<I: AsyncRead + Unpin>(
     mut io: I,
     remote: &Remote,
     sent: &Arc<WriteProgress>,
@@ -247,6 +251,7 @@ async fn opening<I: AsyncRead + Unpin>(
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
+    // HTTP/1.1 has no frames: with `usize::MAX`, `ThrottledStream` skips all that it reads.
     let frames_after = if read == HTTP2_PREFACE {
         HTTP2_PREFACE.len()
     } else {

@@ -93,10 +93,11 @@ impl ClientAddressQuota {
     /// Counts one more request or message of a client address. Returns none if the address has
     /// reached its share of the limit.
     fn begin(self: &Arc<Self>, urgency: Urgency) -> Option<ClientRequestPermit> {
-        let others = self.taken.fetch_add(1, Ordering::Relaxed);
-        if others == 0 {
+        let already_taken = self.taken.fetch_add(1, Ordering::Relaxed);
+        if already_taken == 0 {
             self.active_addresses.fetch_add(1, Ordering::Relaxed);
         }
+        // The permit is created before the check, because dropping it undoes the counting above.
         let permit = ClientRequestPermit(Some(Arc::clone(self)));
         let active_addresses = self.active_addresses.load(Ordering::Relaxed).max(1);
         let share = (self.max / active_addresses).max(self.min);
@@ -104,7 +105,7 @@ impl ClientAddressQuota {
             Urgency::Normal => share,
             Urgency::Urgent => share + share / 4,
         };
-        (others < limit).then_some(permit)
+        (already_taken < limit).then_some(permit)
     }
 }
 

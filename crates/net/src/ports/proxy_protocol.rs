@@ -53,6 +53,7 @@ pub(super) async fn origin(
     if !header.starts_with(SIGNATURE) {
         return Err(ProxyProtocolHeaderError::NoHeader);
     }
+    // The last two bytes of the fixed part are the length of the variable part.
     let rest_bytes = usize::from(u16::from_be_bytes([header[14], header[15]]));
     if rest_bytes > REST_BYTES_MAX {
         let what = format!("it has {rest_bytes} bytes; the maximum is {REST_BYTES_MAX}");

@@ -224,7 +224,7 @@ impl ListeningPortSharedState {
         self: Arc<Self>,
         accepted: AcceptedSocket,
         balancer: SocketAddr,
-        places: Arc<ConnectionSlotPool>,
+        slots: Arc<ConnectionSlotPool>,
     ) {
         let announced = async {
             let mut io = accepted().map_err(ProxyProtocolHeaderError::Unserved)?;
@@ -239,7 +239,7 @@ impl ListeningPortSharedState {
                 return self.refuse(balancer, &ProxyProtocolHeaderError::NoHeader.to_string());
             }
         };
-        match places.take(address) {
+        match slots.take(address) {
             Ok(slot) => {
                 self.connection(Box::new(move || Ok(io)), address, slot)
                     .await;
@@ -248,6 +248,8 @@ impl ListeningPortSharedState {
         }
     }
 
+    /// Does the handshake and serves a connection until it ends. After StartTLS, the loop repeats
+    /// both on the same socket.
     pub(super) async fn connection(
         self: Arc<Self>,
         mut accepted: AcceptedSocket,
@@ -318,6 +320,8 @@ impl ListeningPortSharedState {
         };
         let client = remote.clone();
         let mut phase = self.phase.clone();
+        // The handler gets a shutdown channel of its own, so that this connection alone can be
+        // closed when its certificate is revoked or its slot is lost.
         let closing = watch::Sender::new(ShutdownPhase::Serving);
         let served = (self.protocol.handler)(stream, remote, closing.subscribe());
         let mut served = pin!(served);
@@ -355,6 +359,8 @@ impl ListeningPortSharedState {
         start_tls_io
     }
 
+    /// Does the TLS handshake if the first byte begins one. Otherwise returns the plain connection,
+    /// if the port serves those.
     async fn handshake(
         &self,
         accepted: AcceptedSocket,
@@ -391,6 +397,8 @@ impl ListeningPortSharedState {
             Some(challenges) => {
                 let hello = LazyConfigAcceptor::new(Acceptor::default(), peeked);
                 let hello = Box::pin(hello).await.map_err(failed)?;
+                // An ACME CA validates a host by the handshake alone (TLS-ALPN-01), so its
+                // connection is closed afterwards.
                 if let Some(host) = challenged_host(&hello.client_hello()) {
                     let Some(answer) = challenges(host.clone()).await else {
                         let why = "no such ACME challenge is pending".to_owned();

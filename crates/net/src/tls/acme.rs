@@ -99,7 +99,8 @@ pub(crate) fn challenge_config(
     let provider = Arc::new(quorid_api::tls::provider());
     let key = pkcs8(key.serialized_der());
     let key = provider.key_provider.load_private_key(key);
-    // `with_single_cert` would reject the critical extension.
+    // `with_single_cert` would reject the certificate, because its `acmeIdentifier` extension is
+    // critical and unknown to `rustls`.
     let certified = CertifiedKey::new(vec![certificate.into()], key.map_err(refused)?);
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

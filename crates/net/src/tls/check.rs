@@ -24,6 +24,8 @@ use crate::{
 const READ_BY_ALL: u32 = 0o004;
 
 impl LoadedCertificates {
+    /// Verifies the certificate as other servers will: it must name this server, and be valid both
+    /// for accepting their connections and for connecting to them.
     pub(super) fn check(&self, own: &NamedServer) -> Result<(), TlsSetupError> {
         self.check_holder(own)?;
         self.check_server(own, &peer_server_name(&own.name))?;
@@ -149,7 +151,7 @@ impl LoadedCertificates {
             return Vec::new();
         }
         let mut hosts =
-            parse_details(&self.chain[0]).map_or_else(|_| Vec::new(), |facts| facts.hosts);
+            parse_details(&self.chain[0]).map_or_else(|_| Vec::new(), |details| details.hosts);
         hosts.retain(|host| *host != peer_server_name(name));
         hosts
     }

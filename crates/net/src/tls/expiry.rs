@@ -19,7 +19,8 @@ const DAY_MS: u64 = 24 * 3_600_000;
 pub struct CertificateExpiryTimes {
     /// Expiry of the server's certificate, or of an intermediate certificate that expires earlier.
     pub certificate: Time,
-    /// Expiry of the last renewal of that certificate, or else its own.
+    /// Expiry of the last renewal (a later certificate that the CA has signed in advance). Equals
+    /// `certificate` if there is no renewal.
     pub renewed_until: Time,
     /// Expiry of the certificate of the cluster's CA.
     pub authority: Time,

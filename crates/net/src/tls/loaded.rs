@@ -28,6 +28,9 @@ use super::{
 use crate::certs::{CLOCK_SKEW, CertPaths, have_same_original};
 
 /// Certificates and private key of a server, as they were when the files were loaded.
+///
+/// A *renewal* is a later certificate for the same key, which the CA has signed in advance. Once it
+/// is valid, it takes the place of `original` in `chain`.
 pub(super) struct LoadedCertificates {
     pub(super) files: ServerTlsFilePaths,
     pub(super) authorities: Vec<CertificateDer<'static>>,
@@ -163,7 +166,8 @@ impl LoadedCertificates {
             revoked: revoked.clone(),
         };
         let mut config = self.server_config(Arc::new(verifier), self.chain.clone(), &[ALPN_H2])?;
-        // A resumed session skips the verifier, whose alert tells a removed server to stop.
+        // Sessions are never resumed, because that skips the verifier. A removed server learns that
+        // it must stop from the verifier's alert that its certificate is revoked.
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
         Ok(Arc::new(config))
     }

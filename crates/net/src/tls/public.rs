@@ -77,29 +77,30 @@ impl PublicCert {
         let certified = CertifiedKey::from_der(chain.clone(), key.clone_key(), provider);
         let certified = certified.map_err(|error| {
             let key = files.key.display();
-let reason = format!("and private key {key} don't match: {error}");
+            let reason = format!("and private key {key} don't match: {error}");
             let remedy = "the key that belongs to the certificate; the settings are tls.public_cert and tls.public_key";
             unfit(&files.cert, reason, remedy)
         })?;
-        let facts: Result<Vec<_>, _> = chain
+        let details: Result<Vec<_>, _> = chain
             .iter()
             .map(|certificate| parse_details(certificate))
             .collect();
-        let facts = facts.map_err(|error| {
+        let details = details.map_err(|error| {
             let reason = format!("cannot be read: {error}");
             unfit(&files.cert, reason, "certbot's fullchain.pem")
         })?;
-        let leaf = &facts[0];
+        let leaf = &details[0];
         if leaf.hosts.is_empty() {
             let remedy = "a certificate for the domain that browsers use";
             let reason = "contains no host name".to_owned();
             return Err(unfit(&files.cert, reason, remedy));
         }
+        let earliest_expiry = details.iter().map(|details| details.not_after).min();
         Ok(Self {
             certified: Arc::new(certified),
             hosts: leaf.hosts.clone(),
             begins: time_of(leaf.not_before),
-            expires: time_of(facts.iter().map(|facts| facts.not_after).min().unwrap_or(0)),
+            expires: time_of(earliest_expiry.unwrap_or(0)),
             key_path: files.key.clone(),
             key_mode: mode_of(&files.key),
             chain,
@@ -124,7 +125,9 @@ pub(super) fn unfit(path: &Path, reason: String, remedy: &str) -> TlsSetupError 
 /// The clients that a port is for.
 #[derive(Clone, Copy)]
 pub(super) enum Clients {
+    /// The client port, which serves both gRPC clients and browsers.
     Any,
+    /// The HTTPS port.
     Browsers,
     Ldap,
 }
@@ -145,8 +148,8 @@ pub(super) struct SniCertificateResolver {
 impl SniCertificateResolver {
     /// Returns the publicly trusted certificate for a client, if it gets one.
     ///
-    /// A client that offers only HTTP/2 counts as a gRPC client. Those and LDAP clients may trust
-    /// only the cluster's CA, so they get the certificate from that if it has the name.
+    /// A client that offers only HTTP/2 counts as a gRPC client. gRPC and LDAP clients might trust
+    /// only the cluster's CA, so they get `own` if that has the requested host name.
     fn public_for(&self, hello: &ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let acme = self.replicated.acme();
         let acme = acme.map(|acme| Arc::clone(&acme.certified));

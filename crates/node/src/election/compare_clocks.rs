@@ -63,7 +63,7 @@ impl ClockStatus {
 /// Compares the clocks of the servers at regular intervals, and at once when this server is elected
 /// or the leader is lost. A clock counts as correct unless a majority contradicts it.
 pub(crate) async fn compare(parts: Arc<NodeParts>) {
-    let own = &parts.own_clock;
+    let own_clock = &parts.own_clock;
     let mut metrics = parts.role.clone();
     // Index of the next server that is asked to take over leadership. The servers with correct
     // clocks are asked in turn, because one of them may have an outdated log.
@@ -74,18 +74,18 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
             (leads, Arc::clone(&now.membership_config))
         });
         let mut skew = ask_others(&parts, members.membership()).await;
-        let was_wrong = own.is_wrong();
+        let was_wrong = own_clock.is_wrong();
         if was_wrong && skew.contradicting_voters.is_empty() {
             // One lost or late response must not let a server with a wrong clock lead.
             skew = ask_others(&parts, members.membership()).await;
         }
-        own.note(&skew);
+        own_clock.note(&skew);
         // A server with a wrong clock must not start elections, so those of the Raft engine are
         // turned off. Other modules that start elections check the clock's status themselves.
-        if own.is_wrong() || was_wrong {
-            parts.raft.runtime_config().elect(!own.is_wrong());
+        if own_clock.is_wrong() || was_wrong {
+            parts.raft.runtime_config().elect(!own_clock.is_wrong());
         }
-        match (own.is_wrong(), was_wrong) {
+        match (own_clock.is_wrong(), was_wrong) {
             (true, false) => error!(
                 event = "clock_wrong",
                 "compared with the majority of the servers, this server's clock is {}, so this \
@@ -100,7 +100,7 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
             (true, true) | (false, false) => {}
         }
         let mut pause = parts.config.compare_interval;
-        if leads && own.is_wrong() {
+        if leads && own_clock.is_wrong() {
             pause = HANDOVER_RETRY;
             let successor = skew.contradicting_voters[turn % skew.contradicting_voters.len()];
             turn = turn.wrapping_add(1);
@@ -150,7 +150,8 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkew {
     others.sort_unstable_by_key(|(_, ahead)| *ahead);
     let majority = voters / 2 + 1;
     // Looks for a majority whose clocks are close to each other, and all far from this server's.
-    let agree = |window: &&[(u64, i64)]| {
+    // After sorting, such voters are neighbors, so each run of `majority` voters is tested.
+    let outvotes_own_clock = |window: &&[(u64, i64)]| {
         let (_, first) = window[0];
         let (_, last) = window[majority - 1];
         let contradicts = |ahead: i64| ahead.saturating_abs() > DIFFERENCE_MAX_MS;
@@ -161,7 +162,7 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkew {
         ahead_ms: others.get(others.len() / 2).map(|(_, ahead)| *ahead),
         contradicting_voters: others
             .windows(majority)
-            .find(agree)
+            .find(outvotes_own_clock)
             .map(|window| window.iter().map(|(id, _)| *id).collect())
             .unwrap_or_default(),
     }

@@ -1,4 +1,6 @@
 //! Handover of leadership to the voter that can serve clients soonest.
+//!
+//! A server's *backlog* is the committed entries that it has not applied yet.
 
 use std::{cmp::Reverse, sync::Arc, time::Duration};
 
@@ -96,7 +98,9 @@ impl RaftNode {
         timeout(TRANSFER_TIMEOUT, handed_over).await.ok()?
     }
 
-    /// Prefers the longest log among current voters, and otherwise the most applied entries.
+    /// Returns the best successor and its lag. Voters that are current (they apply committed
+    /// entries without delay) come first, ranked by the length of their logs. The others are ranked
+    /// by their applied entries. The shorter lag breaks a tie.
     fn best_voter(&self) -> Option<(ClusterMember, Lag)> {
         let replication = self
             .raft()
@@ -133,9 +137,11 @@ impl RaftNode {
     /// A voter with less than half of this server's backlog, if the backlog takes longer than
     /// another election.
     fn faster_successor(&self) -> Option<ClusterMember> {
-        let own = self.parts().local.contact.tracker().lag();
+        let own_lag = self.parts().local.contact.tracker().lag();
         let election = self.config().timing.election_min();
         let (member, lag) = self.best_voter()?;
-        (own.time > election && lag.applied > own.applied + own.entries / 2).then_some(member)
+        let is_worth_an_election = own_lag.time > election;
+        (is_worth_an_election && lag.applied > own_lag.applied + own_lag.entries / 2)
+            .then_some(member)
     }
 }

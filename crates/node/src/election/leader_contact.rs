@@ -27,7 +27,8 @@ pub(crate) struct LeaderContact {
     handing_over: AtomicBool,
     /// The last term that a leader has offered to this server in a handover.
     offered_term: AtomicU64,
-    /// The delay of bulk writes in the leader's last heartbeat.
+    /// Time by which the leader delays each bulk write because all followers are behind, as stated
+    /// in its last heartbeat.
     write_delay_ms: AtomicU32,
     lag: Arc<LagTracker>,
 }
@@ -43,6 +44,7 @@ impl LeaderContact {
         }
     }
 
+    /// Returns the tracker of the committed entries that this server has not applied yet.
     pub(crate) fn tracker(&self) -> &Arc<LagTracker> {
         &self.lag
     }

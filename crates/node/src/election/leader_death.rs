@@ -145,14 +145,14 @@ async fn is_gone(network: &dyn Network, address: &str, round_trip: Duration) -> 
     if is_planted(PlantedBug::LeaseEndsWithoutDeath) {
         return true;
     }
-    let mut was_silent = false;
+    let mut has_timed_out = false;
     for pause_ms in PAUSES_MS {
         sleep(Duration::from_millis(pause_ms)).await;
         match timeout(round_trip + PROBE_TIMEOUT, network.connect(address)).await {
             Ok(Ok(_connection)) => {}
             Ok(Err(error)) => return error.kind() == io::ErrorKind::ConnectionRefused,
-            // One packet may have been lost.
-            Err(_) if !was_silent => was_silent = true,
+            // The first time-out is tolerated, because one packet may have been lost.
+            Err(_) if !has_timed_out => has_timed_out = true,
             Err(_) => return false,
         }
     }

@@ -38,7 +38,8 @@ pub(crate) async fn watch_for_silence(parts: Arc<NodeParts>) {
         // If this election finds no new leader, the random election time-outs of the Raft engine
         // follow, because this server may be the one that is cut off from the others.
         while contact.silence() >= silence_limit {
-            // The next silence cannot end earlier than a lease from now.
+            // Sleeping this long misses nothing: if the leader sends a message now, its next
+            // silence reaches the limit only after a lease.
             sleep(lease).await;
         }
     }

@@ -31,6 +31,8 @@ pub(crate) async fn watch(node: WeakNode) {
         if !is_probe_waiting {
             probe = Some(node.parts().threads.connection_runtime().spawn(async {}));
         }
+        // Work is waiting if committed entries are not applied yet, or if the connection threads
+        // neither ran the probe nor read rows. Threads that read rows are busy, not blocked.
         let is_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
         if has_progressed || !is_waiting {
             stalled_for = Duration::ZERO;

@@ -14,9 +14,9 @@
 //! - A voter that has granted a pre-vote skips its turns for a while.
 //! - A voter that has voted asks for no pre-vote until the candidate has had time for its fsyncs.
 //!
-//! A new leader answers nobody until it has applied its log. So a voter that is not current, as
-//! after a restart, lets the others go first. If it wins anyway because its log is the longest, see
-//! `handover`.
+//! A new leader answers nobody until it has applied its log. So a voter that is not *current* (it
+//! lags in applying committed entries, as after a restart) lets the others go first. If it wins
+//! anyway because its log is the longest, `handover` passes leadership on.
 //!
 //! Safety does not depend on this order, because votes follow the rules of Raft.
 
@@ -76,13 +76,13 @@ impl FollowedLeader {
             return None;
         }
         let successors: BTreeSet<u64> = members.voter_ids().filter(|voter| *voter != id).collect();
-        let turn = successors.iter().position(|voter| *voter == metrics.id)?;
+        let position = successors.iter().position(|voter| *voter == metrics.id)?;
         Some(Self {
             id,
             name: leader.server.name.clone(),
             address: leader.server.peer_address.clone(),
             vote: metrics.vote,
-            position: u32::try_from(turn).ok()?,
+            position: u32::try_from(position).ok()?,
             successors: u32::try_from(successors.len()).ok()?,
         })
     }
@@ -93,11 +93,13 @@ pub(crate) struct Succession {
     timing: Timing,
     last_vote: Arc<LastVote>,
     turns: Mutex<Turns>,
-    /// Signal that a voter with a weaker claim has lost the leader too, so that this one need not
-    /// wait for its turn.
-    outranked: Notify,
+    /// Notified when this server has refused the pre-vote of a voter that it outranks. That voter
+    /// has lost the leader too, so this server need not wait for its turn.
+    weaker_candidate: Notify,
 }
 
+/// Deadlines that govern this server's turns. `None` compares as earlier than any time, so it
+/// counts as a deadline that has passed.
 #[derive(Default)]
 struct Turns {
     /// Until this time, this server tries to succeed the leader.
@@ -128,7 +130,7 @@ impl NodeParts {
         let round = turn * leader.successors;
         let mut pause = succession.claim(end, lag.is_current(), round) + turn * leader.position;
         loop {
-            let _elapsed = timeout(pause, succession.outranked.notified()).await;
+            let _elapsed = timeout(pause, succession.weaker_candidate.notified()).await;
             let vote = self.raft.server_metrics().pick(|now| now.vote);
             let has_new_leader = vote.committed && vote != leader.vote;
             if has_new_leader || Instant::now() >= end {
@@ -149,7 +151,7 @@ impl Succession {
             timing,
             last_vote,
             turns: Mutex::default(),
-            outranked: Notify::new(),
+            weaker_candidate: Notify::new(),
         }
     }
 
@@ -170,6 +172,9 @@ impl Succession {
     /// Overrides the engine's answer to a pre-vote if this server outranks the candidate, and
     /// otherwise records a granted pre-vote. `is_later` is true if the candidate's turn comes after
     /// this server's.
+    ///
+    /// This server outranks a candidate with an older log. With equal logs, it does so if its turn
+    /// comes first and it is not letting the others go first.
     pub(crate) fn judge_pre_vote(
         &self,
         is_later: bool,
@@ -183,7 +188,7 @@ impl Succession {
             answer.last_log_id > candidate_log || (wins_tie && answer.last_log_id == candidate_log);
         if outranks && turns.claims_until > Some(now) {
             answer.vote_granted = false;
-            self.outranked.notify_waiters();
+            self.weaker_candidate.notify_waiters();
         } else if answer.vote_granted {
             turns.yields_until = Some(now + self.election_time());
         }
@@ -196,7 +201,7 @@ impl Succession {
     /// Whether the election in which this server last voted may still succeed. After the candidate
     /// has synced its own vote, two more fsyncs are needed: a voter's vote, and the result.
     pub(crate) fn awaits_result(&self) -> bool {
-        let fsync_max = self.timing.lease();
+        let fsync_max = Duration::from_millis(self.timing.election_max_ms);
         self.last_vote
             .undecided()
             .is_some_and(|(age, fsync)| age < self.election_time() + 2 * fsync.min(fsync_max))

@@ -59,6 +59,10 @@ impl RaftNode {
 
     /// Returns the read index: the revisions that a follower must have applied before it answers a
     /// read that begins now. Only the leader knows them.
+    ///
+    /// `witness` is the asking follower's vote, which counts as its confirmation of this leader.
+    /// With `awaits_holders`, also waits until every server with a read lease sees the changes that
+    /// this leader has applied.
     pub(crate) async fn read_index(
         &self,
         witness: Option<Witness>,
@@ -107,7 +111,9 @@ pub(crate) async fn read_index(
     })
 }
 
-/// Gives a member a read lease.
+/// Gives the member `from` a read lease, with which it answers reads without asking the leader.
+/// `starts` is the number of its starts, which identifies its process. A lease's `floor` is the
+/// revision that its holder must have applied before it answers.
 pub(crate) async fn read_lease(
     node: &RaftNode,
     from: u64,
@@ -130,6 +136,8 @@ pub(crate) async fn read_lease(
     })
 }
 
+/// Converts the vote in a follower's request into its confirmation of the leader. `None` if the
+/// request has no valid vote.
 fn witness(server: u64, vote: Option<quorid_state::proto::Vote>) -> Option<Witness> {
     let vote = wire::vote_from(vote).ok()?;
     Some(Witness { server, vote })
@@ -148,6 +156,7 @@ pub(crate) async fn count_guess(
         client: ClientAddress::parse(&request.client).or_invalid()?,
         is_familiar: request.familiar,
         is_shared: request.shared,
+        // `wrong` identifies a wrong password; 0 means that there is none.
         outcome: match (request.wrong, request.right) {
             (0, false) => AttemptOutcome::Unchecked,
             (0, true) => AttemptOutcome::Right,
@@ -185,6 +194,7 @@ pub(crate) fn stamp_command(
     let mut command = partial.decode()?;
     command.time = now;
     if let Operation::Create { id, .. } = &mut command.operation {
+        // The first six bytes of a version 7 UUID are its time.
         let [_, _, _, _, _, _, random @ ..] = id.as_bytes();
         let restamped = uuid::Builder::from_unix_timestamp_millis(now.0, random);
         *id = ObjectId::new(restamped.into_uuid());

@@ -116,8 +116,8 @@ pub(crate) struct LeaderChannel {
     /// Server id of the last leader that got a request, and the gRPC client for that leader.
     connection: Mutex<Option<(u64, PeerGrpcClient)>>,
     plain_reads: ReadIndexQueue,
-    /// Reads that also wait for the holders of read leases. A separate queue keeps them from
-    /// delaying plain reads.
+    /// Reads that also wait until every server with a read lease sees the same changes
+    /// (`awaits_holders`). A separate queue keeps them from delaying plain reads.
     settled_reads: ReadIndexQueue,
     answered: AtomicU64,
     failed: AtomicU64,
@@ -167,7 +167,8 @@ impl LeaderChannel {
             command: command.clone(),
         };
         let no_answer = || ServerUnavailable::OutcomeUnknown;
-        let answer = self.ask(node, leader, deadline, client.propose(request), no_answer);
+        let answer =
+            self.await_and_count(node, leader, deadline, client.propose(request), no_answer);
         let proto::ProposeResponse { outcome, object } = answer.await?;
         decode_reply(&outcome, &object).map_err(|fault| ForwardedRequestError::Final(fault.into()))
     }
@@ -187,10 +188,12 @@ impl LeaderChannel {
         } else {
             &self.plain_reads
         };
-        let before = queue.requests.load(Ordering::SeqCst);
+        let started_before = queue.requests.load(Ordering::SeqCst);
         let mut last = queue.last.lock().await;
+        // A request with a higher number was started after this read began, so its result is fresh
+        // enough.
         if let Some((number, answer)) = &*last
-            && *number > before
+            && *number > started_before
         {
             return answer.clone();
         }
@@ -201,7 +204,9 @@ impl LeaderChannel {
             awaits_holders,
         });
         let no_answer = || node.not_leader(Some(leader.id));
-        let answer = self.ask(node, leader, deadline, answer, no_answer).await;
+        let answer = self
+            .await_and_count(node, leader, deadline, answer, no_answer)
+            .await;
         let index = answer.map(|answer| ReadIndexRevisions {
             acknowledged: Revision(answer.acknowledged),
             last: Revision(answer.last),
@@ -210,7 +215,9 @@ impl LeaderChannel {
         index
     }
 
-    /// Asks the leader for a read lease. No client waits for that, so it is not counted.
+    /// Asks the leader for a read lease, with which this server answers reads without asking.
+    /// `floor` is the revision that reads need under its present lease. No client waits for this
+    /// request, so it is not counted in `answered` or `failed`.
     pub(crate) async fn read_lease(
         &self,
         node: &RaftNode,
@@ -223,7 +230,10 @@ impl LeaderChannel {
             vote: self.last_vote.get().as_ref().map(wire::vote_message),
             floor: floor.0,
         });
-        let answer = self.answer(node, leader, deadline, answer).await.ok()?;
+        let answer = self
+            .await_response(node, leader, deadline, answer)
+            .await
+            .ok()?;
         Some(Lease {
             length: Duration::from_millis(answer.length_ms.into()),
             floor: Revision(answer.floor),
@@ -239,7 +249,7 @@ impl LeaderChannel {
     ) {
         let mut client = self.client(leader);
         let call = client.return_lease(proto::ReturnLeaseRequest {});
-        if let Err(status) = self.answer(node, leader, deadline, call).await {
+        if let Err(status) = self.await_response(node, leader, deadline, call).await {
             debug!("cannot return the read lease: {}", status_text(&status));
         }
     }
@@ -266,7 +276,7 @@ impl LeaderChannel {
         });
         let no_answer = || ServerUnavailable::OutcomeUnknown;
         let answer = self
-            .ask(node, leader, deadline, answer, no_answer)
+            .await_and_count(node, leader, deadline, answer, no_answer)
             .await
             .ok()?;
         Some(ThrottleDecision {
@@ -277,7 +287,7 @@ impl LeaderChannel {
 
     /// Waits for the leader's answer to a request, until the deadline or until another leader is
     /// known.
-    async fn answer<A>(
+    async fn await_response<A>(
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
@@ -303,7 +313,7 @@ impl LeaderChannel {
 
     /// Waits for the answer to a client's request, and counts it. `no_answer` creates the error
     /// for a request whose outcome the leader has not reported.
-    async fn ask<A>(
+    async fn await_and_count<A>(
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
@@ -311,7 +321,7 @@ impl LeaderChannel {
         answer: impl Future<Output = Result<Response<A>, Status>>,
         no_answer: impl Fn() -> ServerUnavailable,
     ) -> Result<A, ForwardedRequestError> {
-        let status = match self.answer(node, leader, deadline, answer).await {
+        let status = match self.await_response(node, leader, deadline, answer).await {
             Ok(answer) => {
                 self.answered.fetch_add(1, Ordering::Relaxed);
                 return Ok(answer);
@@ -322,6 +332,7 @@ impl LeaderChannel {
         let name = &leader.server.name;
         let why = status_text(&status);
         debug!("a request to the leader {name} for a client of this server failed: {why}");
+        // The other server sends `FailedPrecondition` if it does not lead or has no majority.
         Err(if status.code() == Code::FailedPrecondition {
             ForwardedRequestError::Retry(node.not_leader(Some(leader.id)))
         } else {

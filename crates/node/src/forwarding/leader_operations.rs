@@ -111,16 +111,22 @@ impl RaftNode {
         policy: IfNotLeader,
         freshness: Freshness,
     ) -> Result<(), ServerUnavailable> {
+        // With a read lease, the leader need not be asked: it is enough to have applied `floor`,
+        // the revision that the lease requires.
         if freshness == Freshness::Leased
             && let Some(floor) = self.lease_floor()
         {
             self.wait_applied(floor).await?;
-            // Check the lease again: `may_lack_logins` does not cover a lease that expired during a
-            // long wait.
+            // Check the lease again, because it may have expired during a long wait. A leased read
+            // may miss recent logins, and callers rely on `may_lack_logins` to tell them so, but
+            // that holds only until shortly after the lease has ended.
             if self.lease_floor().is_some() {
                 return Ok(());
             }
         }
+        // A settled read also waits until all holders of read leases see the changes. `last_change`
+        // is read before that wait, so that only changes which the wait covers are recorded as
+        // settled.
         let awaits_holders = freshness == Freshness::Settled;
         let last_change = self.parts().leases.last_change();
         match self.read_barrier().await {
@@ -156,7 +162,10 @@ impl RaftNode {
         deadline: Instant,
     ) -> Result<CommandReply, ForwardedRequestError> {
         let channel = &self.inner.leader;
-        let propose = |extended| channel.propose(self, leader, command, deadline.max(extended));
+        // `timed_write` supplies a deadline that grows after slow writes. The later one applies.
+        let propose = |adaptive_deadline| {
+            channel.propose(self, leader, command, deadline.max(adaptive_deadline))
+        };
         let reply = self.timed_write(propose).await?;
         // The client will read the result of its command from this server's state, so the follower
         // waits until it has applied the command.
@@ -246,26 +255,27 @@ impl<'n> LeaderSearch<'n> {
         // Cloning ends the borrow of the channel.
         let result = result.map(|change| change.map(|state| Arc::clone(&state)));
         let state = match result {
-            // A closed channel still names the last leader.
+            // `wait_for` also succeeds on a closed channel, which still names the last leader.
+            // `has_changed` fails on one, and so detects the shutdown.
             Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,
             Ok(_) => return Err(self.final_error(ServerUnavailable::ShuttingDown)),
             // No leader was elected in time. An election takes less time if a majority of the
             // voters is reachable.
             Err(_) => return Err(self.final_error(ServerUnavailable::NoQuorum)),
         };
-        let other = state
+        let remote_leader = state
             .leader_member()
             .filter(|leader| leader.id != state.own_id);
         let not_leader = || self.node.not_leader(state.leader);
         if Instant::now() >= self.deadline {
             return Err(self.last_error.clone().unwrap_or_else(not_leader));
         }
-        if other.is_some() && self.node.parts().own_clock.is_wrong() {
+        if remote_leader.is_some() && self.node.parts().own_clock.is_wrong() {
             // A follower with a wrong clock forwards no requests to the leader, because its own
             // checks of a request depend on the current time.
             return Err(self.final_error(not_leader()));
         }
-        Ok(other.cloned())
+        Ok(remote_leader.cloned())
     }
 
     /// Stores the error of a request to the leader if the request may be repeated. Returns any

@@ -2,6 +2,9 @@
 //! makes these changes through the log, one at a time.
 //!
 //! **Invariant:** a server id is never reused. The highest one is part of the replicated state.
+//!
+//! To *greet* a server is to send it a `Hello` request, which it answers with its ids, addresses
+//! and feature level.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -126,8 +129,8 @@ pub struct Departure<'a> {
 }
 
 impl Departure<'_> {
-    /// Returns when the certificate of the newer member with the same name was issued, or `None` if
-    /// there is no such member.
+    /// Returns the time of issue of the certificate that the departing member's replacement uses,
+    /// or `None` if no other member has the same name.
     pub async fn namesake_issued(&self) -> Result<Option<Time>, MembershipError> {
         let name = &self.member.server.name;
         let state = self.node.state();
@@ -253,6 +256,8 @@ impl RaftNode {
         let guard = self.begin_change().await?;
         let old = self.member(name)?;
         let state = self.state();
+        // A replacement that keeps the name is recognized by it. Any other must match in name and
+        // addresses. Server ids grow, so it has a higher one than `old`.
         let is_successor = |member: &ClusterMember| {
             let is_new = if new.name == old.server.name {
                 member.server.name == new.name
@@ -265,9 +270,10 @@ impl RaftNode {
             // An earlier attempt has already replaced the lost voter.
             return self.departure(old, guard).await;
         }
-        // An earlier attempt may have made the new server a learner.
-        let is_other = |member: &ClusterMember| member.voter || member.server != new;
-        if new.name != old.server.name && state.member_named(&new.name).is_some_and(is_other) {
+        // The new name may be in use only by the new server itself, which an earlier attempt may
+        // have made a learner.
+        let conflicts = |member: &ClusterMember| member.voter || member.server != new;
+        if new.name != old.server.name && state.member_named(&new.name).is_some_and(conflicts) {
             return Err(MembershipError::Exists(new.name));
         }
         let id = self.add_learner(&new).await?;
@@ -362,6 +368,7 @@ impl RaftNode {
             .greet_member(&target)
             .await
             .map_err(|error| failure(&error.to_string()))?;
+        // `asker_id` is the id under which the target knows this server, or 0 if it does not yet.
         if hello.asker_id == 0 {
             return Err(failure("is still starting; try again"));
         }
@@ -441,15 +448,17 @@ impl RaftNode {
                  install the version that the other servers run"
             )));
         }
-        let highest = self.read()?.server_id_max()?;
+        let highest_id = self.read()?.server_id_max()?;
         let cluster_id = self.state().cluster_id.clone();
+        // An interrupted attempt has left the new server either with an id that is not in the log
+        // yet, or as a learner.
         let is_partly_added = |id| {
             let is_learner =
                 |member: &ClusterMember| !member.voter && member.server.name == new.name;
-            id > highest || self.state().member(id).is_some_and(is_learner)
+            id > highest_id || self.state().member(id).is_some_and(is_learner)
         };
         let id = if hello.cluster_id.is_empty() {
-            highest + 1
+            highest_id + 1
         } else if hello.cluster_id == cluster_id && is_partly_added(hello.server_id) {
             // An earlier, interrupted attempt to add the new server already assigned it an id,
             // which is reused.
@@ -465,6 +474,7 @@ impl RaftNode {
                 hello.server_id, hello.cluster_id
             )));
         };
+        // The new server stores its ids on disk before the log names it as a member.
         bootstrap::enlist(self.dialer(), new, &cluster_id, id)
             .await
             .map_err(|status| not_ready(status_text(&status)))?;

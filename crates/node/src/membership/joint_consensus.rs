@@ -40,7 +40,8 @@ pub(crate) async fn complete_changes(parts: Arc<NodeParts>) {
             }
         }
         if let Ok(_guard) = parts.membership_lock.try_lock() {
-            // This entry also removes the outgoing voters, because no command demotes a voter to a
+            // An empty change makes the engine write the entry that ends joint consensus. That
+            // entry also removes the outgoing voters, because no command demotes a voter to a
             // permanent learner.
             let no_change = ChangeMembers::AddVoterIds(BTreeSet::new());
             let second_step = raft.change_membership(no_change, /* retain */ false);

@@ -1,4 +1,7 @@
 //! Raises the feature level of the directory, after asking the members which levels they support.
+//!
+//! The *feature level* determines which commands may be in the log. A server applies only those of
+//! levels that its version supports.
 
 use std::time::Duration;
 
@@ -38,6 +41,7 @@ impl LevelHold {
 /// A member's answer about feature levels.
 struct LevelSupport {
     highest: FeatureLevel,
+    /// True while the member's [`LevelHold`] is active.
     is_held: bool,
 }
 
@@ -119,6 +123,7 @@ impl RaftNode {
             let name = member.server.name;
             obstacles.push(MembershipError::LevelNotSupported { name, why });
         }
+        // A minority of outdated or silent voters is acceptable. Otherwise one of them is reported.
         if obstacles.len() * 2 < count {
             return Ok(());
         }

@@ -6,6 +6,9 @@
 //! server knows the members from its own log and from other members. Each message of a member
 //! states how far its log and votes are on disk.
 //!
+//! Each run of a server has a start number and a random *mark*. Two marks for one start number
+//! reveal that two processes ran from copies of one data directory.
+//!
 //! **Invariant:** a message of another server reaches the engine only after this module has
 //! admitted the sender: it is a member, and it has everything that it is known to have
 //! acknowledged. A vote must be the sender's own, and an entry must be decodable before it is
@@ -104,6 +107,7 @@ impl MemberRegistry {
             data.committed.index = identity.member_as_of;
         }
         Self {
+            // 0 stands for an unknown mark.
             mark: mark.max(1),
             earlier_marks: identity.map(|identity| identity.marks).unwrap_or_default(),
             new_start: Notify::new(),
@@ -166,6 +170,8 @@ impl MemberRegistry {
     }
 
     /// Updates the list of members from the memberships in this server's log.
+    ///
+    /// `effective` is the latest membership in the log, which may not be committed yet.
     pub(crate) fn note_members(&self, effective: &StoredMembership, committed: &StoredMembership) {
         let mut data = self.data.lock();
         let committed = ClusterMemberList::from_stored(committed);
@@ -188,8 +194,9 @@ impl MemberRegistry {
         };
         for member in message.members {
             let acknowledged = acknowledged_from(member.acknowledged.as_ref());
-            // Use the last term in which the member has answered this server, so that an older
-            // report is not attributed to that term.
+            // `term` also counts the member's votes for this server and its replies to replication.
+            // So a report from before that term counts as behind, and is not recorded as if it were
+            // from that term.
             let known = ExpectedProgress {
                 term: self.known_progress(&data, member.server_id).term,
                 ..data.reported_progress(member.server_id)
@@ -365,6 +372,7 @@ impl MemberRegistry {
             )));
         }
         let reported = acknowledged_from(caller.own.as_ref());
+        // A caller with this server's id is this process, or another one if its mark differs.
         if caller.from == own.id {
             if reported.mark != self.mark {
                 error!(
@@ -376,6 +384,7 @@ impl MemberRegistry {
             }
             return Err(Misdirected(format!("this is {name} itself")));
         }
+        // `caller.known` is what the caller has seen this server acknowledge.
         if !self.check_own_progress(&acknowledged_from(caller.known.as_ref())) {
             return Err(PeerRefusal::OwnDataLost);
         }
@@ -452,7 +461,7 @@ impl MemberRegistry {
         }
     }
 
-    /// Makes this server stop being a member of the cluster.
+    /// Makes this server stop being a member of the cluster. Only the first reason is kept.
     pub(crate) fn end(&self, why: StartRefusal) {
         self.stop_reason.send_if_modified(|reason| {
             let is_first = reason.is_none();

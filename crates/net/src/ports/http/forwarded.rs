@@ -33,6 +33,7 @@ pub(super) fn client_address(
     headers: &HeaderMap,
     proxies: &[IpNetwork],
 ) -> Result<SocketAddr, ForwardedError> {
+    // Each of the two headers that is present yields a client, and they must agree.
     let lists = [x_forwarded_for(headers), forwarded_for(headers)];
     let lists = lists.iter().filter(|list| !list.is_empty());
     let mut clients = lists.map(|list| first_untrusted(list, proxies));
@@ -130,6 +131,8 @@ fn forwarded(headers: &HeaderMap) -> Vec<Option<ForwardedHeaderElement>> {
     all
 }
 
+/// Parses one `Forwarded` header, in which commas separate the elements and semicolons their
+/// parameters: `for=a;proto=https, for=b`. `None` if any part is invalid.
 fn elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
     let mut elements: Vec<ForwardedHeaderElement> = Vec::new();
     let mut rest = line.trim();

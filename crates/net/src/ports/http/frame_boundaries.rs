@@ -6,7 +6,7 @@
 pub(super) struct FrameBoundaryTracker<const HEADER: usize> {
     header: [u8; HEADER],
     /// Number of bytes of the current frame header that have been read.
-    known: usize,
+    header_len: usize,
     /// Number of bytes in the stream before the next frame header.
     skip: usize,
 }
@@ -16,7 +16,7 @@ impl<const HEADER: usize> FrameBoundaryTracker<HEADER> {
     pub(super) fn after(skip: usize) -> Self {
         Self {
             header: [0; HEADER],
-            known: 0,
+            header_len: 0,
             skip,
         }
     }
@@ -26,25 +26,26 @@ impl<const HEADER: usize> FrameBoundaryTracker<HEADER> {
         self.skip
     }
 
-    /// Finds the frame headers in the next `bytes` of the stream, and calls `read` for each
-    /// complete header. `read` returns the length of the payload, and whether to continue. Returns
-    /// the bytes after the header at which `read` stopped.
+    /// Finds the frame headers in the next `bytes` of the stream, and calls `on_header` for each
+    /// complete header. `on_header` returns the length of the payload, and whether to continue.
+    /// Returns the bytes after the header at which `on_header` stopped.
     pub(super) fn over<'b>(
         &mut self,
         mut bytes: &'b [u8],
-        mut read: impl FnMut([u8; HEADER]) -> (usize, bool),
+        mut on_header: impl FnMut([u8; HEADER]) -> (usize, bool),
     ) -> &'b [u8] {
         while !bytes.is_empty() {
             let skipped = self.skip.min(bytes.len());
             self.skip -= skipped;
             bytes = &bytes[skipped..];
-            let more = (HEADER - self.known).min(bytes.len());
-            self.header[self.known..self.known + more].copy_from_slice(&bytes[..more]);
-            self.known += more;
-            bytes = &bytes[more..];
-            if self.known == HEADER {
-                let (payload, should_continue) = read(self.header);
-                (self.known, self.skip) = (0, payload);
+            let copied = (HEADER - self.header_len).min(bytes.len());
+            self.header[self.header_len..self.header_len + copied]
+                .copy_from_slice(&bytes[..copied]);
+            self.header_len += copied;
+            bytes = &bytes[copied..];
+            if self.header_len == HEADER {
+                let (payload, should_continue) = on_header(self.header);
+                (self.header_len, self.skip) = (0, payload);
                 if !should_continue {
                     break;
                 }

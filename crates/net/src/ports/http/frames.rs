@@ -47,7 +47,9 @@ const HEADERS: u8 = 1;
 pub(super) struct ThrottledStream<I> {
     io: PeekedConnection<I>,
     from: SourceAddress,
+    /// Position within the frames that the client sends.
     read: FrameBoundaryTracker<HEADER_BYTES>,
+    /// Position within the frames that the server sends.
     written: FrameBoundaryTracker<HEADER_BYTES>,
     sent: Arc<WriteProgress>,
     /// Maximum number of requests that are passed to the HTTP library before other connections are
@@ -60,9 +62,9 @@ pub(super) struct ThrottledStream<I> {
     /// connection are held back.
     turn: Option<JoinHandle<()>>,
     /// Number of HTTP/2 frames that belong to no request (such as pings) minus the number of
-    /// request frames, since the last response or since `idle_since`.
-    idle: u32,
-    idle_since: Instant,
+    /// request frames, since the last response or since `period_start`.
+    control_frames: u32,
+    period_start: Instant,
     /// True once the client has exceeded the limit for HTTP/2 frames without a request.
     flooded: Arc<AtomicBool>,
 }
@@ -107,29 +109,31 @@ impl<I> ThrottledStream<I> {
             read: FrameBoundaryTracker::after(frames_after),
             written: FrameBoundaryTracker::after(0),
             sent,
-            idle: 0,
-            idle_since: Instant::now(),
+            control_frames: 0,
+            period_start: Instant::now(),
             flooded,
         }
     }
 
     /// Returns true if the client has sent too many HTTP/2 frames without a request.
     fn is_flood(&mut self) -> bool {
-        if self.idle <= IDLE_FRAMES_MAX {
+        if self.control_frames <= IDLE_FRAMES_MAX {
             return false;
         }
-        if self.idle_since.elapsed() > PERIOD {
-            (self.idle, self.idle_since) = (0, Instant::now());
+        // Too many frames are no flood if they took longer than `PERIOD`. A new period begins.
+        if self.period_start.elapsed() > PERIOD {
+            (self.control_frames, self.period_start) = (0, Instant::now());
             return false;
         }
         true
     }
 
+    /// Records bytes that were sent to the client. A frame of a response resets `control_frames`.
     fn wrote(&mut self, bytes: &[u8]) {
         self.written.over(bytes, |header| {
             let frame = Http2FrameHeader::from_bytes(header);
             if frame.has_content() {
-                self.idle = 0;
+                self.control_frames = 0;
             }
             if frame.kind == DATA {
                 self.sent.wrote(frame.payload);
@@ -168,10 +172,10 @@ impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
         }
         let rest = this.read.over(&buffer.filled()[before..], |header| {
             let frame = Http2FrameHeader::from_bytes(header);
-            this.idle = if frame.has_content() {
-                this.idle.saturating_sub(1)
+            this.control_frames = if frame.has_content() {
+                this.control_frames.saturating_sub(1)
             } else {
-                this.idle + 1
+                this.control_frames + 1
             };
             if frame.kind == HEADERS {
                 this.requests_passed += 1;
@@ -180,6 +184,8 @@ impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
             (frame.payload, has_room)
         });
         if this.requests_passed > this.requests_per_turn {
+            // The connection has used up its turn. Take the bytes after the last frame header back
+            // from the HTTP library's buffer, and keep them for the next turn.
             this.io.unread(rest);
             let end = buffer.filled().len() - rest.len();
             buffer.set_filled(end);

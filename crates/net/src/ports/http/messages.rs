@@ -37,7 +37,7 @@ impl Remote {
                 remote: self.clone(),
                 refusal,
                 frames: FrameBoundaryTracker::after(0),
-                long: None,
+                permit: None,
             }),
             Holder::Server(_) | Holder::Admin(_) => body,
         }
@@ -50,21 +50,23 @@ struct LimitedBody {
     refusal: fn() -> Error,
     frames: FrameBoundaryTracker<HEADER_BYTES>,
     /// Permit for the long gRPC message that this request is still sending, if there is one.
-    long: Option<ClientRequestPermit>,
+    permit: Option<ClientRequestPermit>,
 }
 
 impl LimitedBody {
     /// Returns true if a long gRPC message is still incomplete after these bytes.
     fn has_incomplete_long_message(&mut self, bytes: &[u8]) -> bool {
-        let mut last = None;
+        let mut last_length = None;
         self.frames.over(bytes, |[_, length @ ..]| {
             let length = u32::from_be_bytes(length) as usize;
-            last = Some(length);
+            last_length = Some(length);
             (length, true)
         });
-        let is_long = match last {
+        // Without a new header, the bytes continue the previous message, which has a permit if it
+        // is long.
+        let is_long = match last_length {
             Some(length) => length > SHORT_BYTES_MAX,
-            None => self.long.is_some(),
+            None => self.permit.is_some(),
         };
         is_long && self.frames.rest() > 0
     }
@@ -83,10 +85,10 @@ impl HttpBody for LimitedBody {
             && let Some(bytes) = frame.data_ref()
         {
             if !self.has_incomplete_long_message(bytes) {
-                self.long = None;
-            } else if self.long.is_none() {
-                self.long = self.remote.begin_message();
-                if self.long.is_none() {
+                self.permit = None;
+            } else if self.permit.is_none() {
+                self.permit = self.remote.begin_message();
+                if self.permit.is_none() {
                     return Poll::Ready(Some(Err((self.refusal)())));
                 }
             }

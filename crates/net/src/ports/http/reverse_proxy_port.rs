@@ -143,6 +143,7 @@ pub async fn serve_reverse_proxies(
         }
     }
     drop(listener);
+    // Each connection of a proxy holds a permit, so all permits are free once they have ended.
     let all = u32::try_from(connections_max).unwrap_or(u32::MAX);
     // `acquire_many` fails only if the semaphore is closed, and this one is never closed.
     drop(port.room.acquire_many(all).await);
@@ -186,6 +187,7 @@ impl PortState {
         Arc::clone(&self.room).acquire_owned().await.ok()
     }
 
+    /// Serves the connection of a trusted proxy until it ends.
     async fn connection(self: Arc<Self>, accepted: AcceptedSocket, proxy: SocketAddr) {
         let io = match accepted() {
             Ok(io) => io,
@@ -215,6 +217,8 @@ impl PortState {
             // the connection.
             .header_read_timeout(IDLE);
         let mut serving = pin!(builder.serve_connection(TokioIo::new(io), service));
+        // Serve until there is a reason to close the connection. The reason determines how long a
+        // running request may still take.
         let grace_period = tokio::select! {
             ended = serving.as_mut() => return self.log_end(proxy, ended),
             () = ShutdownPhase::Closing.reached(&mut phase) => CLOSING_TIMEOUT,

@@ -39,6 +39,7 @@ pub(super) fn watch(request: Request<Incoming>) -> (Request<Body>, UnreadRequest
 }
 
 impl UnreadRequestBody {
+    /// Reads and drops the rest of the body. Does nothing if the handler still has the body.
     pub(super) async fn discard(self) {
         let Some(Ok(mut body)) = self.0.map(|mut receiver| receiver.try_recv()) else {
             return;

@@ -2,6 +2,9 @@
 //!
 //! Without limits, clients that send requests but do not read the responses could exhaust the
 //! server's memory.
+//!
+//! A *long* (or large) response is one for which the caller reserves slots with `reserve_response`
+//! or `large_response`.
 
 use std::{
     convert::Infallible,
@@ -99,7 +102,7 @@ impl UnreadResponseLimits {
 /// client's address, and one of all clients without a certificate.
 #[derive(Debug)]
 pub struct LargeResponsePermits {
-    _own: Option<OwnedSemaphorePermit>,
+    _of_connection: Option<OwnedSemaphorePermit>,
     _of_address: Option<OwnedSemaphorePermit>,
     _shared: Option<FairSemaphorePermit>,
 }
@@ -107,6 +110,9 @@ pub struct LargeResponsePermits {
 impl Remote {
     /// Reserves a slot for an endless stream of responses. Clients with a certificate need no slot.
     /// The error value is the maximum number of such streams on one connection.
+    ///
+    /// `is_watch` selects the limit for response streams such as `WatchCluster`, instead of the
+    /// limit for request streams.
     pub fn begin_stream(&self, is_watch: bool) -> Result<Option<OwnedSemaphorePermit>, usize> {
         let (slots, max) = if is_watch {
             (&self.unread.watches, WATCHES_PER_CONNECTION)
@@ -132,7 +138,9 @@ impl Remote {
             loop {
                 let before = progress.load(Ordering::Relaxed);
                 sleep(READ_TIMEOUT).await;
-                if before % 2 == 1 && before == progress.load(Ordering::Relaxed) {
+                // `ReadTrackingResponseBody::parts` is odd while a part waits for the client.
+                let has_unread_part = before % 2 == 1;
+                if has_unread_part && before == progress.load(Ordering::Relaxed) {
                     unread.timed_out.notify_one();
                 }
             }
@@ -146,34 +154,34 @@ impl Remote {
     }
 
     /// Waits until a long response can be sent, and returns the slots that the response occupies.
-    pub async fn reserve_response(&self, all: &LargeResponseLimit) -> LargeResponsePermits {
+    pub async fn reserve_response(&self, limit: &LargeResponseLimit) -> LargeResponsePermits {
         // `acquire_owned` fails only if a semaphore is closed, and the semaphore of a connection is
         // never closed.
-        let own = Arc::clone(&self.unread.long).acquire_owned().await.ok();
-        let mut room = LargeResponsePermits {
-            _own: own,
+        let permit = Arc::clone(&self.unread.long).acquire_owned().await.ok();
+        let mut permits = LargeResponsePermits {
+            _of_connection: permit,
             _of_address: None,
             _shared: None,
         };
         if self.holder == Holder::Other {
-            room._of_address = Arc::clone(&self.load.long).acquire_owned().await.ok();
+            permits._of_address = Arc::clone(&self.load.long).acquire_owned().await.ok();
             let source = SourceAddress::from_ip(self.address.ip());
-            room._shared = Some(all.0.turn(Some(source)).await);
+            permits._shared = Some(limit.0.turn(Some(source)).await);
         }
-        room
+        permits
     }
 
     /// Creates a long response once there is a slot for it. If the client does not read the
     /// response in time, its connection is closed.
     pub async fn large_response(
         &self,
-        all: &LargeResponseLimit,
+        limit: &LargeResponseLimit,
         answer: impl Future<Output = Response>,
     ) -> Response {
-        let room = self.reserve_response(all).await;
+        let permits = self.reserve_response(limit).await;
         let response = answer.await;
         let deadline = self.deadline();
-        response.map(|body| hold_until_sent(body, (room, deadline)))
+        response.map(|body| hold_until_sent(body, (permits, deadline)))
     }
 
     /// Creates a response from a stream of parts. If the client does not read a part in time, its
@@ -278,6 +286,7 @@ impl<K: Unpin> HttpBody for GuardedBody<K> {
 pub(super) struct WriteProgress {
     /// Number of response bytes that were passed to the HTTP library.
     given: AtomicUsize,
+    /// Number of response bytes that the HTTP library has written to the connection.
     written: AtomicUsize,
     /// Value of the byte counter `given` at the last moment when no response bytes were waiting to
     /// be written to the connection.
@@ -337,13 +346,14 @@ impl HttpBody for SmallChunksResponseBody {
                 Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
-        let last = if self.sent.is_client_reading() {
+        let last_piece_max = if self.sent.is_client_reading() {
             PIECE_BYTES
         } else {
             LAST_PIECE_BYTES
         };
+        // A rest that is too long for the last piece is split, so that at least one byte remains.
         let piece = match self.rest.len() {
-            short if short <= last => short,
+            short if short <= last_piece_max => short,
             long => PIECE_BYTES.min(long - 1),
         };
         self.sent.given.fetch_add(piece, Ordering::Relaxed);
