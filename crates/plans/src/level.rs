@@ -1,4 +1,6 @@
 //! Finds out what the feature level of a directory allows.
+//!
+//! The feature level says which attributes and commands the cluster has enabled.
 
 use quorid_api::{Client, Draft, Error as ApiError, NewAccount, Reason};
 use quorid_directory::{AttributeNumber, Schema};
@@ -19,7 +21,8 @@ pub(crate) async fn supports(
         attributes: vec![single_value(&schema.name(attribute).name, value)],
         ..NewAccount::default()
     };
-    // The sample must stay out of the draft of the caller's own dry run.
+    // A draft collects the changes of a dry run for its later requests. Use an empty one, so that
+    // the sample stays out of the caller's.
     accepts(&client.dry_run().drafting(&Draft::default()), sample).await
 }
 

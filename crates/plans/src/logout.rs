@@ -64,6 +64,7 @@ pub async fn connected_apps(name: &AccountName, client: &Client) -> Result<Vec<C
     while let Some(grant) = grants.next().await {
         client_ids.insert(grant?.label);
     }
+    // An app may keep its own session after its grant has ended here.
     let mut ended = pin!(client.ended_app_grants(Some(name), Read::Linearizable));
     while let Some(grant) = ended.next().await {
         client_ids.insert(grant?.label);

@@ -27,8 +27,9 @@ pub(crate) async fn add_members(
     change_members(client, group, MemberChanges { add, remove }).await
 }
 
-/// Like [`change_members`], but adds and removes only the given origin of each membership, unless
-/// `origin` is empty.
+/// Like [`change_members`], on behalf of `origin`, a source such as `import:hr`. A membership
+/// records who added it, so a member that `origin` removes stays if someone else has added it too.
+/// An empty `origin` makes an ordinary change.
 pub(crate) async fn change_members_as(
     client: &Client,
     origin: &str,
@@ -57,6 +58,7 @@ pub fn parts(members: MemberChanges, bytes_max: usize) -> Vec<MemberChanges> {
     let mut bytes = 0;
     let removed = members.remove.into_iter().map(|name| (false, name));
     for (is_added, member) in removed.chain(members.add.into_iter().map(|name| (true, name))) {
+        // The 4 bytes allow for the encoding of each name in the request.
         let length = member.to_string().len() + 4;
         if bytes > 0 && bytes + length > bytes_max {
             parts.push(MemberChanges::default());

@@ -1,4 +1,7 @@
 //! Adds a provisioning target to an app.
+//!
+//! A *target* is a SCIM server or a webhook endpoint to which changes are sent. The API calls it a
+//! `Receiver`.
 
 mod options;
 
@@ -140,6 +143,7 @@ pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
         .collect()
 }
 
+/// The warning about accounts in the app that Quorid did not create. `None` if there are none.
 fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     let names = &findings.existing;
     let count = if findings.read_all {
@@ -148,11 +152,11 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
         format!("at least {}", names.len())
     };
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
-    let rest = if names.len() > NAMED_MAX { ", ..." } else { "" };
+    let ellipsis = if names.len() > NAMED_MAX { ", ..." } else { "" };
     (!names.is_empty()).then(|| {
         format!(
             "users whose account in the app was not created by Quorid: {count} \
-            ({named}{rest}); Quorid takes over these accounts only if scim_adopts is set"
+            ({named}{ellipsis}); Quorid takes over these accounts only if scim_adopts is set"
         )
     })
 }

@@ -1,4 +1,7 @@
 //! Finds the users whom a login requirement affects, and builds the warnings about them.
+//!
+//! A *login requirement* demands MFA or re-authentication. It is set for a group, for an app, for
+//! the users with a role, or for everyone.
 
 use std::collections::BTreeSet;
 
@@ -139,14 +142,14 @@ impl Impact {
 fn warning(consequence: &str, users: &[&AffectedUser]) -> Option<String> {
     let named = users.iter().take(NAMES_IN_WARNING_MAX);
     let names: Vec<_> = named.map(|user| user.login_name.as_str()).collect();
-    let more = users.len() - names.len();
+    let omitted = users.len() - names.len();
     let names = names.join(", ");
-    Some(match (users.len(), more) {
+    Some(match (users.len(), omitted) {
         (0, _) => return None,
         (1, _) => format!("1 user {consequence}: {names}"),
         (count, 0) => format!("{count} users {consequence}: {names}"),
-        (count, more) => format!(
-            "{count} users {consequence}: {names} and {more} more; `quorid mfa require --dry-run` lists all"
+        (count, omitted) => format!(
+            "{count} users {consequence}: {names} and {omitted} more; `quorid mfa require --dry-run` lists all"
         ),
     })
 }
@@ -167,7 +170,8 @@ impl Warnings {
             let value = AttributeSyntax::Flag.parse(text);
             value.is_ok_and(|value| value.as_text().is_some_and(is_true))
         };
-        // Most edits concern no requirement, and need no request for the names.
+        // Most edits concern no requirement, so check that before requesting the schema. If a
+        // custom attribute has taken a default name, the built-in one's name still ends with it.
         let suffixes =
             LoginRequirement::ALL.map(|requirement| default_name(requirement.attribute()));
         let is_requirement =
@@ -250,6 +254,7 @@ async fn members_after(
         None => Vec::new(),
     };
     for removed in &changes.remove {
+        // `members` are named by id, so look up the id for the comparison.
         let removed = match removed {
             MemberName::Account(name) => {
                 let account = client.get_account(name, Read::Linearizable).await?;

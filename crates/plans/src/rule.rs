@@ -1,4 +1,6 @@
 //! Sets a group's rule: previews who joins and leaves, and requires approval for mass removals.
+//!
+//! A *rule* is a filter on attributes. The users who match it are the group's members.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -49,6 +51,8 @@ impl Plan {
             None => AttributeEdit::clear(&attribute),
         };
         let mut change = group_update(group, vec![edit]);
+        // The dry run validates the change, and returns the group's id and the rule as it would be
+        // stored.
         let changed = client.dry_run().update_group(change.clone()).await?;
         change.group = GroupName::meant_by(&changed.id);
         let rule = stored(&schema, &changed.attributes)?;
@@ -98,7 +102,7 @@ impl Plan {
         )))
     }
 
-    /// Adds the rule to a draft. Sends nothing.
+    /// Adds the rule to the draft that collects the changes of a dry run. Sends nothing.
     pub async fn draft(&self, client: &Client, draft: &Draft) -> Result {
         client
             .drafting(draft)
@@ -140,7 +144,8 @@ pub(crate) fn stored(schema: &Schema, group: &[Attribute]) -> Result<Option<Memb
     text.map(|text| parse(schema, text)).transpose()
 }
 
-/// The attributes of a user, as a rule takes them.
+/// The attributes of a user in the form that `MemberRule::matches` takes: parsed, and keyed by
+/// attribute number. Omits those that a rule cannot refer to.
 pub(crate) fn numbered(
     schema: &Schema,
     user: &[Attribute],

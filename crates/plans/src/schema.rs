@@ -118,11 +118,12 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
     let mut schema = Schema::default();
     for row in rows {
         let number = AttributeNumber(row.number);
-        let last = schema.rows().last().map(|row| row.number);
-        // Skip attributes whose definition only a newer version understands.
+        let last_number = schema.rows().last().map(|row| row.number);
+        // The default schema already has the built-in attributes, and custom ones are appended in
+        // the order of their numbers. Skip those whose definition only a newer version understands.
         if let Ok(definition) = definition(row)
             && number.is_custom()
-            && last < Some(number)
+            && last_number < Some(number)
         {
             schema = schema.with(definition.numbered(number));
         }

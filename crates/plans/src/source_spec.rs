@@ -67,14 +67,15 @@ impl SourceSpec {
         self.file_request(stored, files)
     }
 
-    /// Like [`request`](Self::request), for a file. An export may have filters with quoted values.
+    /// Like [`request`](Self::request), for a `[[source]]` table of a file. It accepts filters with
+    /// quoted values, which an export of a stored source may have.
     pub(crate) fn file_request(
         &self,
         stored: Option<&Source>,
         files: &dyn Files,
     ) -> Result<SetSourceRequest> {
-        let before = stored.and_then(|source| source.settings.as_ref());
-        let old = match before {
+        let stored_settings = stored.and_then(|source| source.settings.as_ref());
+        let fallback = match stored_settings {
             Some(settings) if self.keeps_omitted => settings.clone(),
             _ => SourceSettings::default(),
         };
@@ -82,11 +83,11 @@ impl SourceSpec {
         let settings = SourceSettings {
             name: quorid_directory::SourceSettings::check_name(&self.name)
                 .map_err(Error::invalid)?,
-            every_minutes: every.unwrap_or(old.every_minutes),
-            paused: self.paused.unwrap_or(old.paused),
-            ldap: self.ldap(old.ldap.unwrap_or_default(), files)?,
+            every_minutes: every.unwrap_or(fallback.every_minutes),
+            paused: self.paused.unwrap_or(fallback.paused),
+            ldap: self.ldap(fallback.ldap.unwrap_or_default(), files)?,
         };
-        let is_unchanged = before.is_some_and(|before| before.ldap == settings.ldap);
+        let is_unchanged = stored_settings.is_some_and(|stored| stored.ldap == settings.ldap);
         Ok(SetSourceRequest {
             settings: Some(settings),
             bind_password: self.secret.as_ref().map_or("", Password::reveal).to_owned(),
@@ -102,23 +103,24 @@ impl SourceSpec {
         secret.is_some_and(|secret| secret_fingerprint(secret.reveal().as_bytes()) != stored)
     }
 
-    /// `None` for a file.
+    /// The LDAP settings, with those of `fallback` for what the spec omits. `None` for a file
+    /// source.
     fn ldap(
         &self,
-        old: LdapSourceSettings,
+        fallback: LdapSourceSettings,
         files: &dyn Files,
     ) -> Result<Option<LdapSourceSettings>> {
         let ldap = LdapSourceSettings {
-            urls: non_default(self.urls.clone()).unwrap_or(old.urls),
-            ca: self.read_ca(files)?.unwrap_or(old.ca),
-            without_tls: self.without_tls.unwrap_or(old.without_tls),
-            bind_dn: self.bind_dn.clone().unwrap_or(old.bind_dn),
-            base: self.base.clone().unwrap_or(old.base),
-            user_filter: self.user_filter.clone().unwrap_or(old.user_filter),
-            group_filter: self.group_filter.clone().unwrap_or(old.group_filter),
-            mappings: self.mappings.clone().unwrap_or(old.mappings),
-            ignored: self.ignored.clone().unwrap_or(old.ignored),
-            store_passwords: self.store_passwords.unwrap_or(old.store_passwords),
+            urls: non_default(self.urls.clone()).unwrap_or(fallback.urls),
+            ca: self.read_ca(files)?.unwrap_or(fallback.ca),
+            without_tls: self.without_tls.unwrap_or(fallback.without_tls),
+            bind_dn: self.bind_dn.clone().unwrap_or(fallback.bind_dn),
+            base: self.base.clone().unwrap_or(fallback.base),
+            user_filter: self.user_filter.clone().unwrap_or(fallback.user_filter),
+            group_filter: self.group_filter.clone().unwrap_or(fallback.group_filter),
+            mappings: self.mappings.clone().unwrap_or(fallback.mappings),
+            ignored: self.ignored.clone().unwrap_or(fallback.ignored),
+            store_passwords: self.store_passwords.unwrap_or(fallback.store_passwords),
         };
         if self.secret.is_some() && ldap.bind_dn.is_empty() {
             return Err(Error::invalid("a bind password needs a bind DN"));

@@ -367,8 +367,9 @@ impl SsoAppPreset {
         PRESETS.iter().find(|preset| preset.name == name)
     }
 
-    /// Returns the presets whose redirect URIs an app has: the `wanted` one, or the one with the
-    /// app's name, or all.
+    /// Returns the presets that fit the app `name`: those whose redirect URIs it has all
+    /// registered. With `wanted`, only that preset is considered. Otherwise a fitting preset with
+    /// the app's name is returned alone.
     #[must_use]
     pub fn matching(
         name: &str,
@@ -377,8 +378,8 @@ impl SsoAppPreset {
         wanted: Option<&str>,
     ) -> Vec<&'static Self> {
         let is_registered = |uri: &&str| redirect_uris.contains(&uri.replace("{url}", url));
-        // Skip names with characters that are special in commands or configuration files, which
-        // other interfaces accept.
+        // An app can have a name with characters that are special in commands or configuration
+        // files. No preset fits it, because the name would be pasted into these.
         let is_match =
             |preset: &&Self| is_plain_name(name) && preset.redirect_uris.iter().all(is_registered);
         match (Self::named(wanted.unwrap_or(name)).filter(is_match), wanted) {
@@ -409,8 +410,8 @@ impl SsoAppPreset {
         }
     }
 
-    /// Usual names of attributes, with the templates of the values that a new app gets unless
-    /// others are requested.
+    /// The attributes that a new app gets unless other values are requested: the default name of
+    /// each, and the template of its value.
     pub fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let all = [
             ("app_name", self.title),

@@ -63,6 +63,7 @@ pub fn icon(title: &str) -> Option<&'static str> {
     Some(path)
 }
 
+/// The name and the display name of each OpenID Connect and SAML preset.
 fn titles() -> impl Iterator<Item = (&'static str, &'static str)> {
     let saml = SAML_PRESETS
         .iter()

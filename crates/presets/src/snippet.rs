@@ -14,7 +14,7 @@ pub const PUBLIC_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 pub struct SnippetValues<'a> {
     /// Username of the app. It must be [plain](crate::is_plain_name).
     pub name: &'a str,
-    /// The first alias, or else the name.
+    /// The client ID: the first of the app's aliases, or else its name.
     pub client_id: &'a str,
     /// URL of the app. It must be [plain](crate::plain_address).
     pub url: &'a str,
@@ -51,8 +51,8 @@ impl Snippet {
         let (origin, path) = split_path(app.url);
         // The template has the file name in double quotes.
         let authorities = app.authorities.escape_debug().to_string();
-        // Back-channel logouts are addressed to the first alias. The name works for logins too, and
-        // needs no escaping.
+        // Prefer `client_id`, because back-channel logouts are addressed to it. For a proxy, or if
+        // `client_id` would need escaping, use `name`, which works for logins too.
         let client_id = Some(app.client_id).filter(|id| !preset.is_proxy() && is_plain_name(id));
         let placeholders = [
             ("{url}", app.url),

@@ -72,10 +72,13 @@ pub enum AccessDenied {
         "you cannot search other users by `{attribute}`, because the visible_attributes setting hides it from users \
          without a role"
     )]
+    /// A search found nothing, and cannot match other users because it filters on an attribute that
+    /// is hidden from the client.
     HiddenAttribute {
         /// Name of the first hidden attribute.
         attribute: String,
-        /// Value of the setting that allows the search, and hides nothing that is visible now.
+        /// The value of `visible_attributes` that would allow the search, and keep everything that
+        /// is visible now.
         needed: quorid_directory::VisibleAttributes,
     },
     /// The client's certificate was revoked after the client had connected with it.

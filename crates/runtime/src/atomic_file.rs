@@ -62,30 +62,33 @@ impl AtomicFileWriter {
     /// Starts to write a file. With `replace`, an existing regular file is replaced at the end,
     /// even behind a symbolic link. Devices and pipes are never replaced.
     pub fn create(path: &Path, replace: bool) -> Result<Self, AtomicFileError> {
-        let shown = || path.display().to_string();
-        let failed = |error| AtomicFileError::Io {
-            path: shown(),
+        let path_text = || path.display().to_string();
+        let io_error = |error| AtomicFileError::Io {
+            path: path_text(),
             error,
         };
         let existing = match fs::metadata(path) {
-            Ok(metadata) if metadata.is_dir() => return Err(AtomicFileError::Directory(shown())),
+            Ok(metadata) if metadata.is_dir() => {
+                return Err(AtomicFileError::Directory(path_text()));
+            }
             Ok(metadata) => Some(metadata.file_type()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(failed(error)),
+            Err(error) => return Err(io_error(error)),
         };
-        let target = resolve_links(path).map_err(failed)?;
+        // `target` is `None` for an open file of a process, such as `/dev/stdout`.
+        let target = resolve_links(path).map_err(io_error)?;
         // Like a regular file, a block device has content that could be lost.
         let has_content = |file_type: fs::FileType| {
             file_type.is_block_device() || (file_type.is_file() && target.is_some())
         };
         if !replace && existing.is_some_and(has_content) {
-            return Err(AtomicFileError::Exists(shown()));
+            return Err(AtomicFileError::Exists(path_text()));
         }
         if existing.is_some_and(|file_type| !file_type.is_file()) {
-            return Err(AtomicFileError::Special(shown()));
+            return Err(AtomicFileError::Special(path_text()));
         }
         let Some(target) = target else {
-            return Err(AtomicFileError::Special(shown()));
+            return Err(AtomicFileError::Special(path_text()));
         };
         let partial = partial_of(&target);
         let file = loop {
@@ -97,23 +100,23 @@ impl AtomicFileWriter {
                 .mode(0o600)
                 .custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed())
                 .open(&partial)
-                .map_err(failed)?;
+                .map_err(io_error)?;
             match file.try_lock() {
                 Ok(()) => {}
-                Err(TryLockError::WouldBlock) => return Err(AtomicFileError::Busy(shown())),
-                Err(TryLockError::Error(error)) => return Err(failed(error)),
+                Err(TryLockError::WouldBlock) => return Err(AtomicFileError::Busy(path_text())),
+                Err(TryLockError::Error(error)) => return Err(io_error(error)),
             }
             // The process that held the lock before may have renamed this partial file before
             // releasing the lock. Then a new partial file is needed.
             let named =
                 fs::symlink_metadata(&partial).map(|metadata| (metadata.dev(), metadata.ino()));
-            let opened = file.metadata().map_err(failed)?;
+            let opened = file.metadata().map_err(io_error)?;
             if named.is_ok_and(|named| named == (opened.dev(), opened.ino())) {
                 break file;
             }
         };
         // Deletes the content that an interrupted process may have left in the partial file.
-        file.set_len(0).map_err(failed)?;
+        file.set_len(0).map_err(io_error)?;
         Ok(Self {
             path: path.to_owned(),
             target,
@@ -185,8 +188,8 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     }
 }
 
-/// Returns the path of the partial file that is used while `path` is written. Returns none for
-/// devices and pipes, which have no partial file.
+/// Returns the path of the partial file that is used while `path` is written. Returns none if its
+/// links cannot be resolved, or lead to an open file of a process, such as `/dev/stdout`.
 #[must_use]
 pub fn partial_path(path: &Path) -> Option<PathBuf> {
     let target = resolve_links(path).ok().flatten()?;
@@ -220,7 +223,6 @@ fn resolve_links(path: &Path) -> io::Result<Option<PathBuf>> {
         }
         match fs::read_link(&path) {
             Ok(next) => path = folder.join(next),
-
             Err(error) if NOT_A_LINK.contains(&error.kind()) => return Ok(Some(path)),
             Err(error) => return Err(error),
         }

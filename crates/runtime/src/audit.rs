@@ -233,10 +233,11 @@ impl AuditLogWriter {
     fn run(mut self, lines: &Receiver<QueuedAuditLine>) {
         while let Some(first) = self.next(lines) {
             let mut text = Vec::new();
+            // The lines of denied requests that exceed their share of the main file.
             let mut overflow = Vec::new();
             let mut waiters = Vec::new();
-            let more = lines.try_iter().take(BATCH_MAX - 1);
-            for waiting in [first].into_iter().chain(more) {
+            let other_lines = lines.try_iter().take(BATCH_MAX - 1);
+            for waiting in [first].into_iter().chain(other_lines) {
                 let line = waiting.line.encode(waiting.time, &self.server);
                 if waiting.line.can_flood() && !self.sink.admit_denial(line.len()) {
                     overflow.extend(line);
@@ -245,6 +246,8 @@ impl AuditLogWriter {
                 }
                 waiters.extend(waiting.written);
             }
+            // Overflow lines get one attempt, and those left in the buffer count as lost. The main
+            // lines are retried until the server stops.
             if self.sink.write_overflow(&mut overflow).is_err()
                 && let Some(health) = self.health.upgrade()
             {

@@ -51,12 +51,14 @@ pub struct Client {
 pub struct Session {
     client: Client,
     timeout: AdaptiveTimeout,
+    /// The connection of the last request, and the time at which that ended.
     idle: Option<(Connection, Instant)>,
 }
 
 /// Dropping it closes the connection.
 struct Connection {
     sender: http1::SendRequest<Full<Bytes>>,
+    /// The task that drives the connection. A `JoinSet` aborts it when dropped.
     _task: JoinSet<hyper::Result<()>>,
 }
 
@@ -173,9 +175,11 @@ impl Client {
         Ok(response)
     }
 
+    /// Sends a request on `idle_connection` if that is still usable, or else on a new connection.
+    /// Returns once the head of the response has arrived, whatever its status.
     async fn exchange(
         &self,
-        open: Option<Connection>,
+        idle_connection: Option<Connection>,
         head: request::Builder,
         body: Bytes,
         timeout: Duration,
@@ -190,7 +194,7 @@ impl Client {
             .map_err(|_| Error::Address)?;
         let started = Instant::now();
         let exchange = async {
-            if let Some(mut connection) = open
+            if let Some(mut connection) = idle_connection
                 && connection.sender.ready().await.is_ok()
             {
                 return Ok((connection.sender.send_request(request).await?, connection));
@@ -260,8 +264,11 @@ impl Session {
     ) -> Result<Answer, Error> {
         let idle = self.idle.take();
         let idle = idle.filter(|(_, last_used)| last_used.elapsed() < IDLE_MAX);
-        let open = idle.map(|(connection, _)| connection);
-        let (head, mut response) = self.client.exchange(open, head, body, timeout).await?;
+        let idle_connection = idle.map(|(connection, _)| connection);
+        let (head, mut response) = self
+            .client
+            .exchange(idle_connection, head, body, timeout)
+            .await?;
         let body = response.read().await;
         self.idle = body.is_ok().then(|| (response.connection, Instant::now()));
         Ok(Answer {

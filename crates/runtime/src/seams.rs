@@ -178,15 +178,15 @@ impl Network for TcpNetwork {
         address: &'a str,
     ) -> BoxFuture<'a, io::Result<Box<dyn ConnectionListener>>> {
         Box::pin(async move {
-            let mut last = None;
+            let mut last_error = None;
             for candidate in tokio::net::lookup_host(address).await? {
                 match listen(candidate) {
                     Ok(listener) => return Ok(Box::new(listener) as Box<dyn ConnectionListener>),
-                    Err(error) => last = Some(error),
+                    Err(error) => last_error = Some(error),
                 }
             }
             let why = "the name has no address on this machine";
-            Err(last.unwrap_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, why)))
+            Err(last_error.unwrap_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, why)))
         })
     }
 }

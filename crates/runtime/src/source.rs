@@ -29,7 +29,7 @@ impl SourceAddress {
     pub fn from_ip(address: IpAddr) -> Self {
         Self(match address.to_canonical() {
             address @ IpAddr::V4(_) => address,
-            address @ IpAddr::V6(_) => customer(address),
+            address @ IpAddr::V6(_) => customer_network(address),
         })
     }
 }
@@ -44,8 +44,9 @@ impl IpNetwork {
     pub fn has(&self, source: SourceAddress) -> bool {
         // An IPv6 network that is smaller than `/64` counts as the whole `/64` network, because the
         // addresses in it are not distinguished.
-        let first = self.0.network();
-        self.0.contains(&source.0) || (first.is_ipv6() && customer(first) == source.0)
+        let network_address = self.0.network();
+        self.0.contains(&source.0)
+            || (network_address.is_ipv6() && customer_network(network_address) == source.0)
     }
 
     /// Returns true if the network contains exactly this address. Unlike [`has`](Self::has), it
@@ -57,7 +58,7 @@ impl IpNetwork {
 }
 
 /// First address of the customer's network to which an IPv6 address belongs.
-fn customer(address: IpAddr) -> IpAddr {
+fn customer_network(address: IpAddr) -> IpAddr {
     IpNet::new_assert(address, CUSTOMER_BITS).network()
 }
 
@@ -76,13 +77,14 @@ impl FromStr for IpNetwork {
             given: text.to_owned(),
         };
         let (address, bits) = text.split_once('/').unzip();
-        let first: IpAddr = address.unwrap_or(text).parse().map_err(|_| invalid())?;
+        let network_address: IpAddr = address.unwrap_or(text).parse().map_err(|_| invalid())?;
         let Some(bits) = bits else {
-            return Ok(Self(first.into()));
+            return Ok(Self(network_address.into()));
         };
         let bits = bits.parse().map_err(|_| invalid())?;
-        let network = IpNet::new(first, bits).map_err(|_| invalid())?;
-        if network.network() != first {
+        let network = IpNet::new(network_address, bits).map_err(|_| invalid())?;
+        // Reject an address with host bits, such as `10.0.0.1/8`.
+        if network.network() != network_address {
             return Err(invalid());
         }
         Ok(Self(network))

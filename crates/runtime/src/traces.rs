@@ -69,6 +69,7 @@ pub struct RequestTracer {
     request_count: AtomicU64,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
+    /// Queue of the completed traces that wait for the exporter.
     ended: mpsc::Sender<CompletedTrace>,
     lost: IntCounter,
 }
@@ -90,6 +91,7 @@ pub struct RequestTrace {
 struct TraceSpan {
     name: &'static str,
     span: SpanId,
+    /// Id of the parent span.
     within: SpanId,
     began: Instant,
     ended: Instant,
@@ -175,6 +177,7 @@ impl RequestTracer {
 }
 
 impl RequestTrace {
+    /// Records a span as a child of the span `within`, and returns its id.
     fn add(&self, name: &'static str, within: SpanId, began: Instant, ended: Instant) -> SpanId {
         let span = random(&*self.entropy);
         let mut parts = self.parts.lock();
@@ -226,15 +229,15 @@ pub fn split<F: Future>(
     };
     Either::Right(Box::pin(async move {
         let began = Instant::now();
-        let done = work.await;
+        let output = work.await;
         let ended = Instant::now();
         let span = trace.add(name, trace.span, began, ended);
-        if let Some(stages) = stages(&done) {
+        if let Some(stages) = stages(&output) {
             let boundary = stages.boundary.clamp(began, ended);
             trace.add(stages.first, span, began, boundary);
             trace.add(stages.second, span, boundary, ended);
         }
-        done
+        output
     }))
 }
 

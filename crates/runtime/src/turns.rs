@@ -82,6 +82,8 @@ impl FairSemaphore {
         }
     }
 
+    /// Returns the semaphore of a client address. Forgets the addresses that have no waiting
+    /// request.
     fn source(&self, from: Option<SourceAddress>) -> Arc<Semaphore> {
         let mut sources = self.sources.lock();
         if let Some(known) = sources.get(&from).and_then(Weak::upgrade) {
@@ -112,7 +114,9 @@ pub async fn in_turns<W: Future>(
     let steps = STEPS.with(Arc::clone);
     let mut work = pin!(work);
     loop {
-        let mut turn = Some((queue.turn(from).await, steps.turn(None).await));
+        // The permits of both queues. They are released right after the one poll of `work`, so that
+        // a task that waits for I/O does not hold up the others.
+        let mut permits = Some((queue.turn(from).await, steps.turn(None).await));
         // Lets the thread read from its sockets and run other tasks before this step of long work.
         yield_now().await;
         let started = Instant::now();
@@ -121,17 +125,17 @@ pub async fn in_turns<W: Future>(
                 yield_to_ready_tasks().await;
             }
         }
-        let mut had_step = false;
+        let mut was_polled = false;
         let step = poll_fn(|context| {
-            if std::mem::replace(&mut had_step, true) {
+            if std::mem::replace(&mut was_polled, true) {
                 return Poll::Ready(None); // The long task was woken, so it needs another step.
             }
             let step = work.as_mut().poll(context);
-            turn = None;
+            permits = None;
             step.map(Some)
         });
-        if let Some(done) = step.await {
-            return done;
+        if let Some(output) = step.await {
+            return output;
         }
     }
 }

@@ -1,4 +1,7 @@
 //! Well-known names of attributes: those of LDAP, eduPerson and AD FS.
+//!
+//! An app's *scope* is the domain after the `@` in scoped values, such as `ana@example.org`. It is
+//! unrelated to OAuth scopes.
 
 /// The attributes that every app with a scope gets: `eduPersonPrincipalName` and `subject-id`.
 pub const SCOPED_ATTRIBUTES: [&str; 2] = [

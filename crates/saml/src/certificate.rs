@@ -38,6 +38,7 @@ impl Certificate {
 
     /// The text of a PEM file.
     pub fn to_pem(&self) -> String {
+        // 48 bytes give the 64 characters of a PEM line.
         let lines: Vec<_> = self
             .0
             .chunks(48)

@@ -1,13 +1,14 @@
 //! Authentication contexts: the strength of a login, as an app asks for it (SAML Core, section
 //! 3.3.2.2.1).
 
-/// Authentication contexts that every login meets, and those of a login with a second factor. The
-/// first are the defaults.
+/// Authentication contexts that every login meets. The first is the default, and counts as stronger
+/// than the other two.
 const ONE_FACTOR: [&str; 3] = [
     "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
     "urn:oasis:names:tc:SAML:2.0:ac:classes:Password",
     "urn:oasis:names:tc:SAML:2.0:ac:classes:unspecified",
 ];
+/// Authentication contexts that a login with MFA meets. The first is the default.
 const TWO_FACTORS: [&str; 2] = [
     "https://refeds.org/profile/mfa",
     "http://schemas.microsoft.com/claims/multipleauthn",
@@ -37,6 +38,8 @@ pub(crate) fn possible(
     for context in requested.iter().map(String::as_str) {
         let is_one_factor = ONE_FACTOR.contains(&context);
         let is_known = is_one_factor || TWO_FACTORS.contains(&context) || levels.contains(&context);
+        // For `Better`, offer the next stronger context. Skip a context that is unknown, or that
+        // has no stronger one.
         let met = if is_known && !is_better {
             context
         } else if context == ONE_FACTOR[0] {
@@ -51,6 +54,8 @@ pub(crate) fn possible(
         }
     }
     if comparison == Comparison::Maximum {
+        // Prefer the strongest: one-factor contexts go last. If there is none, add the default one,
+        // because a weaker login also satisfies `Maximum`.
         possible.sort_by_key(|context| ONE_FACTOR.contains(&context.as_str()));
         if possible
             .last()

@@ -97,6 +97,7 @@ pub fn reports_logout(parameter: &str) -> bool {
         let codes = document
             .descendants()
             .filter(|node| node.has_tag_name((PROTOCOL, "StatusCode")));
+        // A nested status code, such as `PartialLogout`, makes the result false.
         codes
             .map(|code| code.attribute("Value"))
             .eq([Some(SUCCESS)])
@@ -129,6 +130,8 @@ impl QuerySignature {
     /// Returns `None` if the query is not signed, or uses another algorithm. Fails if a parameter
     /// is repeated, because the signed value might then not be the one that is read.
     pub fn find(query: &str) -> Result<Option<Self>, Error> {
+        // Each parameter is found as a pair: its `name=value` text in the query, which is what the
+        // app has signed, and its decoded value.
         let [request, relay_state, algorithm, signature] =
             ["SAMLRequest", "RelayState", "SigAlg", "Signature"].map(|name| {
                 let mut pairs = query.split('&').filter_map(|pair| {
@@ -146,7 +149,6 @@ impl QuerySignature {
         else {
             return Ok(None);
         };
-        // Each parameter is a pair of its text in the query, and its decoded value.
         let (_, algorithm_uri) = &algorithm;
         let signature_algorithm = match &**algorithm_uri {
             RSA_SHA256 => SignatureAlgorithm::RsaSha256,
@@ -154,6 +156,7 @@ impl QuerySignature {
             RSA_SHA512 => SignatureAlgorithm::RsaSha512,
             _ => return Ok(None),
         };
+        // Tolerate wrapped base64, and an unescaped `+`, which was decoded as a space.
         let signature = signature.replace(['\r', '\n'], "").replace(' ', "+");
         let parts = [Some(request), relay_state, Some(algorithm)].into_iter();
         let parts: Vec<_> = parts.flatten().map(|(pair, _)| pair).collect();
@@ -245,6 +248,8 @@ impl LogoutMessage {
             Content::Request { .. } => ("SAMLRequest", String::new()),
             Content::Response { relay_state, .. } => ("SAMLResponse", relay_state),
         };
+        // HTTP-POST signs the XML. HTTP-Redirect compresses unsigned XML, and signs the query
+        // below.
         let encoded = match self.binding {
             Binding::Post => signed(element, &id, certificate, &sign)?
                 .canonical()?

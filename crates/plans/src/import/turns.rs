@@ -10,6 +10,7 @@ use tokio::sync::Mutex;
 pub(super) struct UsernameLocks(Vec<Mutex<()>>);
 
 impl UsernameLocks {
+    /// Number of locks. Usernames share them by hash, which keeps the memory constant.
     const STRIPES: usize = 1024;
 
     pub(super) fn new() -> Self {

@@ -66,11 +66,11 @@ impl ScimOptions {
                 "OAuth needs both a token URL and a client ID",
             ));
         }
-        let needs_address = preset.is_some_and(|preset| preset.needs_email);
+        let needs_email = preset.is_some_and(|preset| preset.needs_email);
         let user_name = self
             .user_name
             .as_deref()
-            .or(needs_address.then(|| UserName::Mail.into()));
+            .or(needs_email.then(|| UserName::Mail.into()));
         let lacks = preset
             .into_iter()
             .flat_map(|preset| preset.lacks.iter().copied());

@@ -28,8 +28,8 @@ impl Aliases {
             return Ok(Self::default());
         }
         let mut domains = match read_domains(server).await {
-            // A partition that the bind account cannot read must not delay anybody's loss of
-            // access.
+            // If the bind account cannot read the domains, continue without them. A failed sync
+            // would delay every user's loss of access.
             Err(error) if !matches!(error.kind, ErrorKind::Unreachable) => Vec::new(),
             read => read?,
         };
@@ -42,12 +42,12 @@ impl Aliases {
     }
 
     pub(super) fn add_to(&self, entry: &mut LdifEntry) {
-        let is_user = text(entry, "userAccountControl").is_some();
+        let is_user = first_value(entry, "userAccountControl").is_some();
         let (Some(attribute), true) = (&self.attribute, is_user) else {
             return;
         };
         // A UPN is free text, and must not be able to impersonate another user's `DOMAIN\user`.
-        let upn = text(entry, "userPrincipalName");
+        let upn = first_value(entry, "userPrincipalName");
         let upn = upn.filter(|upn| upn.contains('@') && !upn.contains('\\'));
         let aliases = [upn.map(str::to_owned), self.down_level_name(entry)];
         for alias in aliases.into_iter().flatten() {
@@ -55,11 +55,15 @@ impl Aliases {
         }
     }
 
+    /// The name `DOMAIN\user`, with the innermost domain that contains the entry.
     fn down_level_name(&self, entry: &LdifEntry) -> Option<String> {
         let dn = Dn::parse(&entry.dn).ok()?;
         let mut domains = self.domains.iter();
         let (_, domain) = domains.find(|(base, _)| dn.below(base).is_some())?;
-        Some(format!("{domain}\\{}", text(entry, "sAMAccountName")?))
+        Some(format!(
+            "{domain}\\{}",
+            first_value(entry, "sAMAccountName")?
+        ))
     }
 }
 
@@ -67,23 +71,26 @@ impl Aliases {
 async fn read_domains(server: &mut LdapConnection) -> Result<Vec<(Dn, String)>> {
     const CONFIGURATION: &str = "configurationNamingContext";
     let root = server.read_entry("", &[CONFIGURATION]).await?;
-    let Some(configuration) = root.as_ref().and_then(|root| text(root, CONFIGURATION)) else {
+    let Some(configuration) = root
+        .as_ref()
+        .and_then(|root| first_value(root, CONFIGURATION))
+    else {
         return Ok(Vec::new());
     };
     let mut domains = Vec::new();
-    let take = |entry| {
-        let dn = text(&entry, "nCName").and_then(|dn| Dn::parse(dn).ok());
-        domains.extend(dn.zip(text(&entry, "nETBIOSName").map(str::to_owned)));
+    let add_domain = |entry| {
+        let dn = first_value(&entry, "nCName").and_then(|dn| Dn::parse(dn).ok());
+        domains.extend(dn.zip(first_value(&entry, "nETBIOSName").map(str::to_owned)));
     };
     let base = format!("CN=Partitions,{configuration}");
     let filter = LdapFilter::Present("nETBIOSName".to_owned());
     server
-        .search(&base, filter, &["nCName", "nETBIOSName"], take)
+        .search(&base, filter, &["nCName", "nETBIOSName"], add_domain)
         .await?;
     Ok(domains)
 }
 
-fn text<'a>(entry: &'a LdifEntry, attribute: &str) -> Option<&'a str> {
+fn first_value<'a>(entry: &'a LdifEntry, attribute: &str) -> Option<&'a str> {
     let mut values = entry.attributes.iter();
     let (_, value) = values.find(|(name, _)| name.eq_ignore_ascii_case(attribute))?;
     str::from_utf8(value).ok()

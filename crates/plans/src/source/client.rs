@@ -1,5 +1,8 @@
 //! A server's client for stored LDAP sources: connects to the first replica that answers, tests
 //! settings, and checks passwords.
+//!
+//! `secret` is always the password of the source's service account, and `key` is the immutable ID
+//! of a user's entry.
 
 use std::{
     collections::HashMap,
@@ -73,7 +76,8 @@ impl Client {
         self.first_answer(source, connect).await
     }
 
-    /// Tries the replicas in turn. The error has the failure of each.
+    /// Runs `attempt` on each replica in turn until one succeeds. Those that have failed recently
+    /// come last. The error lists the failure of each.
     async fn first_answer<'a, T, F: Future<Output = Result<T>>>(
         &self,
         source: &'a LdapSource,
@@ -155,6 +159,7 @@ impl Client {
             LdapFilter::Or(vec![equal("entryUUID", key), equal("nsUniqueId", key)])
         };
         let filter = LdapFilter::And(vec![identity, query.users]);
+        // Exactly one entry must match. Otherwise the user counts as not found.
         let found = <[String; 1]>::try_from(server.find(&base, filter).await?);
         Ok(found.ok().map(|[dn]| (server, dn)))
     }
@@ -247,7 +252,8 @@ pub(super) fn columns<'a>(
     let mappings = source.mappings.iter();
     let mappings = mappings
         .map(|text| mapping(text).map_err(|why| Error::invalid(format!("`{text}`: {why}"))));
-    // Users can write this attribute, and an invalid value would make their entries unreadable.
+    // Users can write their own `userPassword`, and an invalid value would make their entries
+    // unreadable, so it is never read.
     let mut ignored = vec!["userPassword".to_owned()];
     ignored.extend_from_slice(&source.ignored);
     let mappings = mappings.collect::<Result<_, _>>()?;

@@ -47,6 +47,7 @@ const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
 /// Address of an LDAP server, and whether connections to it begin with TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LdapServerAddress {
+    /// True for `ldaps://`, which begins with TLS. `ldap://` uses StartTLS, or no TLS.
     tls_first: bool,
     /// Host name or IP address of the LDAP server, without the brackets of an IPv6 address.
     host: String,
@@ -118,6 +119,7 @@ pub struct LdapConnection {
     wire: Framed<BoxedIo, Codec>,
     /// Name of the LDAP server in error messages.
     server: String,
+    /// Message ID of the last request.
     last_id: i32,
     /// Maximum number of entries, referrals and pages in the result of one search.
     entries_max: usize,
@@ -247,7 +249,7 @@ impl LdapConnection {
     /// The DNs of the first entries that match a filter.
     pub(super) async fn find(&mut self, base: &str, filter: LdapFilter) -> Result<Vec<String>> {
         let mut dns = Vec::new();
-        let request = search(base, filter, &[NO_ATTRIBUTES]);
+        let request = search_request(base, filter, &[NO_ATTRIBUTES]);
         let page = self
             .page(request, Vec::new(), |raw_entry| dns.push(raw_entry.dn))
             .await?;
@@ -270,7 +272,7 @@ impl LdapConnection {
         let mut entry = None;
         let on_entry = |raw_entry| entry = Some(raw_entry);
         let page = self
-            .page(read(name, attributes), Vec::new(), on_entry)
+            .page(entry_request(name, attributes), Vec::new(), on_entry)
             .await?;
         if page.result.code != LdapResultCode::NoSuchObject {
             self.check(&page.result, &format!("the request for `{name}`"))?;
@@ -285,8 +287,12 @@ impl LdapConnection {
     pub(super) async fn root_dse(&mut self) -> Result<RootDse> {
         let mut root = RootDse::default();
         let on_entry = |raw_entry| root = RootDse::parse(&into_entry(raw_entry));
-        self.page(read("", &RootDse::ATTRIBUTES), Vec::new(), on_entry)
-            .await?;
+        self.page(
+            entry_request("", &RootDse::ATTRIBUTES),
+            Vec::new(),
+            on_entry,
+        )
+        .await?;
         Ok(root)
     }
 
@@ -299,10 +305,13 @@ impl LdapConnection {
         attributes: &[&str],
         mut on_entry: impl FnMut(LdifEntry),
     ) -> Result<Vec<String>> {
-        let request = search(base, filter, attributes);
+        let request = search_request(base, filter, attributes);
         let mut referrals = Vec::new();
-        let mut partial = Vec::new();
+        // Entries with only a range of some attribute's values. They are completed after the last
+        // page, because the connection makes one request at a time.
+        let mut incomplete_entries = Vec::new();
         let mut cookie = Vec::new();
+        // The first DN of each page so far, to detect a server that repeats pages forever.
         let mut first_dns = HashSet::new();
         loop {
             let mut first_dn = None;
@@ -315,7 +324,7 @@ impl LdapConnection {
                 if ranges.all(|range| range == Ok(None)) {
                     on_entry(into_entry(raw_entry));
                 } else {
-                    partial.push(raw_entry);
+                    incomplete_entries.push(raw_entry);
                 }
             };
             let page = self.page(request.clone(), cookie, dispatch).await?;
@@ -330,27 +339,27 @@ impl LdapConnection {
                 return Err(unreachable_error(why));
             }
         }
-        for raw_entry in partial {
+        for raw_entry in incomplete_entries {
             on_entry(self.complete(raw_entry).await?);
         }
         Ok(referrals)
     }
 
-    /// Fetches the remaining values of attributes for which the server returned only the first
-    /// range.
+    /// Converts an entry, and fetches the values that the server has held back. Active Directory
+    /// returns a large attribute in ranges, such as `member;range=0-1499`.
     async fn complete(&mut self, raw_entry: LdapSearchResultEntry) -> Result<LdifEntry> {
-        let mut rest = Vec::new();
+        let mut ranged_attributes = Vec::new();
         for attribute in &raw_entry.attributes {
             let range = ValueRange::parse(&attribute.atype)
                 .map_err(|why| unreachable_error(format!("{}: {why}", self.server)))?;
             match range {
                 Some(range) if range.start > 0 => return Err(self.unexpected()),
-                Some(range) => rest.push((range.attribute.to_owned(), range.next)),
+                Some(range) => ranged_attributes.push((range.attribute.to_owned(), range.next)),
                 None => {}
             }
         }
         let mut entry = into_entry(raw_entry);
-        for (attribute, mut next) in rest {
+        for (attribute, mut next) in ranged_attributes {
             while let Some(start) = next {
                 next = self.add_range(&mut entry, &attribute, start).await?;
             }
@@ -365,7 +374,7 @@ impl LdapConnection {
         attribute: &str,
         start: usize,
     ) -> Result<Option<usize>> {
-        let request = read(&entry.dn, &[&format!("{attribute};range={start}-*")]);
+        let request = entry_request(&entry.dn, &[&format!("{attribute};range={start}-*")]);
         let mut parts = Vec::new();
         let page = self
             .page(request, Vec::new(), |raw_entry| {
@@ -470,6 +479,8 @@ impl LdapConnection {
         }
     }
 
+    /// Turns an unsuccessful result into an error with a hint. `what` names the request in the
+    /// message.
     fn check(&self, result: &LdapResult, what: &str) -> Result<()> {
         let server = &self.server;
         let failure = match result.code {
@@ -534,15 +545,15 @@ fn into_entry(raw_entry: LdapSearchResultEntry) -> LdifEntry {
 }
 
 /// Request for attributes of one entry.
-fn read(dn: &str, attributes: &[&str]) -> LdapSearchRequest {
+fn entry_request(dn: &str, attributes: &[&str]) -> LdapSearchRequest {
     let any = LdapFilter::Present("objectClass".to_owned());
     LdapSearchRequest {
         scope: LdapSearchScope::Base,
-        ..search(dn, any, attributes)
+        ..search_request(dn, any, attributes)
     }
 }
 
-fn search(base: &str, filter: LdapFilter, attributes: &[&str]) -> LdapSearchRequest {
+fn search_request(base: &str, filter: LdapFilter, attributes: &[&str]) -> LdapSearchRequest {
     LdapSearchRequest {
         base: base.to_owned(),
         scope: LdapSearchScope::Subtree,

@@ -15,6 +15,8 @@ const DEPTH_MAX: usize = 64;
 /// supports neither escapes such as `\20` nor unquoted values with a space or `=`.
 #[must_use]
 pub fn parse(text: &str) -> Option<LdapFilter> {
+    // Both parsers may accept the same text. The dialect wins, unless the text has escapes, which
+    // only the standard parser decodes.
     let dialect = parse_ldap_filter_str(text).ok();
     let has_escapes = text.contains('\\') && !text.contains('"');
     if has_escapes {

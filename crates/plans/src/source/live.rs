@@ -1,4 +1,7 @@
 //! One sync of a stored LDAP source.
+//!
+//! A *doubt* is an entry that would gain access from the replica that was read, although another
+//! replica has revoked some. It is *settled* once both replicas have the same entry.
 
 use std::{collections::HashSet, io::Empty, time::Duration};
 
@@ -86,7 +89,9 @@ impl Client {
 }
 
 impl Run<'_> {
-    /// Losses are applied before other replicas are asked, because reading these can take long.
+    /// Syncs in up to two passes. The first applies everything except the doubtful gains, so that
+    /// losses do not wait for the other replicas, which can take long to read. If these settle any
+    /// doubts, a second pass applies the gains.
     async fn execute(&self, report: &mut RunReport) -> Result {
         let approved = self.request.approved;
         let (plan, replica) = self.plan("", HashSet::new(), approved, report).await?;
@@ -94,15 +99,18 @@ impl Run<'_> {
         let mut failure = self.apply(plan, report).await?;
         let settled = self.settle(&replica, doubts).await;
         if !settled.is_empty() {
-            let mut next = RunReport::default();
+            let mut second_report = RunReport::default();
+            // A dry run has changed nothing, so its second pass reports everything again.
             if self.request.is_dry_run {
                 *report = RunReport::default();
             }
             // The first pass has used the approval, unless it was a preview.
             let approved = if self.request.is_dry_run { approved } else { 0 };
-            let (plan, _) = self.plan(&replica, settled, approved, &mut next).await?;
-            let applied = self.apply(plan, &mut next).await;
-            report.append(next);
+            let (plan, _) = self
+                .plan(&replica, settled, approved, &mut second_report)
+                .await?;
+            let applied = self.apply(plan, &mut second_report).await;
+            report.append(second_report);
             failure = applied?;
         }
         failure.map_or(Ok(()), Err)
@@ -139,6 +147,7 @@ impl Run<'_> {
             settled,
         });
         let mut lines = AccountImportFileReader::<Empty>::from_ldif(entries.content);
+        // `remainder` has what is not a user, such as the groups.
         planner.read_groups(lines.remainder.take().unwrap_or_default());
         let mut has_users = false;
         let mut first_problem = None;

@@ -35,7 +35,7 @@ pub struct Query {
     pub base: Option<String>,
     pub(super) users: LdapFilter,
     groups: LdapFilter,
-    /// Only a live source sets these.
+    /// The Windows login names to add to each user. Only the sync of a stored source sets these.
     pub(super) aliases: Aliases,
 }
 
@@ -81,7 +81,7 @@ impl Query {
         let base = self.base(&root, &name)?;
         let mut converter = converter.for_server(&root);
         let mut count = 0;
-        let mut urls = BTreeSet::new();
+        let mut referral_urls = BTreeSet::new();
         let mut add = |converter: &mut LdifImportConverter<'_>, mut entry| {
             self.aliases.add_to(&mut entry);
             count += 1;
@@ -91,21 +91,25 @@ impl Query {
             };
             converter.add(position, Ok(entry));
         };
-        let mut earlier: Vec<LdifEntry> = Vec::new();
-        let list = |entry| earlier.push(entry);
+        // List the DNs that the groups have before the main searches.
+        let mut groups_before: Vec<LdifEntry> = Vec::new();
+        let list = |entry| groups_before.push(entry);
         server
             .search(&base, self.groups.clone(), &ID_ATTRIBUTES, list)
             .await?;
+        // Read the users, and then the groups, with all their attributes.
         let filters = [self.users, self.groups];
         for filter in filters.clone() {
-            let take = |entry| add(&mut converter, entry);
-            urls.extend(
+            let on_entry = |entry| add(&mut converter, entry);
+            referral_urls.extend(
                 server
-                    .search(&base, filter, &REQUESTED_ATTRIBUTES, take)
+                    .search(&base, filter, &REQUESTED_ATTRIBUTES, on_entry)
                     .await?,
             );
         }
-        // An entry that moves can also be missed between two pages of one search.
+        // List IDs and DNs again. `locate` makes a new DN refer to the entry that was read under
+        // the old one. It returns false for an unknown ID: an entry that moves can be missed
+        // between two pages of one search, and is then read separately.
         let mut missed = Vec::new();
         for filter in filters {
             let locate = |entry: LdifEntry| {
@@ -120,11 +124,12 @@ impl Query {
                 add(&mut converter, entry);
             }
         }
-        for entry in earlier {
+        // Make the old DNs of moved groups refer to them too.
+        for entry in groups_before {
             converter.locate(&entry);
         }
-        urls.retain(|url| root.may_hide_users(url));
-        let referrals: Vec<_> = urls
+        referral_urls.retain(|url| root.may_hide_users(url));
+        let referrals: Vec<_> = referral_urls
             .iter()
             .map(|url| {
                 format!(

@@ -15,6 +15,7 @@ pub(super) struct RunReport {
     created: u32,
     updated: u32,
     unchanged: u32,
+    /// Number of users who are disabled or leave a group.
     pub(super) losses: u32,
     /// Users and groups whose gains need approval too.
     pub(super) held_back: usize,
@@ -23,6 +24,7 @@ pub(super) struct RunReport {
     notable: Vec<String>,
     rejections: Vec<String>,
     pub(super) warnings: Vec<String>,
+    /// Messages about invalid values that were dropped from accepted entries.
     left_out: Vec<String>,
     /// Creations and updates.
     routine: Vec<String>,
@@ -36,6 +38,7 @@ impl RunReport {
         *self = Self {
             created: self.created + next.created,
             updated: self.updated + next.updated,
+            // The second pass sees the users whom the first has written as unchanged.
             unchanged: next.unchanged.saturating_sub(self.created + self.updated),
             losses: self.losses + next.losses,
             notable: [take(&mut self.notable), next.notable].concat(),
@@ -45,6 +48,7 @@ impl RunReport {
         };
     }
 
+    /// Builds the stored result. `error` is empty if the sync has succeeded.
     pub(super) fn finish(mut self, error: String) -> SourceRun {
         let left_out = match self.left_out.len() {
             0 => String::new(),
@@ -60,6 +64,7 @@ impl RunReport {
                 "users: {} created, {} updated, {} unchanged, {} losing access; rejected entries: {}{left_out}",
                 self.created, self.updated, self.unchanged, self.losses, self.rejected
             ),
+            // Include the gains that were held back, because an approval must cover both.
             losses: self.losses.saturating_add(self.held_back.try_into().unwrap_or(u32::MAX)),
             rejected: self.rejected,
             details: self.notable,

@@ -24,8 +24,8 @@ pub(super) const BURST_MAX: Duration = Duration::from_secs(1);
 const SERVED_PER_RETRY: u32 = 8;
 /// Bounds of the time after which a refused client should return.
 const RETRY_AFTER: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(10);
-/// Approximate number of permits over which their interval is averaged. They are returned in
-/// batches.
+/// Approximate number of permits over which `State::interval` is averaged. It is large because
+/// permits are returned in batches.
 const AVERAGED_OVER: u32 = 1024;
 
 #[derive(Debug)]
@@ -33,7 +33,9 @@ pub(super) struct Queue(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
+    /// Number of permits that are available.
     free: usize,
+    /// The waiting requests of each client address, oldest first.
     waiting: HashMap<Option<SourceAddress>, VecDeque<oneshot::Sender<Permit>>>,
     /// The keys of `waiting`, in the order of their turns.
     turns: VecDeque<Option<SourceAddress>>,
@@ -105,15 +107,17 @@ impl State {
             return Err(self.refuse(now));
         }
         let (sender, receiver) = oneshot::channel();
-        let own = self.waiting.entry(from).or_default();
-        if own.is_empty() {
+        let same_address = self.waiting.entry(from).or_default();
+        if same_address.is_empty() {
             self.turns.push_back(from);
         }
-        own.push_back(sender);
+        same_address.push_back(sender);
         self.count += 1;
         Ok(receiver)
     }
 
+    /// Chooses when the refused client should return: after the previous one, by the time that it
+    /// takes to serve `SERVED_PER_RETRY` requests.
     fn refuse(&mut self, now: Instant) -> Overloaded {
         let next = self.last_retry + self.interval * SERVED_PER_RETRY;
         let wait = (next - now).clamp(*RETRY_AFTER.start(), *RETRY_AFTER.end());
@@ -123,18 +127,21 @@ impl State {
     }
 
     fn expected_wait(&self, from: Option<SourceAddress>, now: Instant) -> Duration {
-        let own = self.waiting.get(&from).map_or(0, VecDeque::len);
-        let ahead = self.count.min((own + 1) * self.turns.len());
+        let same_address = self.waiting.get(&from).map_or(0, VecDeque::len);
+        // Addresses take turns, so the new request is served in round `same_address + 1`, and each
+        // round serves at most one request per address.
+        let ahead = self.count.min((same_address + 1) * self.turns.len());
         let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
         // If the queue is stuck, the average is too low, so use the time since it last advanced.
         (self.interval * ahead).max(now - self.advanced)
     }
 
+    /// Removes the oldest request of the address whose turn it is.
     fn next(&mut self) -> Option<oneshot::Sender<Permit>> {
         let from = self.turns.pop_front()?;
-        let own = self.waiting.get_mut(&from)?;
-        let next = own.pop_front();
-        if own.is_empty() {
+        let same_address = self.waiting.get_mut(&from)?;
+        let next = same_address.pop_front();
+        if same_address.is_empty() {
             self.waiting.remove(&from);
         } else {
             self.turns.push_back(from);
@@ -147,6 +154,7 @@ impl State {
         next
     }
 
+    /// Adds the time since the last permit to the average `interval`.
     fn advance(&mut self, now: Instant) {
         let sum = self.interval * self.samples + (now - self.advanced);
         self.interval = sum / (self.samples + 1);

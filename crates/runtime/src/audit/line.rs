@@ -87,7 +87,7 @@ impl AuditLine {
         }
     }
 
-    /// Sets the reason in the audit log line why the request failed, cut to the maximum length.
+    /// Sets the reason why the request failed, truncated to `REASON_MAX` characters.
     pub fn set_reason(&mut self, why: &str) {
         self.reason = why.chars().take(REASON_MAX).collect();
     }

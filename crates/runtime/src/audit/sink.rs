@@ -56,11 +56,13 @@ impl AuditLineSink {
             return true;
         };
         file.denied_bytes += bytes as u64;
+        // The current file gets half of `bytes_max`, and its predecessor the other half.
         file.bytes_max
             .is_none_or(|bytes_max| file.denied_bytes <= bytes_max / 2 / DENIED_SHARE)
     }
 
-    /// Writes the lines that were not admitted, and removes them from the buffer.
+    /// Writes the lines that `admit_denial` did not admit to `<name>.denied`, and removes them from
+    /// the buffer.
     pub(super) fn write_overflow(&self, lines: &mut Vec<u8>) -> io::Result<()> {
         match self {
             Self::File(file) if !lines.is_empty() => {
@@ -96,7 +98,8 @@ pub(super) struct AuditLogFile {
     file: File,
     /// True if the audit log file ends with an incomplete line, because the disk was full.
     torn: bool,
-    /// Limit for this file and its predecessor together.
+    /// Limit for this file and its predecessor together. At half of it, the file is renamed to
+    /// `<name>.1`.
     bytes_max: Option<u64>,
     /// Size of the lines of denied requests since this file was opened.
     denied_bytes: u64,
@@ -108,14 +111,14 @@ impl AuditLogFile {
         let options = options.read(true).append(true).create(true).mode(0o640);
         let file = options.open(path)?;
         let bytes = file.metadata()?.len();
-        let mut last = *b"\n";
+        let mut last_byte = *b"\n";
         if let Some(at) = bytes.checked_sub(1) {
-            file.read_exact_at(&mut last, at)?;
+            file.read_exact_at(&mut last_byte, at)?;
         }
         Ok(Self {
             path: path.to_owned(),
             file,
-            torn: last != *b"\n",
+            torn: last_byte != *b"\n",
             bytes_max,
             denied_bytes: 0,
         })

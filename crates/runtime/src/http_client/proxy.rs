@@ -140,6 +140,7 @@ impl FromStr for ProxyAddress {
         if host.is_empty() || !scheme.eq_ignore_ascii_case("http") {
             return Err(InvalidProxyAddress);
         }
+        // The default applies only if the URL has no port at all. An invalid one is an error.
         let default_port = (server.as_str() == host).then_some(80);
         let port = server
             .port_u16()
@@ -172,12 +173,12 @@ impl fmt::Debug for ProxyAddress {
 
 impl ProxyException {
     fn matches(&self, host: &str, port: u16) -> bool {
-        let has_host = match &self.hosts {
+        let is_host_match = match &self.hosts {
             Hosts::All => true,
             Hosts::Domain(domain) => ip(host).is_none() && is_within(host, domain),
             Hosts::Network(network) => ip(host).is_some_and(|ip| network.contains(&ip)),
         };
-        has_host && self.port.is_none_or(|only| only == port)
+        is_host_match && self.port.is_none_or(|own_port| own_port == port)
     }
 }
 
@@ -190,6 +191,7 @@ impl FromStr for ProxyException {
             let (hosts, port) = text.rsplit_once(':')?;
             Some((Hosts::parse(hosts)?, Some(port.parse().ok()?)))
         };
+        // Try it without a port first, because an IPv6 address has colons too.
         let parsed = Hosts::parse(text)
             .map(|hosts| (hosts, None))
             .or_else(with_port);
@@ -240,6 +242,7 @@ fn is_loopback(host: &str) -> bool {
         || ip(host).is_some_and(|ip| ip.is_loopback() || ip.is_unspecified())
 }
 
+/// Whether `host` is `domain` or one of its subdomains.
 fn is_within(host: &str, domain: &str) -> bool {
     host.strip_suffix(domain)
         .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))

@@ -25,13 +25,15 @@ use tokio::{
 };
 
 pub use self::wake_queue::wake_in_batch;
+
 /// Threads of a server: a pool for long work, and threads for client connections.
 pub trait Executor: Send + Sync + 'static {
     /// Runs a function in the background that needs a processor or the disk for long.
     fn run(&self, work: Box<dyn FnOnce() + Send>);
 
-    /// Runs a function that applies commands. One thread for all of them keeps their memory in one
-    /// heap. This may block for a few milliseconds, whatever the function does.
+    /// Runs a function that applies commands. Using one thread for all of them keeps their memory
+    /// in one heap. The caller may be blocked until the function ends, but for a few milliseconds
+    /// at most.
     fn run_apply(&self, work: Box<dyn FnOnce() + Send>) {
         self.run(work);
     }
@@ -172,6 +174,7 @@ impl Executor for SystemThreadExecutor {
         let Some(applier) = &self.applier else {
             return self.run(work);
         };
+        // Nothing is sent on this channel. Dropping `running` ends the wait below.
         let (running, ended) = mpsc::sync_channel::<()>(0);
         // After a panic of the thread, the work is dropped, and its caller gets a fault.
         drop(applier.send(Box::new(move || {

@@ -60,9 +60,9 @@ impl FromStr for TraceCollectorAddress {
             given: text.to_owned(),
         };
         let uri: Uri = text.parse().map_err(|_| invalid())?;
-        let plain = uri.scheme_str() == Some("http") && uri.query().is_none();
+        let is_plain_http = uri.scheme_str() == Some("http") && uri.query().is_none();
         match (uri.host(), uri.port_u16()) {
-            (Some(host), Some(port)) if plain => Ok(Self {
+            (Some(host), Some(port)) if is_plain_http => Ok(Self {
                 address: format!("{host}:{port}"),
                 path: uri.path().trim_end_matches('/').to_owned(),
             }),
@@ -90,11 +90,12 @@ impl TraceExporter {
         let mut was_failing = false;
         let mut batch = Vec::new();
         while ended.recv_many(&mut batch, BATCH_MAX).await > 0 {
-            let until = Instant::now() + BATCH_DELAY;
+            let deadline = Instant::now() + BATCH_DELAY;
             while batch.len() < BATCH_MAX {
                 let room = BATCH_MAX - batch.len();
                 let more = ended.recv_many(&mut batch, room);
-                if !matches!(timeout_at(until, more).await, Ok(1..)) {
+                // Stop at the deadline, or when 0 traces show that the channel is closed.
+                if !matches!(timeout_at(deadline, more).await, Ok(1..)) {
                     break;
                 }
             }
@@ -158,7 +159,7 @@ fn spans(ended: CompletedTrace) -> Vec<Span> {
     let CompletedTrace { trace, code, at } = ended;
     // The times of spans come from the monotonic clock, relative to the start of the request, so
     // that clock changes do not distort durations.
-    let unix = |at: Instant| {
+    let unix_nanos = |at: Instant| {
         let since = at.saturating_duration_since(trace.began).as_nanos();
         trace.began_at * 1_000_000 + u64::try_from(since).unwrap_or(0)
     };
@@ -169,8 +170,8 @@ fn spans(ended: CompletedTrace) -> Vec<Span> {
         parent_span_id: trace.parent.map_or_else(Vec::new, |id| id.to_vec()),
         name: trace.method.to_owned(),
         kind: Kind::Server.into(),
-        start_time_unix_nano: unix(trace.began),
-        end_time_unix_nano: unix(at),
+        start_time_unix_nano: unix_nanos(trace.began),
+        end_time_unix_nano: unix_nanos(at),
         attributes: vec![
             text("rpc.system", "grpc"),
             text("rpc.service", service),
@@ -188,8 +189,8 @@ fn spans(ended: CompletedTrace) -> Vec<Span> {
         parent_span_id: part.within.to_vec(),
         name: part.name.to_owned(),
         kind: Kind::Internal.into(),
-        start_time_unix_nano: unix(part.began),
-        end_time_unix_nano: unix(part.ended),
+        start_time_unix_nano: unix_nanos(part.began),
+        end_time_unix_nano: unix_nanos(part.ended),
         ..Span::default()
     });
     [request].into_iter().chain(parts).collect()

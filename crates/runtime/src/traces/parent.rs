@@ -35,8 +35,10 @@ impl FromStr for ParentSpanContext {
         let trace = hexadecimal(next()?)?;
         let span = hexadecimal(next()?)?;
         let [flags] = hexadecimal(next()?)?;
-        let more = fields.next().is_some();
-        if version == 0xff || (version == 0 && more) || trace == [0; 16] || span == [0; 8] {
+        let has_more_fields = fields.next().is_some();
+        // The specification forbids version `ff`, and version 0 has exactly four fields.
+        let is_bad_format = version == 0xff || (version == 0 && has_more_fields);
+        if is_bad_format || trace == [0; 16] || span == [0; 8] {
             return Err(InvalidTraceparentHeader);
         }
         Ok(Self {

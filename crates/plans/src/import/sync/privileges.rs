@@ -4,6 +4,9 @@
 //! unprivileged, the help desk could have set its password, and a user manager could have set the
 //! username or employee number by which a line matches it. A new account joins its line's groups
 //! only later, so only a rule can give it a role, in the command that creates it.
+//!
+//! A *privileged group* is one whose members have a role, can get one by joining a group, or own
+//! such a group. A *line* is one user's record in the file.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -17,7 +20,7 @@ use crate::{
     rule,
 };
 
-/// The usernames of the direct members of each privileged group, by its key.
+/// The usernames of the direct members of each privileged group, by the `name_key` of the group.
 #[derive(Default)]
 pub(super) struct Privileges(HashMap<String, BTreeSet<String>>);
 
@@ -63,10 +66,12 @@ impl Privileges {
         PrivilegedRules(named.filter(|(group, _)| self.contains(group)).collect())
     }
 
+    /// Whether the group with this name is privileged.
     pub(super) fn contains(&self, group: &str) -> bool {
         self.0.contains_key(&name_key(group))
     }
 
+    /// Whether the account with this username is a direct member of a privileged group.
     pub(super) fn has_role(&self, account: &str) -> bool {
         self.0.values().any(|members| members.contains(account))
     }
@@ -99,9 +104,9 @@ impl PrivilegedRules {
             .get_account(&change.account, Read::Linearizable)
             .await?;
         change.etag.get_or_insert(account.etag);
-        let changed = client.dry_run().update_account(change.clone()).await?;
+        let preview = client.dry_run().update_account(change.clone()).await?;
         let before = rule::numbered(schema, &account.attributes);
-        let after = rule::numbered(schema, &changed.attributes);
+        let after = rule::numbered(schema, &preview.attributes);
         for (group, rule) in &self.0 {
             if !rule.matches(&before) && rule.matches(&after) {
                 let why = promotion(&account.login_name, group);
@@ -112,6 +117,7 @@ impl PrivilegedRules {
     }
 }
 
+/// The message for a change that would add an existing account to a privileged group.
 pub(super) fn promotion(account: &str, group: &str) -> String {
     format!("the existing account `{account}` would join the privileged group `{group}`")
 }

@@ -2,6 +2,10 @@
 //!
 //! The users are read twice, and no record is kept in between. A realm can have millions, and their
 //! links depend on identity providers that the run creates after it has disabled the leavers.
+//!
+//! Each user of the export gets a numbered *row* in the plan. A user's *subject* is their ID in
+//! Keycloak, by which a run finds their account. An account is *claimed* if an earlier run has
+//! imported it from this realm, and *restorable* if such a run has deleted it.
 
 mod conflicts;
 mod run;
@@ -26,8 +30,9 @@ use crate::{
     import::{Import, ledger::content_hash},
 };
 
-/// The `migrated_state` of a user whom a run has deleted. Each part differs from any real one, so a
-/// run that restores the user sends everything: a restored account has no MFA methods.
+/// The `migrated_state` of a user whom a run has deleted. That attribute normally has digests of
+/// the parts of a user that were last imported. `-` matches no digest, so a run that restores the
+/// user sends everything again. It must, because a restored account has no MFA methods.
 pub(super) const DELETED_STATE: &str = "- - - -";
 
 /// Collects the users of a realm.
@@ -46,7 +51,8 @@ pub struct RealmPlan {
     row_of: Vec<Option<usize>>,
     /// The outcome for each row whose username or email address another user has.
     resolutions: HashMap<usize, Resolution>,
-    /// Indexes of the accounts that pass their username or email address on to a successor.
+    /// Indexes of the accounts that the run deletes, and whose username or email address a user of
+    /// the export takes over.
     predecessors: HashSet<usize>,
     /// Whether the users whom the realm no longer has are deleted.
     deletes: bool,
@@ -83,7 +89,8 @@ impl RealmPlanner {
         })
     }
 
-    /// Another realm that has accounts in the directory, unless this one has some too.
+    /// The name of another realm that has accounts in the directory. `None` if there is none, or if
+    /// this realm has accounts too.
     pub fn other_realm(&self) -> Option<String> {
         let Planner {
             snapshot, writer, ..
@@ -126,10 +133,10 @@ impl RealmPlanner {
             let snapshot = &self.planner.snapshot;
             let index = snapshot.by_subject.get(user.subject.trim());
             let account = index.map(|index| snapshot.account(*index));
-            let stored = account
+            let stored_state = account
                 .as_ref()
                 .map(|account| text(rules.columns.schema, &account.attributes, MIGRATED_STATE));
-            let line = user.into_line(rules, stored);
+            let line = user.into_line(rules, stored_state);
             if let Some(account) = &account {
                 freed_emails = claim.freed_emails(account, &line);
             }
@@ -147,6 +154,7 @@ impl RealmPlanner {
             added.name = name;
             return None;
         }
+        // Drop the record to save memory. The run reads it from the export again.
         added.action = Action::Reread;
         self.conflicts.add(row, added.account, claim, freed_emails);
         Some(row)

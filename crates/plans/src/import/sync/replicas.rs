@@ -1,4 +1,4 @@
-//! Prevents a lagging replica from restoring access that another replica has revoked.
+//! Prevents a lagging replica of an LDAP source from restoring access that another has revoked.
 //!
 //! A user who loses access gets a *marker* in `source_revocations` with the time and the replica.
 //! So does a group that loses a nested group. A marked object gains nothing from another replica
@@ -36,11 +36,12 @@ pub(crate) struct Replica {
     pub(crate) name: String,
     /// End of the source's last successful sync.
     pub(crate) last_success: Time,
-    /// The entries on which other replicas are known to agree with it.
+    /// The doubts that are resolved, because the other replica has the same entry as this one.
     pub(crate) settled: HashSet<Doubt>,
 }
 
-/// An entry that gains access, although another replica has revoked some.
+/// An LDAP entry that would gain access, although another replica has revoked some. The gain waits
+/// until that replica agrees on the entry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Doubt {
     /// The other replica.
@@ -60,12 +61,15 @@ pub(super) struct Regain {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Target {
+    /// The user in this row of the plan.
     Row(usize),
+    /// The group with this index in the planner's `groups.list`.
     Group(usize),
 }
 
 impl Replica {
-    /// The markers of other replicas that have not expired, each with its replica.
+    /// The markers of other replicas that have not expired, each with the name of its replica. A
+    /// marker has the form `TIME REPLICA`.
     fn other_markers<'a>(
         &self,
         markers: &'a [String],
@@ -89,6 +93,7 @@ impl Planner {
         let Some(replica) = &self.replica else {
             return Vec::new();
         };
+        // Returns `None` if the object has no marker of another replica.
         let regain = |target, name: String, object: &[Attribute], entry: &str| {
             let others = replica.other_markers(self.markers(object));
             let mut doubts: Vec<_> = others
@@ -106,6 +111,8 @@ impl Planner {
             })
         };
         let mut regains = Vec::new();
+        // A group gains access if it gets a nested group. A user does by joining a group, or
+        // through their attributes.
         let mut joining_rows = HashSet::new();
         for change in &members.changes {
             let mut has_new_group = false;
@@ -128,6 +135,7 @@ impl Planner {
             if joining_rows.contains(&number) || self.gains_by_values(number, rules) {
                 let account = self.snapshot.account(index);
                 let key = self.writer.key(&account.attributes).unwrap_or_default();
+                // The stored key has the form `SOURCE:ID`.
                 let (_, id) = key.split_once(':').unwrap_or_default();
                 let target = Target::Row(number);
                 regains.extend(regain(target, account.login_name, &account.attributes, id));
@@ -136,28 +144,31 @@ impl Planner {
         regains
     }
 
+    /// Whether the row's attributes give its user new access, directly or through a dynamic group.
     fn gains_by_values(&self, row: usize, rules: &Rules) -> bool {
         let (Some(index), Some(record)) = (self.rows[row].account, self.rows[row].record()) else {
             return false;
         };
         let (account, after) = self.before_and_after(index, record);
-        self.gains.get(&row).is_some_and(|gain| gain.is_enabled)
-            || !rules
-                .groups_left(&self.writer.schema, &after, &account.attributes)
-                .is_empty()
+        let is_enabled = self.gains.get(&row).is_some_and(|gain| gain.is_enabled);
+        // The groups that the reverse change would leave are those that this change joins.
+        let groups_joined = || rules.groups_left(&self.writer.schema, &after, &account.attributes);
+        is_enabled
+            || !groups_joined().is_empty()
             || self.grants_more_access(&after, &account.attributes)
     }
 
     /// Whether `first` grants access that `second` does not, ignoring groups.
     fn grants_more_access(&self, first: &[Attribute], second: &[Attribute]) -> bool {
-        let lost = lost_values(&self.writer.schema, first, second);
+        let only_in_first = lost_values(&self.writer.schema, first, second);
         let holds = self.writer.schema.name(HOLDS).name;
+        // A hold is the mark by which this source keeps a user disabled.
         let has_hold = |object| values(object, &holds).contains(&self.writer.origin);
         Expiry::from_attributes(first) > Expiry::from_attributes(second)
             || (!has_hold(first) && has_hold(second))
-            || lost
-                .iter()
-                .any(|(row, _)| grants_access(row) && self.writer.is_optional(&row.name))
+            || only_in_first.iter().any(|(attribute, _)| {
+                grants_access(attribute) && self.writer.is_optional(&attribute.name)
+            })
     }
 
     /// Takes the doubtful gains out of the plan.
@@ -182,6 +193,7 @@ impl Planner {
 
     /// Plans this replica's marker for each user and group that loses access. Those in `allowed`,
     /// whose gains are approved or confirmed, get it too, instead of the other replicas' markers.
+    /// `accounts_to_mark` starts with the snapshot indexes of the users who leave a dynamic group.
     pub(super) fn add_markers(
         &self,
         allowed: &[Regain],
@@ -210,6 +222,8 @@ impl Planner {
             AttributeEdit::replace(&name, markers)
         };
         for change in &mut members.changes {
+            // Mark the groups that lose a nested group, which is a leaver without an `account`, and
+            // the users who leave a group.
             let is_allowed = allowed.contains(&Target::Group(change.group));
             if let Some(stored) = &self.groups.list[change.group].stored
                 && (is_allowed || change.leavers.iter().any(|leaver| leaver.account.is_none()))
@@ -233,6 +247,8 @@ impl Planner {
                 self.row_of[index].is_some_and(|row| allowed.contains(&Target::Row(row)));
             marker_edit(&self.snapshot.account(index).attributes, is_allowed)
         };
+        // A user who is locked out gets the marker in the same request. The others get it with the
+        // withdrawals, which are sent before any record is written.
         for lockout in lockouts {
             let index = self.snapshot.by_id[&lockout.id];
             accounts_to_mark.remove(&index);

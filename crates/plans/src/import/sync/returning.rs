@@ -42,6 +42,8 @@ impl Plan {
         let privileges = Privileges::read(client, &groups).await?;
         self.returning
             .retain(|user| privileges.has_role(&user.name));
+        // `--approve` takes one number for both kinds of users: those who lose access, and those
+        // who regain a role.
         let count = self.losses.len() + self.returning.len();
         if self.returning.is_empty() || count <= self.approved {
             return Ok(None);

@@ -1,4 +1,9 @@
 //! Sends the changes of a plan: disable, add, remove.
+//!
+//! A *lockout* is the request that keeps one user from logging in. A *termination* is a lockout
+//! that the source states explicitly, whereas a missing user's is inferred. *Losses* and *gains*
+//! are the changes of access that the report lists. A *refusal* is the server's rejection of one
+//! request, after which the run continues.
 
 use std::mem::{replace, take};
 
@@ -55,15 +60,20 @@ impl Plan {
             ),
             None => self.run_all(import, report).await?,
         };
-        let waiting = self.approval.saturating_sub(self.losses.len());
+        // `approval` counts the losses and the gains that wait for another replica.
+        let waiting_gains = if self.waiting.is_empty() {
+            0
+        } else {
+            self.approval.saturating_sub(self.losses.len())
+        };
         Ok(Outcome {
             skipped,
-            held_back: self.writer.held_back.len()
-                + if self.waiting.is_empty() { 0 } else { waiting },
+            held_back: self.writer.held_back.len() + waiting_gains,
             failure,
         })
     }
 
+    /// Applies the whole plan, lockouts first. Returns the reason if a part was not applied.
     async fn run_all<R: Report>(
         &mut self,
         import: &Import,
@@ -71,6 +81,8 @@ impl Plan {
     ) -> Result<Option<Error>, R::Error> {
         let refusal = self.disable(import, report).await?;
         let written = self.write(import, report).await;
+        // After an interruption the removals from groups may not have happened, so only the
+        // lockouts are reported.
         if written.is_err() {
             self.losses
                 .values_mut()
@@ -87,8 +99,9 @@ impl Plan {
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>, R::Error> {
         let client = &import.client;
+        // Values that move to another user must be free before any record is written.
         let refusal = self.withdraw(import, report).await?;
-        let held_back = self.hold_back_privileged(client).await?;
+        let approval_error = self.hold_back_privileged(client).await?;
         let deletions = if self.deletes_missing {
             Deletions::find(client, &take(&mut self.listed_names)).await?
         } else {
@@ -96,10 +109,12 @@ impl Plan {
         };
         let released = &mut self.withdrawals.released;
         self.groups.save(import, &self.writer, released).await?;
+        // Users join their new groups before their records take them out of a dynamic group, so
+        // that they keep access to an app that both grant.
         self.add_movers(import).await?;
         let failure = refusal
             .or(self.invalid_row_error(client.is_dry_run()))
-            .or(held_back)
+            .or(approval_error)
             .or(self.waiting_error());
         self.report_warnings_and_gains(report);
         let importer = self.importer(import);
@@ -107,6 +122,7 @@ impl Plan {
         let rejected = import
             .run_with(importer, stream::iter(tasks), None, report)
             .await?;
+        // A user whose record was rejected has not left the dynamic groups after all.
         for DynamicLoss { row, name, groups } in take(&mut self.dynamic_losses) {
             if rejected.contains(&self.rows[row].position)
                 && let Some(loss) = self.losses.get_mut(&name)
@@ -114,6 +130,8 @@ impl Plan {
                 loss.groups.retain(|group| !groups.contains(group));
             }
         }
+        // The remaining changes of members, which include the removals, and the deletions come
+        // last.
         let refusal = self.change_members(import, &rejected, report).await?;
         self.groups.report(report)?;
         deletions.run(client, report).await?;
@@ -215,6 +233,8 @@ impl Plan {
         Some(Error::input(why).hint(hint))
     }
 
+    /// Creates the importer that writes the records. It takes state out of the plan, so call this
+    /// after the lockouts and withdrawals are sent.
     pub(super) fn importer(&mut self, import: &Import) -> AccountImporter {
         let mut importer = AccountImporter::new(import);
         importer.privileged_rules = take(&mut self.privileged_rules);
@@ -271,6 +291,8 @@ impl Plan {
         }
     }
 
+    /// Gives the account of `lockout` this status, and returns the changed fields. Tries again if
+    /// the account changes between the read and the write.
     async fn restrict(
         &self,
         import: &Import,
@@ -300,8 +322,8 @@ impl Plan {
                 Err(error) => Err(error),
             };
             let is_stale = |error: &Error| error.is_rejection(&Reason::EtagMismatch);
-            let retries = tries < ATTEMPTS_MAX && result.as_ref().is_err_and(is_stale);
-            if !retries {
+            let should_retry = tries < ATTEMPTS_MAX && result.as_ref().is_err_and(is_stale);
+            if !should_retry {
                 return result.map(|_| fields);
             }
         }

@@ -27,14 +27,17 @@ const REALM_ATTRIBUTES: [AttributeNumber; 5] = [DISABLED, HOLDS, MAIL, MANAGED_B
 pub(super) struct Snapshot {
     pub(super) entries: Vec<Entry>,
     pub(super) by_id: HashMap<Uuid, usize>,
+    /// By the immutable key that the source identifies a user with, such as the employee number.
     pub(super) by_key: HashMap<Box<str>, usize>,
     pub(super) by_name: HashMap<Box<str>, usize>,
+    /// By `former_subject`, which is the user's ID in Keycloak.
     pub(super) by_subject: HashMap<Box<str>, usize>,
     /// Keys of the deleted accounts that can be restored.
     pub(super) deleted_keys: HashSet<String>,
     /// Ids of these accounts, by username.
     pub(super) deleted_names: HashMap<String, String>,
-    /// Indexes of the accounts that a Keycloak migration has deleted.
+    /// Indexes of the accounts that a Keycloak migration has deleted. Unlike other deleted
+    /// accounts, they are in `entries`.
     pub(super) restorable: HashSet<usize>,
     /// Ids of the identity providers.
     pub(super) providers: Vec<String>,
@@ -46,17 +49,24 @@ pub(super) struct Entry {
     /// A [`Packed`] as JSON, which takes a fifth of the memory of an [`Account`].
     packed: Box<str>,
     pub(super) id: Uuid,
-    /// Whether the source has claimed this user.
+    /// Whether the source has claimed this user, which means that an earlier run has created or
+    /// adopted the account.
     pub(super) is_claimed: bool,
     /// Whether the account can log in now.
     pub(super) is_active: bool,
 }
 
-/// Username, full name, kind, creator, whether there is a password, attributes, and references.
+/// The fields of an account that a plan compares. It is a tuple, so that its JSON has no field
+/// names.
 type Packed = (
+    // Username, full name, kind and creator.
     [String; 4],
+    // Whether the account has a password.
     bool,
+    // The name and the values of each attribute.
     Vec<(String, Vec<String>)>,
+    // For each reference to another account: the attribute, and the id and username of that
+    // account.
     Vec<[String; 3]>,
 );
 
@@ -106,7 +116,8 @@ impl Snapshot {
         }
         let is_claimed = account.kind != SERVICE && source.has_claimed(schema, &account.attributes);
         self.has_run |= is_claimed;
-        // A realm can have millions of users, and compares their other values by digest.
+        // A realm can have millions of users, so keep few attributes. The others are compared
+        // through the digests in `migrated_state`.
         if source.mode == Mode::Realm {
             let names = REALM_ATTRIBUTES.map(|number| schema.name(number).name);
             let attributes = &mut account.attributes;

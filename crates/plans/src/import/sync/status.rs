@@ -3,6 +3,9 @@
 //! **Invariant:** a source lifts only the restrictions that it has set. It disables a user with its
 //! own hold, and tracks the rest in `migrated_state`. For a user who was disabled before holds
 //! existed, that state is also the only record of who set `disabled`.
+//!
+//! A *hold* is a value of the attribute `holds` that names who has disabled the user. The user
+//! stays disabled until all holds are lifted.
 
 use std::fmt;
 
@@ -23,15 +26,19 @@ const VALID_FROM: &str = "valid_from";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) presence: Option<Presence>,
+    /// The value for `expires`. `None` if the source does not state one.
     pub(super) end: Option<Expiry>,
+    /// The value for `valid_from`. `None` if the source does not state one.
     start: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
+    /// The source says that the user is enabled.
     Active,
     /// The source has the user, without a status.
     Listed,
+    /// The source says that the user is disabled.
     Inactive,
     /// The source no longer has the user.
     Missing,
@@ -68,9 +75,9 @@ impl Status {
     /// Reads a record. `implied` applies if it has no status. Invalid values are ignored.
     pub(super) fn from_record(record: &ParsedAccount, implied: Option<Presence>) -> Self {
         let value = |name| values(&record.attributes, name).first();
-        let time = |name| normal(AttributeSyntax::Time, value(name)?);
+        let time = |name| normalize(AttributeSyntax::Time, value(name)?);
         let presence = match value("disabled") {
-            Some(flag) => normal(AttributeSyntax::Flag, flag).map(|flag| {
+            Some(flag) => normalize(AttributeSyntax::Flag, flag).map(|flag| {
                 if is_true(&flag) {
                     Presence::Inactive
                 } else {
@@ -151,6 +158,7 @@ impl Status {
         edits.into_iter().flatten().collect()
     }
 
+    /// The edit that disables or enables the user, if one is needed. Updates `state.cause`.
     fn presence_edit(
         &self,
         schema: &Schema,
@@ -160,29 +168,35 @@ impl Status {
     ) -> Option<AttributeEdit> {
         let presence = self.presence?;
         let is_disabled = is_true(text(schema, account, DISABLED));
-        let attribute = schema.name(HOLDS).name;
-        let holds = values(account, &attribute);
+        let holds_name = schema.name(HOLDS).name;
+        let holds = values(account, &holds_name);
         // A `disabled` flag that predates holds has no hold. The server verifies who really set it.
-        let is_own = holds.iter().any(|value| Some(value.as_str()) == hold)
+        let is_disabled_by_source = holds.iter().any(|value| Some(value.as_str()) == hold)
             || (holds.is_empty() && is_disabled && state.cause.is_some());
         if presence.disables() {
             let edit = match hold {
-                _ if is_own => None,
-                Some(hold) => Some(AttributeEdit::add(&attribute, [hold.to_owned()])),
+                _ if is_disabled_by_source => None,
+                Some(hold) => Some(AttributeEdit::add(&holds_name, [hold.to_owned()])),
                 None => (!is_disabled).then(|| set(schema, DISABLED, "true")),
             };
-            if edit.is_some() || (is_own && presence == Presence::Inactive) {
+            // If the source has already disabled the user, `Inactive` replaces `Missing`, but not
+            // the reverse: a terminated user who drops out of the source must still count as
+            // terminated.
+            if edit.is_some() || (is_disabled_by_source && presence == Presence::Inactive) {
                 state.cause = Some(presence);
             }
             return edit;
         }
         // Being listed again enables a user who was missing, but not one who was terminated.
-        if is_own && presence == Presence::Listed && state.cause != Some(Presence::Missing) {
+        if is_disabled_by_source
+            && presence == Presence::Listed
+            && state.cause != Some(Presence::Missing)
+        {
             return None;
         }
         state.cause = None;
-        is_own.then(|| match hold {
-            Some(hold) => AttributeEdit::remove(&attribute, [hold.to_owned()]),
+        is_disabled_by_source.then(|| match hold {
+            Some(hold) => AttributeEdit::remove(&holds_name, [hold.to_owned()]),
             None => AttributeEdit::clear(&schema.name(DISABLED).name),
         })
     }
@@ -191,14 +205,17 @@ impl Status {
     fn expiry_edit(&self, account: &[Attribute], state: &mut SourceState) -> Option<AttributeEdit> {
         let source_expiry = self.end.as_ref()?;
         let stored = Expiry::from_attributes(account);
-        // Without stored state (after an upgrade, for example), an expiry that equals the source's
-        // is attributed to the source.
+        // If the stored expiry is the one that the source wrote, the admin's is the one that it
+        // replaced. Otherwise an admin has set the stored one. Without `state.end` (after an
+        // upgrade, for example), an expiry that equals the source's is attributed to the source.
         let admin_expiry = if *state.end.as_ref().unwrap_or(source_expiry) == stored {
             state.replaced.clone()
         } else {
             stored.clone()
         };
         let end = source_expiry.min(&admin_expiry).clone();
+        // Remember the admin's expiry while the source's overrides it, so that it applies again if
+        // the source extends or removes its own.
         if *source_expiry < admin_expiry {
             state.end = Some(source_expiry.clone());
             state.replaced = admin_expiry;
@@ -218,8 +235,8 @@ impl Status {
         if self.presence.is_none() || self.has_left(schema) {
             return None;
         }
-        let bar = bar(schema, account);
-        if bar == Some(LoginBlock::Disabled) {
+        let block = bar(schema, account);
+        if block == Some(LoginBlock::Disabled) {
             let holds = values(account, &schema.name(HOLDS).name).iter();
             let holds = Hold::list(true, holds.map(String::as_str));
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
@@ -237,7 +254,7 @@ impl Status {
             Some(end) if stored < *end => Some(format!(
                 "the account still expires at {time}, because this source did not set that expiry; {fix}"
             )),
-            None if bar == Some(LoginBlock::Expired) => Some(format!(
+            None if block == Some(LoginBlock::Expired) => Some(format!(
                 "the account expired at {time} and stays expired, because the row has no end date field; {fix}"
             )),
             Some(_) | None => None,
@@ -326,8 +343,9 @@ pub(in crate::import) fn access_warning(
     Status::from_record(line, None).access_warning(schema, account)
 }
 
-/// Whether [`Status::edits`] decides on these values of a record. Invalid values are sent as they
-/// are, so that the server rejects the record.
+/// Whether these values of a record are part of its status, and so are written by
+/// [`Status::edits`]. Invalid values are not: they are sent as they are, so that the server rejects
+/// the record.
 pub(super) fn decides(name: &str, values: &[String]) -> bool {
     let syntax = match name {
         "disabled" => AttributeSyntax::Flag,
@@ -372,6 +390,6 @@ pub(super) fn apply_edits(account: &[Attribute], edits: &[AttributeEdit]) -> Vec
     attributes
 }
 
-fn normal(syntax: AttributeSyntax, text: &str) -> Option<String> {
+fn normalize(syntax: AttributeSyntax, text: &str) -> Option<String> {
     Some(syntax.parse(text).ok()?.to_string())
 }

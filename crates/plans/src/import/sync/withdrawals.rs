@@ -1,5 +1,8 @@
 //! Values that are removed from accounts before any record is written: those that move to another
 //! user, and those that a rejected record no longer has.
+//!
+//! A *withdrawal* is the request that makes these edits to one account. An `index` is that of the
+//! account in the snapshot of the directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,12 +35,14 @@ const SSH_KEY: &str = "ssh_public_key";
 #[derive(Default)]
 pub(super) struct Withdrawals {
     accounts: BTreeMap<usize, Withdrawal>,
+    /// The attribute name and account id of each value that moves to another user.
     pub(super) released: ReleasedValues,
 }
 
 pub(super) struct Withdrawal {
     id: Uuid,
     name: String,
+    /// Position of the user's record, if the source has one.
     position: Option<FilePosition>,
     edits: Vec<AttributeEdit>,
     /// A username that the edits give up, and that must not stay reserved.
@@ -81,8 +86,10 @@ impl Withdrawals {
 }
 
 /// Whether this attribute can grant access other than through dynamic groups.
-pub(super) fn grants_access(row: &SchemaAttribute) -> bool {
-    row.unique || row.syntax == AttributeSyntax::SshKey || row.number.is_custom()
+pub(super) fn grants_access(definition: &SchemaAttribute) -> bool {
+    definition.unique
+        || definition.syntax == AttributeSyntax::SshKey
+        || definition.number.is_custom()
 }
 
 /// The attributes of `from` with the values that `to` does not have.
@@ -92,12 +99,12 @@ pub(super) fn lost_values<'s>(
     to: &[Attribute],
 ) -> Vec<(&'s SchemaAttribute, Vec<String>)> {
     let attributes = from.iter().filter_map(|attribute| {
-        let row = schema.by_name(&attribute.name).ok()?;
+        let definition = schema.by_name(&attribute.name).ok()?;
         let kept = values(to, &attribute.name).iter();
-        let kept: Vec<_> = kept.map(|value| value_key(row, value)).collect();
+        let kept: Vec<_> = kept.map(|value| value_key(definition, value)).collect();
         let mut lost = attribute.values.clone();
-        lost.retain(|value| !kept.contains(&value_key(row, value)));
-        (!lost.is_empty()).then_some((row, lost))
+        lost.retain(|value| !kept.contains(&value_key(definition, value)));
+        (!lost.is_empty()).then_some((definition, lost))
     });
     attributes.collect()
 }
@@ -117,6 +124,7 @@ impl Planner {
             else {
                 continue;
             };
+            // These losses assumed that the whole record is written, so they are computed again.
             dynamic_losses.remove(&index);
             if !self.snapshot.entries[index].is_claimed {
                 continue;
@@ -146,17 +154,19 @@ impl Planner {
         // Removals of values that group rules can depend on.
         let mut rule_edits = Vec::new();
         let mut revokes_access = false;
-        for (row, lost) in lost_values(schema, before, &after) {
-            let edit = AttributeEdit::remove(&row.name, lost);
-            if row.number == SOURCE_PASSWORD_TIME {
-                let time = values(&after, &row.name).to_vec();
-                edits.push(AttributeEdit::replace(&row.name, time));
-            } else if !self.writer.is_optional(&row.name) {
+        for (definition, lost) in lost_values(schema, before, &after) {
+            let edit = AttributeEdit::remove(&definition.name, lost);
+            // The time of the last password change at the source gets its new value instead of
+            // being removed.
+            if definition.number == SOURCE_PASSWORD_TIME {
+                let time = values(&after, &definition.name).to_vec();
+                edits.push(AttributeEdit::replace(&definition.name, time));
+            } else if !self.writer.is_optional(&definition.name) {
                 continue;
-            } else if MemberRule::may_name(row) {
+            } else if MemberRule::may_name(definition) {
                 rule_edits.push(edit);
-                revokes_access |= grants_access(row);
-            } else if grants_access(row) {
+                revokes_access |= grants_access(definition);
+            } else if grants_access(definition) {
                 edits.push(edit);
             }
         }
@@ -164,6 +174,7 @@ impl Planner {
         let groups_left = rules.groups_left(schema, before, &reduced);
         // A rule with `not` matches a user without the value, so a removal can be a gain.
         let is_gain = !rules.groups_left(schema, &reduced, before).is_empty();
+        // Apply `rule_edits` only if they take access away and give none.
         if is_gain || (groups_left.is_empty() && !revokes_access) {
             return (edits, BTreeSet::new());
         }
@@ -171,9 +182,10 @@ impl Planner {
         (edits, groups_left)
     }
 
-    /// Finds the values that a live source wrote before its accounts had `source_attributes`, and
-    /// that it no longer has. Only the history shows who wrote a value, and it cannot identify a
-    /// migration. SSH keys of unknown origin cause a warning.
+    /// Withdraws the values that a live source no longer has, from accounts that it wrote before
+    /// `source_attributes` began to record which attributes are the source's. Only the history
+    /// shows who wrote such a value. It does not tell a migration from the admin who ran it, so a
+    /// migration withdraws nothing. SSH keys of unknown origin cause a warning.
     pub(super) async fn withdraw_unrecorded(
         &mut self,
         client: &Client,
@@ -183,7 +195,7 @@ impl Planner {
         if !writer.source.mode.is_ldap() || !writer.supports_bookkeeping {
             return Ok(());
         }
-        let author = format!("operator source:{}", writer.source.key_prefix());
+        let source_actor = format!("operator source:{}", writer.source.key_prefix());
         for (number, row) in self.rows.iter().enumerate() {
             let (Some(index), Some(record)) = (row.account, row.record()) else {
                 continue;
@@ -222,7 +234,7 @@ impl Planner {
                          `quorid modify --clear {SSH_KEY}`"
                     )));
                 }
-                values.retain(|value| authors(value).contains(&&author));
+                values.retain(|value| authors(value).contains(&&source_actor));
                 if !values.is_empty() {
                     withdrawals.add(self, index, AttributeEdit::remove(&name, values));
                 }
@@ -265,7 +277,7 @@ impl Plan {
         let mut change = UpdateAccount::of(AccountName::Id(withdrawal.id));
         for edit in withdrawal.edits.iter().cloned() {
             if edit.attribute == schema.name(LOGIN_NAME).name {
-                // A preview cannot complete a swap, and keeps using the old username.
+                // A dry run cannot complete a swap of usernames, so it keeps using the old one.
                 if !client.is_dry_run() {
                     change.login_name = edit.values.into_iter().next();
                 }

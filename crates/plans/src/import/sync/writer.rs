@@ -2,6 +2,9 @@
 //!
 //! The planner calls this with the snapshot, and the run calls it again with the current account. A
 //! restriction that an admin sets during a run is therefore kept.
+//!
+//! A source *claims* an account by writing its own ID, or its key for the user, to an attribute. A
+//! *hold* is the mark by which it keeps a user disabled.
 
 use std::collections::{HashMap, HashSet};
 
@@ -70,7 +73,10 @@ impl Writer {
         self.leave_out_invalid(record);
     }
 
+    /// Removes the attributes that a record must not set, and adds the one that ties the account to
+    /// this source.
     fn claim(&self, record: &mut ParsedAccount) {
+        // Removes an attribute from the record, and returns its values.
         let mut take = |number| {
             let name = self.schema.name(number).name;
             let taken = record.attributes.extract_if(.., |known| known.name == name);
@@ -105,6 +111,7 @@ impl Writer {
                 }
                 let keys = take(SOURCE_ID).into_iter();
                 let keys = keys.map(|key| format!("{}:{key}", self.source.key_prefix()));
+                // A live source checks passwords itself, so its records bring no credentials.
                 record.password = None;
                 record.password_hash = None;
                 record.credentials = None;
@@ -124,7 +131,8 @@ impl Writer {
         match self.source.mode {
             Mode::Sync => Status::from_record(record, Some(Presence::Listed)),
             Mode::Migration | Mode::Live => Status::from_record(record, Some(Presence::Active)),
-            // A realm has no room to remember dates, so they are ordinary attributes.
+            // A realm fills `migrated_state` with digests, which leaves no room to remember who set
+            // a date. Its dates are therefore ordinary attributes.
             Mode::Realm => Status::from_record(record, None).without_dates(),
         }
     }
@@ -153,7 +161,8 @@ impl Writer {
         let mut diff = self.diff_values(account, record);
         let external_id = self.schema.name(EXTERNAL_ID).name;
         diff.edits.retain_mut(|edit| {
-            // Other tools store their ids in the same attribute.
+            // Other tools store their ids in the same attribute, so add the key instead of
+            // replacing them, and only if the account does not have one yet.
             if edit.attribute == external_id
                 && let [key] = edit.values.as_slice()
                 && self.source.is_own_id(key)
@@ -161,6 +170,7 @@ impl Writer {
                 *edit = AttributeEdit::add(&external_id, [key.clone()]);
                 return self.key(&account.attributes).is_none();
             }
+            // `status_edits` below replaces the plain edits of `disabled` and the dates.
             !self.is_status(&edit.attribute, &edit.values)
         });
         diff.edits
@@ -190,26 +200,28 @@ impl Writer {
         let Self { schema, source, .. } = self;
         let attributes = &account.attributes;
         let is_claimed = source.has_claimed(schema, attributes);
-        let stored = text(schema, attributes, MIGRATED_STATE);
+        let stored_state = text(schema, attributes, MIGRATED_STATE);
         let hold = (account.kind != SERVICE).then_some(self.origin.as_str());
         // `migrated_state` belongs to whoever manages the account.
         let (reads_state, writes_state) = match source.mode {
             Mode::Realm => {
-                let mut state = SourceState::from_flag(keycloak::was_disabled(stored));
+                let mut state = SourceState::from_flag(keycloak::was_disabled(stored_state));
                 return status.edits(schema, hold, attributes, &mut state);
             }
             Mode::Sync => (is_claimed, true),
             Mode::Migration | Mode::Live => {
-                let is_free = values(attributes, &schema.name(MANAGED_BY).name).is_empty();
-                (is_free, is_free)
+                let is_unmanaged = values(attributes, &schema.name(MANAGED_BY).name).is_empty();
+                (is_unmanaged, is_unmanaged)
             }
         };
-        let mut state = SourceState::parse(if reads_state { stored } else { "" });
+        let mut state = SourceState::parse(if reads_state { stored_state } else { "" });
         let mut edits = status.edits(schema, hold, attributes, &mut state);
+        // The source is claiming the account now. Record that it has seen the expiry, so that later
+        // runs attribute any that it did not write to an admin.
         if !is_claimed && status.end.is_some() {
             state.track_expiry();
         }
-        if writes_state && account.kind != SERVICE && state.to_string() != stored {
+        if writes_state && account.kind != SERVICE && state.to_string() != stored_state {
             edits.push(state.edit(schema));
         }
         edits

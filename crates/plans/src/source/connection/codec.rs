@@ -15,6 +15,7 @@ use tokio_util::codec::{Decoder, Encoder};
 /// its members.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 const DEPTH_MAX: usize = 64;
+/// OID of the password policy control. The next two constants are values of its `error` field.
 const PASSWORD_POLICY: &[u8] = b"1.3.6.1.4.1.42.2.27.8.5.1";
 const PASSWORD_EXPIRED: u8 = 0;
 const CHANGE_AFTER_RESET: u8 = 2;
@@ -42,12 +43,13 @@ impl Codec {
     /// changed. Servers report this only if the password is correct, whereas they report a lockout
     /// for any password.
     pub(super) fn is_expired(&self, result: &LdapResult) -> bool {
+        if let Some(PASSWORD_EXPIRED | CHANGE_AFTER_RESET) = self.policy_error {
+            return true;
+        }
+        // Active Directory gives the reason in the diagnostic message instead.
         let mut parts = result.message.split(',');
-        matches!(
-            self.policy_error,
-            Some(PASSWORD_EXPIRED | CHANGE_AFTER_RESET)
-        ) || (result.code == LdapResultCode::InvalidCredentials
-            && parts.any(|part| WINDOWS_ERRORS.contains(&part.trim())))
+        result.code == LdapResultCode::InvalidCredentials
+            && parts.any(|part| WINDOWS_ERRORS.contains(&part.trim()))
     }
 }
 
@@ -74,6 +76,8 @@ impl Decoder for Codec {
 
 /// The error in the password policy control of the message at the start of `bytes`.
 fn policy_error(bytes: &[u8]) -> Option<u8> {
+    // A message has its controls in field [0]. Each is a sequence of an OID, an optional
+    // criticality and a value.
     let controls = field(bytes, 0)?.expect_constructed()?;
     let value = controls.into_iter().find_map(|control| {
         let parts = control.expect_constructed()?.into_iter();
@@ -83,6 +87,7 @@ fn policy_error(bytes: &[u8]) -> Option<u8> {
         }
         parts.next_back()
     })?;
+    // Field [1] of the value is `error`, an enumeration that fits in one byte.
     field(&value, 1)?.expect_primitive()?.pop()
 }
 

@@ -26,6 +26,7 @@ thread_local! {
 #[derive(Default)]
 struct ThreadWakeQueue {
     woken: Mutex<Vec<Waker>>,
+    /// Wakes the task of `serve_wake_queue`, which empties `woken`.
     thread: AtomicWaker,
 }
 
@@ -36,12 +37,12 @@ impl ThreadWakeQueue {
 
     fn add(&self, task: Waker) {
         let mut woken = self.woken.lock();
-        let first = woken.is_empty();
+        let is_first = woken.is_empty();
         woken.push(task);
         drop(woken);
         // The first task in the queue has already woken the thread, which then wakes all tasks in
         // the queue.
-        if first {
+        if is_first {
             self.thread.wake();
         }
     }
@@ -89,11 +90,12 @@ impl Wake for WakeQueueWaker {
 /// Waits for a future that another thread completes together with many others, at the cost of one
 /// system call for all. If the caller's thread has no wake-up queue, each waiting task is woken
 /// separately.
-pub async fn wake_in_batch<T>(answer: impl Future<Output = T>) -> T {
+pub async fn wake_in_batch<T>(future: impl Future<Output = T>) -> T {
     let Some(queue) = ThreadWakeQueue::of_this_thread() else {
-        return answer.await;
+        return future.await;
     };
-    let mut answer = pin!(answer);
+    let mut future = pin!(future);
+    // The waker of the previous poll, which is reused to save an allocation.
     let mut last: Option<Arc<WakeQueueWaker>> = None;
     poll_fn(move |context| {
         let queue_waker = match last.take() {
@@ -105,7 +107,7 @@ pub async fn wake_in_batch<T>(answer: impl Future<Output = T>) -> T {
         };
         let waker = Waker::from(Arc::clone(&queue_waker));
         last = Some(queue_waker);
-        answer.as_mut().poll(&mut Context::from_waker(&waker))
+        future.as_mut().poll(&mut Context::from_waker(&waker))
     })
     .await
 }

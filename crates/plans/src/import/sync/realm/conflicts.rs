@@ -2,6 +2,9 @@
 //!
 //! Both are stored as 64-bit hashes. At worst, a collision rejects a username or drops an email
 //! address.
+//!
+//! A *row* is a user of the Keycloak export. The *snapshot* has the accounts that were in the
+//! directory before the run.
 
 use std::collections::{HashMap, HashSet};
 
@@ -70,6 +73,7 @@ impl Claim {
         let is_replaced = !values(&line.attributes, EMAIL).is_empty()
             || line.cleared.iter().any(|name| name == EMAIL);
         let mut addresses = values(&account.attributes, EMAIL).to_vec();
+        // If the line leaves the attribute alone, it frees nothing.
         addresses.retain(|address| is_replaced && Some(email_key(address)) != self.email_key);
         addresses
     }
@@ -111,10 +115,11 @@ impl Conflicts {
         for address in freed_emails {
             self.freed_emails.insert(email_key(&address), address);
         }
-        let own = account.map_or(Holder::Row(row), Holder::Account);
+        let claimant = account.map_or(Holder::Row(row), Holder::Account);
         // Takes a value if it is free. Otherwise returns who else has it.
-        let mut other_holder =
-            |key| Some(*self.holders.entry(key).or_insert(own)).filter(|holder| *holder != own);
+        let mut other_holder = |key| {
+            Some(*self.holders.entry(key).or_insert(claimant)).filter(|holder| *holder != claimant)
+        };
         let name_holder = other_holder(name_key(&claim.username));
         let email_holder = claim.email_key.and_then(other_holder);
         if name_holder.is_some() || email_holder.is_some() {
@@ -145,13 +150,15 @@ impl Conflicts {
                     withdrawals.release(planner, index, AttributeEdit::remove(EMAIL, [address]));
                     self.holders.insert(key, Holder::Row(conflict.row));
                 }
+                // The conflict remains unless this row now holds the address.
                 conflict.email_holder =
                     Some(self.holders[&key]).filter(|holder| *holder != Holder::Row(conflict.row));
             }
             if conflict.name_holder.is_none() && conflict.email_holder.is_none() {
                 continue;
             }
-            // `None` if the value is free, or if this run deletes its holder.
+            // Says who has the value. Returns `None` if the value is free, or if this run deletes
+            // its holder, which is then added to `predecessors`.
             let mut conflict_message = |holder: Option<Holder>| {
                 if planner.deletes_missing
                     && let Some(leaver) = missing_holder(planner, holder)
@@ -168,6 +175,8 @@ impl Conflicts {
                 username_error: conflict_message(conflict.name_holder),
                 email_error: conflict_message(conflict.email_holder),
             };
+            // A new user cannot be created without the username. An existing one keeps their old
+            // username.
             if resolution.username_error.is_some() && planner.rows[conflict.row].account.is_none() {
                 planner.rows[conflict.row].action =
                     Action::Reject(name_taken_message(planner, &conflict));

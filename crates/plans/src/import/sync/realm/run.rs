@@ -1,4 +1,8 @@
-//! Sends the changes of a realm's plan. The caller changes groups and apps between the two steps.
+//! Sends the changes of a Keycloak realm's plan in two steps: `restrict` takes access away, and
+//! then `write` creates and updates users. The caller changes groups and apps between the two.
+//!
+//! An `index` is that of an account in the snapshot of the directory, and a `row` is the number of
+//! a user in the export. A *restorable* account is one that an earlier run has deleted.
 
 use futures_util::{Stream, StreamExt as _, stream};
 use quorid_api::{AccountName, AttributeEdit, Client, DeleteAccount, Error as ApiError, HistoryOf};
@@ -32,6 +36,8 @@ impl RealmPlan {
         import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<Outcome, R::Error> {
+        // Too many users would lose access, so only those whom Keycloak has disabled are locked out
+        // until an admin approves.
         if let Some(threshold_error) = self.plan.threshold_error.clone() {
             let failure = self
                 .plan
@@ -55,11 +61,11 @@ impl RealmPlan {
             }
         }
         // A restored user has their groups back, so roles are known only now.
-        let held_back = self.plan.hold_back_privileged(&import.client).await?;
+        let approval_error = self.plan.hold_back_privileged(&import.client).await?;
         Ok(Outcome {
             skipped: 0,
             held_back: self.plan.writer.held_back.len(),
-            failure: refusal.or(held_back),
+            failure: refusal.or(approval_error),
         })
     }
 
@@ -70,6 +76,7 @@ impl RealmPlan {
     ) -> Result<(), R::Error> {
         for (name, index) in self.missing() {
             match self.delete(index, client).await.map_err(Error::from) {
+                // An earlier run has already deleted and reported this account.
                 Ok(()) if self.snapshot.restorable.contains(&index) => {}
                 Ok(()) => report.deleted(&name)?,
                 Err(error) if error.concerns_one_object() => {
@@ -103,6 +110,8 @@ impl RealmPlan {
         Ok(())
     }
 
+    /// Builds the task that creates or updates the user in `row`. Fails if this second reading of
+    /// the export differs from the one that was planned.
     fn task(
         &self,
         row: usize,
@@ -135,7 +144,8 @@ impl RealmPlan {
         if let Some(why) = resolution.and_then(|resolution| resolution.email_error.as_ref()) {
             user.drop_email(why);
         }
-        // A dry run cannot validate a record that waits for a deletion or a restore.
+        // A dry run cannot validate a record that waits for a deletion or a restore. A resolution
+        // without errors means that the user takes over a value of an account that the run deletes.
         let needs_earlier_step = resolution == Some(&Resolution::default())
             || index.is_some_and(|index| self.snapshot.restorable.contains(&index));
         let assumes_success = is_dry_run && needs_earlier_step;
@@ -151,11 +161,11 @@ impl RealmPlan {
         if let Some(why) = resolution.and_then(|resolution| resolution.username_error.as_ref()) {
             user.keep_name(&account.login_name, why);
         }
-        let stored = text(&writer.schema, &account.attributes, MIGRATED_STATE);
-        let is_unchanged = stored == user.state();
+        let stored_state = text(&writer.schema, &account.attributes, MIGRATED_STATE);
+        let is_unchanged = stored_state == user.state();
         let mut record = ParsedAccount {
             id: Some(self.snapshot.entries[index].id),
-            ..user.into_line(rules, Some(stored))
+            ..user.into_line(rules, Some(stored_state))
         };
         writer.prepare(&mut record);
         if record.login_name.is_empty() {
@@ -186,11 +196,12 @@ impl RealmPlan {
     }
 
     /// Deletes an account. A deleted account keeps its username and email addresses, so a
-    /// predecessor releases them first.
+    /// *predecessor*, whose values another user takes over, releases them first.
     async fn delete(&self, index: usize, client: &Client) -> Result<(), ApiError> {
         let writer = &self.plan.writer;
         let account = self.snapshot.account(index);
         let id = self.snapshot.entries[index].id;
+        // A predecessor that is already deleted must be restored before it can be edited.
         if self.snapshot.restorable.contains(&index) {
             if client.is_dry_run() {
                 return Ok(());
