@@ -71,7 +71,8 @@ impl Groups<'_> {
             .await
     }
 
-    /// Adds members for a source, and removes those that only this source has added.
+    /// Adds members on behalf of a sync source, such as an HR file or an LDAP server. Removes a
+    /// member only if nothing but this source has added it.
     pub async fn change_source_members(
         self,
         caller: &Caller,
@@ -84,7 +85,7 @@ impl Groups<'_> {
             .await
     }
 
-    /// Authorizes and proposes a change of members that needs no staging.
+    /// Authorizes and proposes a change of members as one command, without [`staged_members`].
     async fn propose_for_group(
         self,
         caller: &Caller,
@@ -132,6 +133,7 @@ impl Groups<'_> {
     ) -> Result<Principal, ServiceError> {
         const WHAT: &str = "changing a group";
         let permissions = self.service.permissions();
+        // Without an account, only an admin certificate is accepted.
         if !caller.has_login() {
             return permissions.authorize_admin(caller, WHAT).await;
         }
@@ -170,7 +172,8 @@ impl Groups<'_> {
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         if self.needs_staging(request, &operation)? {
             let members = take_members(&mut operation);
-            // The future is boxed, because it would enlarge that of every create.
+            // Box this rarely used future, so that it does not enlarge the future of every
+            // creation.
             return Box::pin(self.propose_staged(caller, principal, operation, members)).await;
         }
         self.service

@@ -6,6 +6,10 @@
 //! decrypts a provider's secret.
 //!
 //! The browser carries a login attempt in an encrypted cookie.
+//!
+//! A provider is stored as a service account, with its settings as attributes. A *link* connects a
+//! user to their account at a provider. A *workload* is an M2M application that presents a
+//! provider's token instead of a client secret.
 
 mod accounts;
 mod client_keys;
@@ -203,7 +207,7 @@ impl DirectoryService {
 }
 
 impl Providers<'_> {
-    /// The providers by which users can log in, by this server's own state.
+    /// The providers that the login page offers, read from this server's state without a barrier.
     pub fn offers(self) -> Result<Vec<Offer>, ServiceError> {
         let all = Provider::all(&self.service.node.read()?)?;
         let mut offers = Vec::new();

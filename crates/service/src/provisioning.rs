@@ -2,6 +2,9 @@
 //! senders.
 //!
 //! `quorid-outbound` sends the requests. Only this module decrypts the targets' secrets for it.
+//!
+//! A *target* is an app's SCIM server or webhook endpoint. Its *cursor* is the revision up to which
+//! the changes were delivered. The leader runs a *sender* for each target.
 
 mod offboardings;
 mod preview;
@@ -252,8 +255,9 @@ impl Deliveries<'_> {
         Ok((principal, target.ok_or_else(|| no_target(protocol))?.id))
     }
 
-    /// Rounds a revision down to the last recorded change, so that `previous` in the next webhook
-    /// refers to a real change.
+    /// Rounds a revision down to the last recorded change, so that the field `previous` of the next
+    /// webhook names a real change. If the history has none, rounds down to at most the last
+    /// deleted revision.
     fn last_change_until(self, revision: Revision) -> Result<Revision, Error> {
         let view = self.service.node.read()?;
         let newest = view.revision()?;

@@ -59,7 +59,8 @@ impl<'a> ClusterCertificates<'a> {
         AtRevision::read_from(&view, view.certificates()?)
     }
 
-    /// Returns the certificates to an admin from this server's own state, as a stale backup does.
+    /// Returns the certificates to an admin from this server's own state, without a read barrier,
+    /// so they may be stale.
     pub async fn local(self, caller: &Caller) -> Result<AtRevision<Certificates>, ServiceError> {
         let what = "reading the cluster's certificates";
         let permissions = self.service.permissions();
@@ -97,6 +98,8 @@ impl<'a> ClusterCertificates<'a> {
             self.add_seen_admins(&mut new);
             let operation = Operation::ConfigureCertificates(Box::new(new));
             let proposed = self.service.submit(caller, principal.clone(), operation);
+            // The change has taken effect only if the stored version is the revision of its
+            // command. Otherwise another change has intervened, so try again.
             if proposed.await?.revision == self.stored()?.version {
                 return Ok(());
             }
@@ -123,6 +126,7 @@ impl<'a> ClusterCertificates<'a> {
             let command = self.service.own_command(operation);
             let accepted = self.service.propose_command(if_not_leader, command).await?;
             let stored = self.stored()?;
+            // As in `change`, any other version means that another change has intervened.
             if accepted.revision == stored.version {
                 return Ok(stored);
             }
@@ -130,7 +134,8 @@ impl<'a> ClusterCertificates<'a> {
         Err(SsoUpdateError::ChangedMeanwhile)
     }
 
-    /// Returns the key authorization of the pending ACME challenge, with the name that it is for.
+    /// Returns the host name and the key authorization of the pending ACME challenge, in this
+    /// order.
     pub async fn challenge(self) -> Option<(String, String)> {
         self.service
             .await_committed(IfNotLeader::Forward)

@@ -1,4 +1,6 @@
 //! Sources of users: reads and changes them, and checks passwords at LDAP sources.
+//!
+//! A *source* is an HR file or an LDAP server from which users are synced.
 
 use std::{
     collections::HashMap,
@@ -50,9 +52,9 @@ pub trait SourceClient: Send + Sync {
         secret: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, String>>;
 
-    /// Binds as the entry with this immutable ID, if it is a user of the source. `secret` is the
-    /// password of the source's service account. An error says why no server answers. `is_sent` is
-    /// set before the password is sent, which happens at most once.
+    /// Binds as the entry whose immutable ID is `key`, if it is a user of the source. `secret` is
+    /// the password of the source's service account. An error says why no server is reachable.
+    /// `is_sent` is set before the password is sent, which happens at most once.
     fn bind<'a>(
         &'a self,
         source: &'a LdapSource,
@@ -183,10 +185,16 @@ impl<'a> Sources<'a> {
     ) -> Result<BindOutcome, ServiceError> {
         let state = &self.service.sources;
         let PasswordSource { name, ldap, key } = source;
-        let new = || Arc::new(Semaphore::new(BINDS_MAX));
-        let binds = Arc::clone(state.binds.lock().entry(name.clone()).or_insert_with(new));
+        let new_limit = || Arc::new(Semaphore::new(BINDS_MAX));
+        let binds = Arc::clone(
+            state
+                .binds
+                .lock()
+                .entry(name.clone())
+                .or_insert_with(new_limit),
+        );
         let checked = async {
-            let _turn = binds
+            let _permit = binds
                 .try_acquire()
                 .map_err(|_| "too many password checks are already waiting for this source")?;
             let client = state.client.get().ok_or("this server has no LDAP client")?;

@@ -67,6 +67,8 @@ impl DirectoryService {
             return Ok(());
         }
         if let Some(request) = request {
+            // The first attempt may still be in the log, so apply the log before looking for its
+            // outcome.
             self.node.settle(caller.if_not_leader).await?;
             if self.node.read()?.outcome(&request)?.is_some() {
                 return Ok(());

@@ -2,6 +2,11 @@
 //!
 //! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the
 //! answer comes from the same transaction as the data.
+//!
+//! A *read barrier* waits until this server has applied the changes that the cluster acknowledged
+//! before the request. A follower that holds a *read lease* from the leader can pass a
+//! [`Freshness::Leased`] barrier without sending a message. A change is *settled* once every server
+//! with a lease has it.
 
 use quorid_directory::{
     Action, DirectorySetting, ObjectView as _, PlantedBug, Principal, Revision, is_planted,

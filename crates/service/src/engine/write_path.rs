@@ -19,9 +19,9 @@ use crate::{
 };
 
 impl DirectoryService {
-    /// Proposes a command that changes an object, after
-    /// [`check_before_proposal`](Self::check_before_proposal). Returns the changed object, with the
-    /// attributes that the client may see.
+    /// Proposes a command that changes an object. Returns the changed object, with the attributes
+    /// that the client may see. The caller must have run
+    /// [`check_before_proposal`](Self::check_before_proposal).
     pub(crate) async fn propose(
         &self,
         caller: &Caller,
@@ -76,8 +76,9 @@ impl DirectoryService {
         Ok(shown.with_references(&self.node.read()?)?)
     }
 
-    /// Proposes a command with any operation to the Raft cluster. Returns its effect, and the
-    /// object that it changed, as [`execute`](Self::execute) does.
+    /// Runs [`check_before_proposal`](Self::check_before_proposal), then
+    /// [`execute`](Self::execute). Unlike [`propose`](Self::propose), it also suits operations that
+    /// change no object.
     pub(crate) async fn propose_any(
         &self,
         caller: &Caller,
@@ -133,10 +134,13 @@ impl DirectoryService {
                 .await?;
         }
         let command = self.command(&caller.address, principal, request, operation);
-        let allowed = bare_password::check_command(caller, &self.node, &command)
+        // Two checks that the state machine does not make: a password without MFA must be enough
+        // for this command, and an account must not delete itself. A denial is returned only inside
+        // `propose` below, so that the audit log records it.
+        let local_checks = bare_password::check_command(caller, &self.node, &command)
             .and_then(|()| self.permissions().check_own_deletion(&command));
         if caller.dry_run {
-            allowed?;
+            local_checks?;
             self.read_barrier(caller).await?;
             let view = self.node.read()?;
             return AcceptedCommand::from_reply(view.dry_run(&command)?.reply(), view.revision()?);
@@ -145,7 +149,7 @@ impl DirectoryService {
         // The future that proposes the command is boxed, because the state of `Audit::execute`
         // would contain it twice.
         let propose = Box::pin(async {
-            allowed?;
+            local_checks?;
             self.propose_command(caller.if_not_leader, command).await
         });
         self.audit()
@@ -174,7 +178,9 @@ impl DirectoryService {
         if !changes_object || is_rehash || caller.interface == Interface::Web {
             return Ok(None);
         }
-        // The delay comes before the permit, so that revocations do not queue behind it.
+        // While the followers lag, bulk writes are slowed down, so that one of them stays able to
+        // take over. Changes that may revoke access are not deferrable. Sleep before taking the
+        // permit, so that they do not queue behind a sleeping request.
         let delay = self.node.write_delay();
         if !delay.is_zero() && operation.is_deferrable() {
             sleep(delay).await;
@@ -258,8 +264,9 @@ impl DirectoryService {
     ) -> Result<(), ServiceError> {
         self.node.wait_for_leader(caller.if_not_leader).await?;
         let applied = self.node.applied();
-        // Only the state machine can check an id that contains a time, and detect errors other than
-        // expiry, which depend on the command's position in the Raft log.
+        // A request id contains the revision or the time at which it was made. Only an expired
+        // revision is rejected early. An id with a time, and all other errors of an id, are left to
+        // the state machine, because they depend on the command's position in the Raft log.
         if let Some(RequestEpoch::Revision(seen)) = request.map(|request| request.made_at())
             && let Err(rejection @ Rejection::RequestExpired { .. }) =
                 Retention::STANDARD.check_revision(seen, applied)

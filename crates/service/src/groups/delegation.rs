@@ -1,4 +1,8 @@
 //! Delegated groups: requests for membership, and what owners see of their groups.
+//!
+//! The *owners* of a group may change its members without having a role. If a group has *reviews*,
+//! the memberships that owners give expire, and are *due for review* shortly before that. A
+//! *privileged* group is one through which its members have or can get a role.
 
 mod emails;
 
@@ -52,7 +56,7 @@ pub struct GroupSummary {
     pub description: String,
 }
 
-/// What an approved request for a group gives.
+/// The access that a user gets if their request for a group is approved.
 #[derive(Debug)]
 pub struct Offer {
     /// The apps that the group gives access to, sorted by name.
@@ -201,14 +205,15 @@ impl Delegation<'_> {
         turn(&SEARCHES, caller.source()).await;
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
-        let own = principal.account();
+        let own_id = principal.account();
         let mut shown = Vec::new();
         let mut groups = Vec::new();
-        if let Some(own) = &own {
-            for request in view.membership_requests(own)? {
-                shown.extend(show(&view, request, false)?);
+        if let Some(own_id) = &own_id {
+            for request in view.membership_requests(own_id)? {
+                let may_answer = false;
+                shown.extend(show(&view, request, may_answer)?);
             }
-            groups.extend(delegation::owned_groups(&view, own)?);
+            groups.extend(delegation::owned_groups(&view, own_id)?);
         }
         let permissions = self.service.permissions();
         let may_read_all =
@@ -217,8 +222,10 @@ impl Delegation<'_> {
             groups = delegation::requestable_groups(&view)?;
         }
         for id in groups {
+            // `membership_requests` takes the id of a user, as above, or that of a group. The
+            // client's own requests are in `shown` already.
             let mut requests = view.membership_requests(&id)?;
-            requests.retain(|request| Some(request.key.account) != own);
+            requests.retain(|request| Some(request.key.account) != own_id);
             if !requests.is_empty()
                 && let Some(group) = view.object(&id)?
             {
@@ -229,7 +236,12 @@ impl Delegation<'_> {
             }
         }
         shown.retain(|shown| now < shown.request.expires());
-        shown.sort_by_key(|shown| (Some(shown.request.key.account) != own, shown.request.time));
+        shown.sort_by_key(|shown| {
+            (
+                Some(shown.request.key.account) != own_id,
+                shown.request.time,
+            )
+        });
         AtRevision::read_from(&view, shown)
     }
 
@@ -311,18 +323,18 @@ impl Delegation<'_> {
             member,
         });
         let step = view.members_step(&group.id, after.as_ref(), MEMBERS_MAX)?;
-        let mut ends = BTreeMap::new();
+        let mut expiries = BTreeMap::new();
         for GroupMembership { member, .. } in step.members {
-            ends.insert(member, view.membership_end(&group.id, &member)?);
+            expiries.insert(member, view.membership_end(&group.id, &member)?);
         }
         if after.is_none() {
             let due = due_members(&view, now, &group)?
                 .into_iter()
                 .take(MEMBERS_MAX);
-            ends.extend(due.map(|(end, member)| (member, Some(end))));
+            expiries.extend(due.map(|(end, member)| (member, Some(end))));
         }
         let mut members = Vec::new();
-        for (id, end) in ends {
+        for (id, end) in expiries {
             let is_due =
                 matches!((review, end), (Some(review), Some(end)) if review.is_due(end, now));
             members.extend(view.object(&id)?.map(|member| RosterEntry {

@@ -3,6 +3,13 @@
 //!
 //! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would block
 //! all other commands, and would crash a server with little memory at every start.
+//!
+//! A staged change has three phases:
+//!
+//! - While it is *open*, each command (a *step*) stores some accounts as staged members, which have
+//!   no effect yet.
+//! - One command *commits* it. From then on, readers see the whole change.
+//! - Further commands *settle* it: they move the staged members into the stored memberships.
 
 use quorid_directory::{
     DirectoryLimit, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation, Principal,
@@ -15,15 +22,15 @@ use tracing::{debug, info};
 
 use crate::{AtRevision, Caller, Groups, ServiceError, VisibleObject};
 
-/// Maximum number of members that are added and removed without staging. Groups are never staged,
-/// so this is their limit too.
+/// Maximum number of members that are added and removed without staging. Members that are groups
+/// are never staged, so this also limits how many of them one change may have.
 const UNSTAGED_MEMBERS_MAX: usize = DirectoryLimit::SubgroupsChangedAtOnce.max();
 /// Maximum number of members that one command stages.
 const STEP_MEMBERS: usize = 1_000;
 /// A change is staged if its new members already have more than this many memberships in total.
-const UNSTAGED_WORK_MAX: usize = DirectoryLimit::MembershipsLookedAt.max();
+const UNSTAGED_MEMBERSHIPS_MAX: usize = DirectoryLimit::MembershipsLookedAt.max();
 /// Number of existing memberships that one staging command should check.
-const STEP_WORK: usize = UNSTAGED_WORK_MAX / 4;
+const STEP_MEMBERSHIPS: usize = UNSTAGED_MEMBERSHIPS_MAX / 4;
 /// Number of new members that are sampled to estimate their existing memberships.
 const SAMPLE_SIZE: usize = 16;
 /// Time without a step after which the leader treats an open change as interrupted, in ms.
@@ -41,13 +48,13 @@ impl Groups<'_> {
         let [added, removed] = members_of(operation);
         let is_long = added.len() + removed.len() > UNSTAGED_MEMBERS_MAX;
         Ok(request.is_none()
-            && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX))
+            && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_MEMBERSHIPS_MAX))
     }
 
     /// Estimates in how many groups each of these new members is already. Returns 0 if there are
     /// too few members to exceed the limit.
     fn groups_per_member(self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
-        if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_WORK_MAX {
+        if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_MEMBERSHIPS_MAX {
             return Ok(0);
         }
         let view = self.service.node.read()?;
@@ -83,7 +90,7 @@ impl Groups<'_> {
                 self.service.node.applied(),
             ));
         }
-        // A dry run finds the group, and refuses most invalid requests before anything is staged.
+        // A dry run finds the group, and rejects most invalid requests before anything is staged.
         let dry_run = Caller {
             dry_run: true,
             ..caller.clone()
@@ -96,15 +103,18 @@ impl Groups<'_> {
             group: checked.await?.value.object.id,
             earlier_steps: 0,
         };
-        let step_members = STEP_WORK / self.groups_per_member(&accounts.add)?.max(1);
-        let steps = steps_of(accounts, step_members.clamp(1, STEP_MEMBERS));
+        let additions_per_step = STEP_MEMBERSHIPS / self.groups_per_member(&accounts.add)?.max(1);
+        let steps = steps_of(accounts, additions_per_step.clamp(1, STEP_MEMBERS));
         let commit = commit_of(step, without_members, subgroups);
         let committed = self
             .stage_and_commit(caller, &principal, steps, commit)
             .await;
+        // A dry run has staged nothing. After `Unavailable`, the commit may or may not be applied,
+        // so `finish_interrupted_changes` cleans up later.
         if caller.dry_run || matches!(committed, Err(ServiceError::Unavailable(_))) {
             return committed;
         }
+        // Settle the members if the commit has succeeded, and discard them if it has not.
         if let Err(error) = self.finish_staged(caller.if_not_leader, step.change).await {
             debug!("the leader finishes a staged change later: {error}");
         }
@@ -138,6 +148,7 @@ impl Groups<'_> {
                 commit.step.earlier_steps += 1;
             }
         }
+        // A dry run has no staged change to commit, so it validates the equivalent plain operation.
         let operation = if caller.dry_run {
             commit.operation()
         } else {

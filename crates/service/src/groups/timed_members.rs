@@ -59,17 +59,20 @@ impl Groups<'_> {
         let view = self.service.node.read()?;
         let now = self.service.clock.now();
         let user_id = &user.account.id;
-        let mut ids = BTreeSet::new();
+        let mut candidates = BTreeSet::new();
         let mut joinable = Vec::new();
+        // A group's attribute `may_join` names the groups whose members may join it. So search that
+        // attribute for each of the user's groups.
         for group in view.all_groups_of(user_id)? {
             let value = AttributeValue::Text(group.to_string());
-            ids.extend(view.indexed(&SearchKey::new(MAY_JOIN, &value))?);
+            candidates.extend(view.indexed(&SearchKey::new(MAY_JOIN, &value))?);
         }
         let own_groups = view.groups_of(user_id)?;
-        for id in ids {
+        for id in candidates {
             let end = view.membership_end(&id, user_id)?;
+            let is_permanent_member = end.is_none() && own_groups.contains(&id);
             if let Some(group) = view.object(&id)?
-                && (end.is_some() || !own_groups.contains(&id))
+                && !is_permanent_member
                 && let Some(latest) = latest_end(&view, &group, user_id, now)?
             {
                 joinable.push(JoinableGroup {

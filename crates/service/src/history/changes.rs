@@ -4,6 +4,9 @@
 //! Admins and user managers can read all changes, accounts can read changes of themselves, and
 //! other clients can read none, even if unauthenticated clients may read the directory. The rule is
 //! stricter than for reading objects, because a change also contains old values.
+//!
+//! Old changes are deleted from the history. Its *floor* is the revision up to which that has
+//! happened.
 
 mod search;
 
@@ -46,8 +49,8 @@ const PAGE_BYTES_MAX: u64 = 512 * 1024;
 /// before it is read.
 const MEMBERS_AT_ONCE_MAX: usize = 64;
 
-/// Maximum total number of changed members in a list of changes for which a revert is tested.
-const TRIED_MEMBERS_MAX: usize = 500;
+/// Maximum total number of changed members for which [`History::revertible`] runs dry runs.
+const REVERT_CHECK_MEMBERS_MAX: usize = 500;
 
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
 /// these clients reads every change.
@@ -67,7 +70,7 @@ pub struct VisibleChange {
     /// Usernames or group names for the ids in `record.members`, in the same order. The name of a
     /// deleted object is empty. [`ChangePageLimits::member_names`] may shorten the list.
     pub members: Vec<String>,
-    /// Like `members`, for the ids in `record.ends`.
+    /// Like `members`, for the ids in `record.ends`: the members whose expiry has changed.
     pub ends: Vec<String>,
     /// Username of the account that made the change. Empty if the change was not made by an
     /// account.
@@ -157,6 +160,7 @@ pub struct ChangeSubscription {
     principal: Principal,
     /// The subscriber, without its credentials.
     caller: Caller,
+    /// Revision up to which the client has received all changes.
     last: Revision,
     /// Whether the client has not received a message of the subscription yet. The first message is
     /// sent immediately and contains the starting revision.
@@ -185,7 +189,8 @@ impl History<'_> {
         permissions.authorize(caller, action, WHAT).await
     }
 
-    /// Returns up to `limit` changes of the directory after a revision, sorted by revision.
+    /// Returns up to `limit` changes of the directory after the revision `since`, sorted by
+    /// revision. If `since` is 0, starts with the oldest change that is kept.
     pub async fn changes(
         self,
         caller: &Caller,
@@ -237,9 +242,10 @@ impl History<'_> {
     ) -> Result<(Option<HistoryRecord>, Principal), ServiceError> {
         let view = self.service.node.read()?;
         let record = view.recorded(revision)?;
-        // A client that may read only its own history must not learn from the error which object
-        // was changed.
-        let own = match &caller.login {
+        // Authorize for the client's own account if the change concerns it, and otherwise for the
+        // whole history. Naming the changed object instead would reveal it in the error to a client
+        // that may read only its own history.
+        let concerned_self = match &caller.login {
             Some(login) if caller.admin.is_none() => by_token::claimed_account(&view, login)?
                 .filter(|id| {
                     let object_change = record.as_ref().and_then(HistoryRecord::object);
@@ -248,7 +254,7 @@ impl History<'_> {
             Some(_) | None => None,
         };
         drop(view);
-        let principal = self.authorize_changes(caller, own).await?;
+        let principal = self.authorize_changes(caller, concerned_self).await?;
         Ok((record, principal))
     }
 
@@ -297,7 +303,7 @@ impl History<'_> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         let view = self.service.node.read()?;
         let mut revertible = BTreeSet::new();
-        let mut members_left = TRIED_MEMBERS_MAX;
+        let mut members_left = REVERT_CHECK_MEMBERS_MAX;
         for change in changes {
             let revision = change.revision;
             let record = change.record.object();
@@ -310,7 +316,8 @@ impl History<'_> {
             members_left = left;
             turn(&SEARCHES, caller.source()).await;
             let operation = Operation::Revert { revision };
-            // A new request id may have a later revision than the view, which would refuse it.
+            // Make the request id from the view's revision. `new_request_id` may use a later one,
+            // which the dry run on this view would reject.
             let random = u64::from_be_bytes(self.service.random_bytes());
             let request = RequestId::new(view.revision()?, random);
             let command =
@@ -491,6 +498,8 @@ impl History<'_> {
             }
             Ok(!more)
         })?;
+        // Restores from a backup are stored apart from the changes, so merge them in by revision.
+        // One that follows the last record belongs to a later page, if there is one.
         for restore in view.restores()? {
             let index = records.partition_point(|(revision, _)| *revision < restore.revision);
             if restore.revision > since && (index < records.len() || !more) {
@@ -532,6 +541,7 @@ impl History<'_> {
         let (ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) = selector else {
             return Ok(Err(missing));
         };
+        // The object can no longer be restored, but the history may still have records with its id.
         let last = last_record_of_deleted(&view, id)?;
         let existed = last.is_some_and(|(_, record)| record.kind == selector.kind());
         Ok(existed.then_some(*id).ok_or(missing))

@@ -31,12 +31,14 @@ impl<'a> Objects<'a> {
             } else {
                 "creating an account"
             };
-            let is_open = self.service.access.anonymous_can_write() && !is_group;
+            let allows_anonymous = self.service.access.anonymous_can_write() && !is_group;
             self.service.refresh_permissions(caller).await?;
-            let authorized = self
-                .service
-                .permissions()
-                .authorize_or_anonymous(caller, action, what, is_open);
+            let authorized = self.service.permissions().authorize_or_anonymous(
+                caller,
+                action,
+                what,
+                allows_anonymous,
+            );
             let principal = authorized.await?;
             if new.verifier.is_some() {
                 self.service
@@ -97,7 +99,7 @@ impl<'a> Objects<'a> {
             if change.target.kind() == ObjectKind::Group {
                 return self.service.groups().modify(caller, change).await;
             }
-            let claim = AccountChange {
+            let account_change = AccountChange {
                 account: &change.target,
                 current_password: change.current_password.as_ref(),
                 edits: Some(&change.edits),
@@ -107,7 +109,7 @@ impl<'a> Objects<'a> {
             let authorization = self
                 .service
                 .permissions()
-                .authorize_account_change(caller, &claim)
+                .authorize_account_change(caller, &account_change)
                 .await?;
             let renames = change.edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
             if renames
@@ -121,7 +123,7 @@ impl<'a> Objects<'a> {
                 let what = "changing your own username";
                 let refused = Err(AccessDenied::AdminNeeded { what }.into());
                 let audit = self.service.audit();
-                let line = || audit.account_line(&authorization.principal, &claim);
+                let line = || audit.account_line(&authorization.principal, &account_change);
                 return audit.record_refusal(caller, line, refused);
             }
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
@@ -146,6 +148,7 @@ impl<'a> Objects<'a> {
                     HashChange::Set(hash.await?)
                 }
             };
+            // A closure, because `propose_account_change` may propose the change twice.
             let operation = || Operation::Change {
                 target: change.target.clone(),
                 expected_version: change.expected_version,
@@ -153,13 +156,14 @@ impl<'a> Objects<'a> {
                 verifier: verifier.clone(),
                 members: None,
             };
+            // Contradictions between the options of an app are checked here, before the proposal.
             if edits_app_option(&change.edits) {
                 self.check_app_options(caller, &authorization.principal, operation())
                     .await?;
             }
             self.service
                 .permissions()
-                .propose_account_change(caller, &claim, authorization.principal, operation)
+                .propose_account_change(caller, &account_change, authorization.principal, operation)
                 .await
         })
     }
@@ -209,7 +213,7 @@ impl<'a> Objects<'a> {
             if deletion.target.kind() == ObjectKind::Group {
                 return self.service.groups().delete(caller, deletion).await;
             }
-            let claim = AccountChange {
+            let account_change = AccountChange {
                 account: &deletion.target,
                 current_password: deletion.current_password.as_ref(),
                 edits: None,
@@ -219,11 +223,11 @@ impl<'a> Objects<'a> {
             let authorization = self
                 .service
                 .permissions()
-                .authorize_account_change(caller, &claim)
+                .authorize_account_change(caller, &account_change)
                 .await?;
             self.service
                 .permissions()
-                .propose_account_change(caller, &claim, authorization.principal, || {
+                .propose_account_change(caller, &account_change, authorization.principal, || {
                     Operation::Delete {
                         target: deletion.target.clone(),
                         expected_version: deletion.expected_version,
@@ -281,6 +285,7 @@ impl<'a> Objects<'a> {
             0
         };
         *last_ms = now;
+        // The UUID has the first random bytes right after its timestamp, so the counter goes there.
         random[..2].copy_from_slice(&counter.to_be_bytes());
         ObjectId::new(uuid::Builder::from_unix_timestamp_millis(now, &random).into_uuid())
     }
@@ -317,6 +322,8 @@ pub(crate) fn object_or_deleted(
     }
 }
 
+/// Whether an edit concerns a built-in attribute that only service accounts have, as the options of
+/// apps do.
 fn edits_app_option(edits: &[AttributeEdit]) -> bool {
     edits
         .iter()

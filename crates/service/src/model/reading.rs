@@ -1,5 +1,8 @@
 //! Read access to the directory for interfaces with their own search languages, such as LDAP and
 //! SCIM.
+//!
+//! A search runs in short *steps*. Before a step, it usually waits for its *turn* in the queue
+//! `SEARCHES`: each thread runs one step at a time, and serves small requests in between.
 
 mod list_positions;
 mod members;
@@ -86,7 +89,9 @@ pub struct ParentGroup {
 pub struct AccountCursor {
     /// Id after which the next page starts.
     pub after: ObjectId,
-    /// Whether the search needs a hidden attribute and has found nothing so far.
+    /// Whether the filter can match other users only by an attribute that is hidden from the
+    /// client, and no page has had an account so far. If that still holds on the last page, the
+    /// client gets an error instead of an empty result.
     pub is_blind: bool,
 }
 
@@ -150,13 +155,15 @@ impl Objects<'_> {
         let denial = reader.visibility.denial(&reader.view, &filter)?;
         let after = cursor.map(|cursor| cursor.after);
         let mut search = reader.search(filter, after).await?;
-        let pages = PAGES.with(Arc::clone);
-        let mut turn = None;
+        // Expensive pages also wait in `page_queue`, and keep their permit until the page is
+        // complete.
+        let page_queue = PAGES.with(Arc::clone);
+        let mut page_permit = None;
         if search.is_long() && caller.admin.is_none() {
             // While this request waits for the searches of other clients, it does not hold the
             // object ids of its own search, to save memory.
             let filter = search.into_filter();
-            turn = Some(pages.turn(reader.source).await);
+            page_permit = Some(page_queue.turn(reader.source).await);
             search = reader.search(filter, after).await?;
         }
         let mut accounts = Vec::new();
@@ -166,8 +173,12 @@ impl Objects<'_> {
             }
             // Requests for long pages of accounts are queued. Admins, and clients that want only
             // a few accounts, skip this queue.
-            if step == 1 && limit > FIRST_STEP_OBJECTS && turn.is_none() && caller.admin.is_none() {
-                turn = Some(pages.turn(reader.source).await);
+            if step == 1
+                && limit > FIRST_STEP_OBJECTS
+                && page_permit.is_none()
+                && caller.admin.is_none()
+            {
+                page_permit = Some(page_queue.turn(reader.source).await);
             }
             let found = reader.next(&mut search, limit - accounts.len()).await?;
             let mut resumed_at = Instant::now();
@@ -177,6 +188,7 @@ impl Objects<'_> {
                 reader.yield_after_long_work(&mut resumed_at).await;
             }
         }
+        // A first page that is not full suggests a scan that rarely matches.
         if cursor.is_none() && accounts.len() < limit {
             reader.report_if_pages_are_slow(&search)?;
         }
@@ -467,6 +479,7 @@ impl Reader {
         kind: ObjectKind,
         member: &ObjectId,
     ) -> Result<Vec<quorid_directory::Origin>, ServiceError> {
+        // Origins are visible to the clients that may see the group's membership rule.
         let rule = quorid_directory::MEMBER_RULE;
         Ok(match self.view.object(group)? {
             Some(group) if self.shows(&group, rule) => {

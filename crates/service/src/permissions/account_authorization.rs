@@ -61,6 +61,7 @@ pub(crate) struct Authorization {
 }
 
 impl Authorization {
+    /// Authorization of a client that is not logged in as the account that it changes.
     fn other(principal: Principal) -> Self {
         Self {
             principal,
@@ -87,26 +88,31 @@ impl Permissions<'_> {
     pub(crate) async fn propose_account_change(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
+        requested: &AccountChange<'_>,
         principal: Principal,
         operation: impl Fn() -> Operation + Send,
     ) -> Result<AtRevision<VisibleObject>, ServiceError> {
         let change = operation();
         self.service
-            .check_growth(caller, claim.request, &change)
+            .check_growth(caller, requested.request, &change)
             .await?;
         let first = self
             .service
-            .propose(caller, principal, claim.request, change)
+            .propose(caller, principal, requested.request, change)
             .await;
         let Err(ServiceError::Denied(AccessDenied::PasswordChanged | AccessDenied::PasswordNeeded)) =
             first
         else {
             return first;
         };
-        let authorization = self.authorize_account_change(caller, claim).await?;
+        let authorization = self.authorize_account_change(caller, requested).await?;
         self.service
-            .propose(caller, authorization.principal, claim.request, operation())
+            .propose(
+                caller,
+                authorization.principal,
+                requested.request,
+                operation(),
+            )
             .await
     }
 
@@ -114,39 +120,42 @@ impl Permissions<'_> {
     pub(crate) async fn authorize_account_change(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
+        requested: &AccountChange<'_>,
     ) -> Result<Authorization, ServiceError> {
-        let authorization = self.find_change_principal(caller, claim).await;
+        let authorization = self.check_account_change(caller, requested).await;
         self.service
             .audit()
-            .record_refusal(caller, || claim_line(claim), authorization)
+            .record_refusal(caller, || claim_line(requested), authorization)
     }
 
-    async fn find_change_principal(
+    /// Tries the ways to authorize a change, in this order: an admin certificate, the permissions
+    /// of the client's login, the password of the account itself, and anonymous writes. The last
+    /// applies only to an account without a password.
+    async fn check_account_change(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
+        requested: &AccountChange<'_>,
     ) -> Result<Authorization, ServiceError> {
         if let Some(name) = &caller.admin {
             return Ok(Authorization::other(Principal::Admin(name.clone())));
         }
         let anonymous_writes = self.service.access.anonymous_can_write();
-        if !anonymous_writes && claim.current_password.is_none() && caller.login.is_none() {
+        if !anonymous_writes && requested.current_password.is_none() && caller.login.is_none() {
             return Err(AccessDenied::PasswordNeeded.into());
         }
         self.service.read_barrier(caller).await?;
-        let (account, verifier, is_retry) = match self.load_change_target(claim)? {
+        let (account, verifier, is_retry) = match self.load_change_target(requested)? {
             Target::Exists(account, verifier) => (account, verifier, false),
             Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
-            Target::Missing(why, revision) => {
+            Target::Missing(rejection, revision) => {
                 let principal = self
-                    .authorize_missing_account(caller, claim, why, revision)
+                    .authorize_missing_account(caller, requested, rejection, revision)
                     .await;
                 return principal.map(Authorization::other);
             }
         };
         if let Some(principal) = self
-            .authorize_by_role(caller, claim, &account, is_retry)
+            .authorize_by_role(caller, requested, &account, is_retry)
             .await?
         {
             return Ok(Authorization {
@@ -160,7 +169,7 @@ impl Permissions<'_> {
             // are the same as for a wrong password.
             let usable = is_retry || account.may_log_in(self.service.clock.now());
             let verifier = usable.then_some(verifier);
-            self.check_current_password(caller, claim, &account, verifier, is_retry)
+            self.check_current_password(caller, requested, &account, verifier, is_retry)
                 .await?;
         }
         if has_password || is_retry {
@@ -185,10 +194,11 @@ impl Permissions<'_> {
                 is_itself: true,
             });
         }
+        // The account has no password with which the client could prove that it is its own.
         if anonymous_writes {
             return Ok(Authorization::other(Principal::Unauthenticated));
         }
-        self.authenticate_reader(caller, claim, Some(&account))
+        self.authenticate_reader(caller, requested, Some(&account))
             .await?;
         Err(AccessDenied::AdminNeeded {
             what: "changing or removing an account without a password",
@@ -196,18 +206,22 @@ impl Permissions<'_> {
         .into())
     }
 
-    /// Authorizes a client that logs in as another account with a role, or with a token. Returns
-    /// none if the client must give the password of the account instead. A client that has a role
-    /// but not the required permission gets an error that names it.
+    /// Authorizes a client by the permissions of its login. Returns `None` if the password of
+    /// `account` decides instead: the client has sent that password, has no login, or is denied and
+    /// not privileged. A privileged client, one that has or can get a role, gets the error that
+    /// names the missing permission.
     async fn authorize_by_role(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
+        requested: &AccountChange<'_>,
         account: &DirectoryObject,
         is_retry: bool,
     ) -> Result<Option<Principal>, ServiceError> {
-        let password = self.sent_password(caller, claim, account)?;
-        let (Some(login), None) = (&caller.login, &password) else {
+        let password = self.sent_password(caller, requested, account)?;
+        if password.is_some() {
+            return Ok(None);
+        }
+        let Some(login) = &caller.login else {
             return Ok(None);
         };
         let principal = self.service.authenticator().authenticate(caller).await?;
@@ -220,8 +234,8 @@ impl Permissions<'_> {
             return Ok(Some(principal));
         }
         let view = self.service.node.read()?;
-        let action = match claim.edits {
-            Some(edits) => Action::Change(account, edits, claim.password.into()),
+        let action = match requested.edits {
+            Some(edits) => Action::Change(account, edits, requested.password.into()),
             None => Action::Delete(account),
         };
         match self.check_permission(caller, &view, &principal, action) {
@@ -240,10 +254,10 @@ impl Permissions<'_> {
     fn sent_password<'c>(
         self,
         caller: &'c Caller,
-        claim: &AccountChange<'c>,
+        requested: &AccountChange<'c>,
         account: &DirectoryObject,
     ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
-        if claim.current_password.is_none()
+        if requested.current_password.is_none()
             && let Some(LoginCredentials::Password {
                 login_name,
                 password,
@@ -252,19 +266,19 @@ impl Permissions<'_> {
         {
             return Ok(Some(password));
         }
-        Ok(claim.current_password)
+        Ok(requested.current_password)
     }
 
-    fn load_change_target(self, claim: &AccountChange<'_>) -> Result<Target, ServiceError> {
+    fn load_change_target(self, requested: &AccountChange<'_>) -> Result<Target, ServiceError> {
         let view = self.service.node.read()?;
-        if let Some(request) = &claim.request
+        if let Some(request) = &requested.request
             && let Some(outcome) = view.outcome(request)?
             && let Ok(Effect::Object(change)) = outcome.result
             && change.change_kind != ObjectChangeKind::Created
         {
             let account = view.object_after_change(&change)?;
             let removed = change.change_kind == ObjectChangeKind::Deleted
-                || matches!(claim.password, PasswordChange::Remove);
+                || matches!(requested.password, PasswordChange::Remove);
             let verifier = if removed {
                 None
             } else {
@@ -272,12 +286,12 @@ impl Permissions<'_> {
             };
             return Ok(Target::AlreadyExecuted(account, verifier));
         }
-        Ok(match view.find(claim.account)? {
+        Ok(match view.find(requested.account)? {
             Ok(account) => {
                 let verifier = view.verifier(&account.id)?;
                 Target::Exists(account, verifier)
             }
-            Err(why) => Target::Missing(why, view.revision()?),
+            Err(rejection) => Target::Missing(rejection, view.revision()?),
         })
     }
 
@@ -285,14 +299,14 @@ impl Permissions<'_> {
     async fn check_current_password(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
+        requested: &AccountChange<'_>,
         account: &DirectoryObject,
         verifier: Option<StoredHash>,
         is_retry: bool,
     ) -> Result<(), ServiceError> {
-        let current = self.sent_password(caller, claim, account)?;
+        let current = self.sent_password(caller, requested, account)?;
         // The first attempt of a retried request may have set the new password already.
-        let new = match claim.password {
+        let new = match requested.password {
             PasswordChange::Set(password) if is_retry => Some(password),
             PasswordChange::Set(_)
             | PasswordChange::SetVerifier(_)
@@ -302,7 +316,7 @@ impl Permissions<'_> {
         if current.is_none() {
             // An error that asks for the password would reveal that the account exists.
             if !self.service.access.anonymous_can_read() {
-                self.authenticate_reader(caller, claim, Some(account))
+                self.authenticate_reader(caller, requested, Some(account))
                     .await?;
             }
             return Err(AccessDenied::PasswordNeeded.into());
@@ -310,7 +324,7 @@ impl Permissions<'_> {
         let passwords: Vec<_> = [current, new].into_iter().flatten().collect();
         let verified = self.service.passwords().verify_password(LoginAttempt {
             caller,
-            selector: claim.account,
+            selector: requested.account,
             account: Some(account),
             passwords: &passwords,
             verifier,
@@ -330,17 +344,17 @@ impl Permissions<'_> {
     async fn authorize_missing_account(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
-        why: Rejection,
+        requested: &AccountChange<'_>,
+        rejection: Rejection,
         revision: Revision,
     ) -> Result<Principal, ServiceError> {
         let reader = if self.service.access.anonymous_can_read() {
             Principal::Unauthenticated
         } else {
-            self.authenticate_reader(caller, claim, None).await?
+            self.authenticate_reader(caller, requested, None).await?
         };
-        if claim.request.is_none() {
-            return Err(ServiceError::rejected(why, revision));
+        if requested.request.is_none() {
+            return Err(ServiceError::rejected(rejection, revision));
         }
         if self.service.access.anonymous_can_write() {
             return Ok(Principal::Unauthenticated);
@@ -349,7 +363,7 @@ impl Permissions<'_> {
         // stored hash makes both cases equally slow, even if the login of the client is cached.
         if let Some(LoginCredentials::Password { password, .. }) = &caller.login {
             let priority = PasswordHashPriority::for_new_password(&caller.address);
-            let account = claim.account.to_string();
+            let account = requested.account.to_string();
             let scope = caller.scope(account.as_bytes());
             let passwords = self.service.passwords();
             passwords
@@ -364,18 +378,20 @@ impl Permissions<'_> {
     async fn authenticate_reader(
         self,
         caller: &Caller,
-        claim: &AccountChange<'_>,
+        requested: &AccountChange<'_>,
         account: Option<&DirectoryObject>,
     ) -> Result<Principal, ServiceError> {
         if caller.login.is_some() {
             return self.service.authenticator().authenticate(caller).await;
         }
-        if let Some(password) = claim.current_password {
+        // Without a `verifier`, this check always fails. It runs so that the response takes as long
+        // as for a wrong password.
+        if let Some(password) = requested.current_password {
             self.service
                 .passwords()
                 .verify_password(LoginAttempt {
                     caller,
-                    selector: claim.account,
+                    selector: requested.account,
                     account,
                     passwords: &[password],
                     verifier: None,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorid_directory::{
     Action, AttributeEdit, AttributeNumber, DirectoryObject, EditAction, LOGIN_NAME,
-    ObjectView as _, PasswordAction, Principal, Time, TokenPurpose, authorize,
+    ObjectView as _, PasswordAction, Principal, Time, TokenPurpose, WriteAccess, authorize,
 };
 use quorid_state::ReadView;
 use quorid_storage::Fault;
@@ -56,38 +56,38 @@ impl Permissions<'_> {
 
         let may_read_history = may(Action::ReadHistory(Some(object.id)))?;
         let may_revoke = object.kind.is_account() && may(Action::RevokeTokens(object))?;
-        let may_reset = !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?;
-        let has_source = self.service.sources().password_source(object)?.is_some();
-        // Whether a user may change an attribute depends only on the roles that may change it, and
-        // on whether it is the username. So one check for each combination is enough.
+        let may_set_password = !is_itself && may(Action::Change(object, &[], PasswordAction::Set))?;
+        let has_password_source = self.service.sources().password_source(object)?.is_some();
+        // Whether a user may change an attribute depends only on its `rule`: the roles that may
+        // change it, and whether it is the username. So `decisions` caches one check for each rule.
         let mut attributes = BTreeSet::new();
-        let mut allowed_rules = Vec::new();
-        let mut denied_rules = Vec::new();
+        let mut decisions: Vec<((WriteAccess, bool), bool)> = Vec::new();
         for row in view.schema().rows() {
             let is_username = row.number == LOGIN_NAME;
             if !row.kinds.contains(&object.kind) || (is_username && !may_rename) {
                 continue;
             }
             let rule = (row.changed_by, is_username);
-            if !allowed_rules.contains(&rule) && !denied_rules.contains(&rule) {
+            let cached = decisions.iter().find(|(checked, _)| *checked == rule);
+            let is_allowed = if let Some(&(_, is_allowed)) = cached {
+                is_allowed
+            } else {
                 let edit = AttributeEdit {
                     attribute: row.number,
                     action: EditAction::Clear,
                 };
-                if may(Action::Change(object, &[edit], PasswordAction::Keep))? {
-                    allowed_rules.push(rule);
-                } else {
-                    denied_rules.push(rule);
-                }
-            }
-            if allowed_rules.contains(&rule) {
+                let is_allowed = may(Action::Change(object, &[edit], PasswordAction::Keep))?;
+                decisions.push((rule, is_allowed));
+                is_allowed
+            };
+            if is_allowed {
                 attributes.insert(row.number);
             }
         }
         Ok(AllowedObjectActions {
             attributes,
-            password: may_reset && !has_source,
-            confirmation_link: may_reset && has_source,
+            password: may_set_password && !has_password_source,
+            confirmation_link: may_set_password && has_password_source,
             factors: !is_itself && may(Action::ChangeFactors(object))?,
             members: may(Action::ChangeMembers(object))?,
             delete: (!is_itself || self.service.access.anonymous_can_write())

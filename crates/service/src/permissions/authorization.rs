@@ -85,8 +85,14 @@ impl Permissions<'_> {
             .record_refusal(caller, || refused(action, what), principal)
     }
 
-    /// Authorizes an action on an account. `action` is `None` if the account does not exist: every
-    /// client that has logged in may learn that, because it may read the directory.
+    /// Authorizes a request about an account or a token that may not exist. If it is missing, the
+    /// caller chooses with `action` who may learn that.
+    ///
+    /// - `Some(action)` requires the permission for that action. For a missing account, callers
+    ///   pass `Action::Create` of a service, so that only clients that could manage it are
+    ///   admitted.
+    /// - `None` checks no permission: it admits every client with a valid login or an admin
+    ///   certificate. Pass it only if the account or token is missing, and all of them may know.
     pub(crate) async fn authorize_for_account(
         self,
         caller: &Caller,
@@ -96,6 +102,8 @@ impl Permissions<'_> {
         if action.is_none() && caller.has_login() {
             return self.service.authenticator().authenticate(caller).await;
         }
+        // With `None`, the client has no login here. An admin certificate passes for any action and
+        // an anonymous client for none, so the default only names the action in the audit log.
         let action = action.unwrap_or(Action::Create(ObjectKind::Service, &[]));
         self.authorize(caller, action, what).await
     }
@@ -115,8 +123,9 @@ impl Permissions<'_> {
         bare_password::check_action(caller, view, principal, action)
     }
 
-    /// Denies a command by which an account deletes itself, unless the directory is open. The
-    /// replicated rules cannot, because the state does not have the access mode.
+    /// Denies a command by which an account deletes itself, also by undoing its own creation or
+    /// restore, unless anonymous clients may write. The replicated rules cannot check this, because
+    /// the access mode is a setting of each server.
     pub(crate) fn check_own_deletion(self, command: &Command) -> Result<(), ServiceError> {
         let Some(own) = command.principal.account() else {
             return Ok(());

@@ -1,4 +1,8 @@
 //! The attributes and groups that a client may see. Every interface reads through these rules.
+//!
+//! A directory is *open* if anonymous clients may read it, and *closed* otherwise. *Staff* are the
+//! accounts that have any role. Like in LDAP, a search condition can be *undefined*: then neither
+//! it nor its negation matches.
 
 mod reach;
 
@@ -29,6 +33,7 @@ pub(crate) struct Visibility {
     user_attributes: VisibleAttributes,
     /// The only groups that the client may see; `None` if it sees all.
     groups: Option<Arc<BTreeSet<ObjectId>>>,
+    /// Id of the client's account. `None` if it has none, or if it sees all attributes without one.
     own: Option<ObjectId>,
 }
 
@@ -110,6 +115,8 @@ impl Visibility {
         self.own == Some(object.id) || self.shows_of_kind(object.kind, attribute)
     }
 
+    /// Whether the client may see this attribute of every object of a kind, not only of its own
+    /// account.
     pub(crate) fn shows_of_kind(&self, kind: ObjectKind, attribute: AttributeNumber) -> bool {
         self.is_staff
             || self.schema.by_number(attribute).is_some_and(|row| {
@@ -214,16 +221,16 @@ impl Visibility {
         view: &ReadView,
         filter: SearchFilter,
     ) -> Result<SearchFilter, Fault> {
-        let all = |filters: Vec<SearchFilter>| -> Result<Vec<_>, Fault> {
+        let restrict_each = |filters: Vec<SearchFilter>| -> Result<Vec<_>, Fault> {
             filters
                 .into_iter()
                 .map(|filter| self.restrict(view, filter))
                 .collect()
         };
-        let nothing = SearchFilter::Or(Vec::new());
+        let matches_nothing = SearchFilter::Or(Vec::new());
         Ok(match (filter, self.groups()) {
-            (SearchFilter::And(filters), _) => SearchFilter::And(all(filters)?),
-            (SearchFilter::Or(filters), _) => SearchFilter::Or(all(filters)?),
+            (SearchFilter::And(filters), _) => SearchFilter::And(restrict_each(filters)?),
+            (SearchFilter::Or(filters), _) => SearchFilter::Or(restrict_each(filters)?),
             (SearchFilter::Not(filter), _) => {
                 SearchFilter::Not(Box::new(self.restrict(view, *filter)?))
             }
@@ -232,7 +239,7 @@ impl Visibility {
                 SearchFilter::Ids(groups.clone())
             }
             (SearchFilter::MemberOf { group, .. }, Some(groups)) if !groups.contains(&group) => {
-                nothing
+                matches_nothing
             }
             (SearchFilter::InAnyGroup, Some(groups)) => SearchFilter::InAnyOf(groups.clone()),
             (
@@ -262,6 +269,8 @@ impl Visibility {
         })
     }
 
+    /// Whether the setting `visible_attributes` hides this attribute of other users from the
+    /// client.
     fn hides_by_setting(&self, attribute: AttributeNumber) -> bool {
         self.schema.by_number(attribute).is_some_and(|row| {
             row.kinds.contains(&ObjectKind::User) && !self.user_attributes.includes(row)

@@ -1,5 +1,9 @@
 //! Finds or creates the account of a user whom a provider has verified, and lets its groups follow
 //! the claims.
+//!
+//! A *link* connects a user to their account at the provider. A group *follows* a claim if its
+//! attribute `follows_claim` names it: users then join and leave the group at each login, depending
+//! on whether they have the claim.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,10 +59,13 @@ impl Providers<'_> {
             LoginWay::Provider,
             LoginFailure::NotAdmitted,
         );
+        // Revoke only if the claims prove that the user is not admitted. A claim that the provider
+        // has withheld denies this login, but proves nothing.
         if let Some(owner) = owner
             && (is_refused_guest || identity.is_excluded(&provider.settings))
         {
-            let steps = revocation(&self.service.node.read()?, &provider.account, link, &owner)?;
+            let steps =
+                revocation_steps(&self.service.node.read()?, &provider.account, link, &owner)?;
             for step in steps {
                 self.propose(caller, provider.principal()?, step).await?;
             }
@@ -76,7 +83,10 @@ impl Providers<'_> {
         link: &Link,
     ) -> Result<DirectoryObject, Error> {
         if link.owner(&self.service.node.read()?)?.is_none() {
-            match self.adopt(caller, provider, identity, link).await {
+            match self
+                .link_existing_account(caller, provider, identity, link)
+                .await
+            {
                 Err(Error::Refused(Refusal::NotLinked)) if provider.settings.creates => {
                     let step = Step::Create {
                         link: link.clone(),
@@ -86,7 +96,7 @@ impl Providers<'_> {
                     self.propose_link(caller, provider.principal()?, step)
                         .await?;
                 }
-                adopted => adopted?,
+                linked => linked?,
             }
         }
         let view = self.service.node.read()?;
@@ -96,20 +106,21 @@ impl Providers<'_> {
         let account = view
             .object(&owner)?
             .ok_or(Error::Refused(Refusal::AccountInactive))?;
-        if let Some(bar) = account.login_block(self.service.clock.now()) {
+        if let Some(block) = account.login_block(self.service.clock.now()) {
             self.service.logins().record_failure(
                 caller,
                 Some(owner),
                 LoginWay::Provider,
-                bar.into(),
+                block.into(),
             );
             return Err(Error::Refused(Refusal::AccountInactive));
         }
         Ok(account)
     }
 
-    /// Links the existing account that `provider_links_by` matches.
-    async fn adopt(
+    /// Links the existing account that `provider_links_by` matches. Fails with
+    /// [`Refusal::NotLinked`] if that setting is empty, or no account matches.
+    async fn link_existing_account(
         self,
         caller: &Caller,
         provider: &Provider,
@@ -185,7 +196,7 @@ impl Providers<'_> {
 
 /// The steps that end a user's logins, and their memberships in the groups that follow the
 /// provider.
-fn revocation(
+fn revocation_steps(
     view: &ReadView,
     provider: &DirectoryObject,
     link: &Link,
@@ -209,8 +220,8 @@ fn revocation(
     Ok(steps)
 }
 
-/// The groups that a user must join or leave. A missing claim counts as empty, because Keycloak
-/// sends no empty one.
+/// The groups that a user must join (`true`) or leave (`false`). A missing claim counts as empty,
+/// because Keycloak omits empty claims.
 fn membership_changes(
     view: &ReadView,
     provider: &DirectoryObject,
@@ -234,6 +245,8 @@ fn membership_changes(
         let should_be_member = followed
             .iter()
             .any(|(claim, value)| identity.has(claim, value));
+        // A user leaves only a group that follows this provider, and only if none of its claims was
+        // withheld for being too long, as Entra ID does with many groups.
         let is_certain = should_be_member
             || (!followed.is_empty()
                 && followed.iter().all(|(claim, _)| !identity.withholds(claim)));
@@ -267,6 +280,7 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         identity.text("nickname"),
         email,
     ];
+    // Of a name that is an email address, only the part before the `@` is used.
     let names = names.map(|name| name.split('@').next().unwrap_or_default());
     let first_valid = |attribute, texts: &[&str]| {
         let syntax = Schema::builtin().by_number(attribute)?.syntax;

@@ -1,4 +1,6 @@
 //! Lists and removes the links of a user.
+//!
+//! A *link* connects a user to their account at an upstream identity provider.
 
 use quorid_directory::{
     APP_NAME, Action, DirectoryObject, ObjectId, ObjectSelector, ObjectView as _,

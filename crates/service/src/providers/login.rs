@@ -20,8 +20,8 @@ use crate::{
 
 /// Purpose under which attempts are encrypted.
 const ATTEMPT_LABEL: &str = "provider login";
-/// Longest URL path within an attempt. Encryption would add a third to a longer one, and proxies
-/// limit cookies.
+/// Maximum length of [`Attempt::next`] inside the encrypted attempt. Encryption adds a third to its
+/// length, and proxies limit the size of cookies, so a longer path is kept beside the attempt.
 const NEXT_BYTES_MAX: usize = 1_900;
 
 /// The reason why a user goes to a provider.
@@ -35,20 +35,25 @@ pub enum Intent<'a> {
         /// Whether the user wants another account than the one that is logged in there.
         chooses_account: bool,
     },
-    /// The user links the account of this session.
+    /// The user links their account at the provider to the account of this session.
     Link(&'a SessionUser),
-    /// The user links the account of this password link, and logs in.
+    /// The user has opened this password reset link. Instead of setting a password, they link their
+    /// account at the provider, and log in.
     Accept(&'a PasswordResetLinkAccount),
 }
 
 /// State of a login while the browser is at the provider.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Attempt {
+    /// Id of the provider's service account.
     provider: [u8; 16],
     login: Login,
-    /// Token and account that authorize a new link.
+    /// Ids of the token (a session or a password reset link) and of the account that authorize a
+    /// new link to the provider. `None` for a plain login.
     linker: Option<([u8; 8], [u8; 16])>,
+    /// Whether the attempt ends with a new session. False if it only makes a link.
     logs_in: bool,
+    /// Whether the browser was already sent to the provider again, which happens only once.
     is_repeated: bool,
     /// URL path at which the browser continues.
     pub next: String,
@@ -61,7 +66,7 @@ impl Attempt {
     /// Time that a user has at the provider, in ms.
     pub const LIFETIME_MS: u64 = 30 * 60 * 1_000;
 
-    /// Whether no earlier second factor counts.
+    /// Whether this is a re-authentication, for which no earlier login or second factor counts.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
         self.login.is_fresh
@@ -110,8 +115,8 @@ impl Providers<'_> {
         let provider = self.active_provider(caller, name).await?;
         let (linker, is_fresh) = match intent {
             Intent::LogIn { is_fresh, .. } => (None, is_fresh),
-            // Users choose the account to link, instead of linking whichever one the browser has
-            // open.
+            // Request a fresh login, so that users choose the account to link, instead of linking
+            // whichever one is logged in at the provider.
             Intent::Link(user) => (Some((user.session, user.account.id)), true),
             Intent::Accept(link) => (Some((link.id, link.account.id)), false),
         };
@@ -190,6 +195,8 @@ impl Providers<'_> {
             }
             identity => identity?,
         };
+        // The provider has verified the user. Check admission and re-authentication before any
+        // link, account or membership is created.
         let link = Link::new(&provider.account, &identity.subject, identity.label());
         self.admit(caller, &provider, &identity, &link).await?;
         let login = ProviderLogin {
@@ -207,7 +214,8 @@ impl Providers<'_> {
         if let Some((token, account)) = attempt.linker {
             let id = TokenId::from_bytes(token);
             let account = ObjectId::from_bytes(account);
-            // An earlier callback may have made the link, and used up a password link.
+            // An earlier callback may have made the link to the provider already, and used up the
+            // password reset link that authorizes it.
             if link.owner(&self.service.node.read()?)? != Some(account) {
                 let principal = Principal::Token { id, account };
                 self.propose_link(caller, principal, Step::Link(link.clone()))

@@ -3,6 +3,9 @@
 //!
 //! Anybody can begin a login or present a token, so the times below bound how often that makes a
 //! server call a provider.
+//!
+//! The *documents* of a provider are its discovery metadata and its public keys. A client has only
+//! keys.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -54,10 +57,12 @@ impl Source<'_> {
         }
     }
 
-    fn origin(self) -> Origin {
+    fn configuration(self) -> Configuration {
         match self {
-            Self::Provider(provider) => Origin::Settings(provider.account.version),
-            Self::Client(client) => Origin::Address(client.text(CLIENT_KEYS_ADDRESS).to_owned()),
+            Self::Provider(provider) => Configuration::Settings(provider.account.version),
+            Self::Client(client) => {
+                Configuration::Address(client.text(CLIENT_KEYS_ADDRESS).to_owned())
+            }
         }
     }
 
@@ -73,19 +78,21 @@ pub(super) struct Documents {
     pub(super) keys: KeySet,
 }
 
-/// The key of the cached documents: the version of a provider's settings, or the URL of a
-/// client's keys.
+/// The configuration for which documents were fetched: the version of a provider's settings, or the
+/// URL of a client's keys. When it changes, the cached documents are ignored.
 #[derive(Clone, PartialEq, Eq)]
-enum Origin {
+enum Configuration {
     Settings(Revision),
     Address(String),
 }
 
-/// The results of the fetches for one origin.
+/// The results of the fetches for one configuration.
 #[derive(Clone, Default)]
 struct Cached {
-    origin: Option<Origin>,
+    configuration: Option<Configuration>,
+    /// The last documents that were fetched, and the time of that fetch.
     documents: Option<(Arc<Documents>, Time)>,
+    /// The error and the time of the last fetch, if it has failed.
     failure: Option<(String, Time)>,
     /// Whether the last fetch showed that the client no longer publishes any keys.
     is_withdrawn: bool,
@@ -96,21 +103,24 @@ struct Cached {
 impl Cached {
     /// The result to use; `None` if a fetch is due.
     fn result(&self, now: Time) -> Option<Result<Arc<Documents>, Error>> {
-        let failure = |within_ms| {
+        let failure_within = |within_ms| {
             self.failure
                 .as_ref()
                 .filter(|(_, at)| now < at.after(within_ms))
         };
-        let age_max_ms = if failure(REFETCH_PAUSE_MS).is_some() {
+        // After a recent failure, keep using older documents instead of fetching again.
+        let age_max_ms = if failure_within(REFETCH_PAUSE_MS).is_some() {
             STALE_MAX_MS
         } else {
             REFRESH_MS
         };
         match &self.documents {
             Some((documents, at)) if now < at.after(age_max_ms) => Some(Ok(Arc::clone(documents))),
-            Some(_) | None if self.is_withdrawn => failure(FAILURE_MS).map(|(why, _)| invalid(why)),
+            Some(_) | None if self.is_withdrawn => {
+                failure_within(FAILURE_MS).map(|(why, _)| invalid(why))
+            }
             Some(_) | None => {
-                failure(FAILURE_MS).map(|(why, _)| Err(Error::Unreachable(why.clone())))
+                failure_within(FAILURE_MS).map(|(why, _)| Err(Error::Unreachable(why.clone())))
             }
         }
     }
@@ -204,11 +214,11 @@ impl Remote {
     }
 
     fn cached(&self, source: Source<'_>) -> Cached {
-        let origin = Some(source.origin());
+        let configuration = Some(source.configuration());
         match self.cache.lock().get(&source.key()) {
-            Some(cached) if cached.origin == origin => cached.clone(),
+            Some(cached) if cached.configuration == configuration => cached.clone(),
             Some(_) | None => Cached {
-                origin,
+                configuration,
                 ..Cached::default()
             },
         }
@@ -223,6 +233,8 @@ impl Providers<'_> {
         if let Some(result) = from_cache() {
             return result;
         }
+        // Only one request fetches at a time. Those that have waited for it find its result in the
+        // cache.
         let entry = remote.fetching.entry(source.key());
         let _guard = entry.acquire().await;
         match from_cache() {
@@ -289,6 +301,7 @@ impl Providers<'_> {
             Err(why) => cached.failure = Some((why.to_string(), now)),
         }
         remote.cache.lock().insert(source.key(), cached.clone());
+        // If the fetch has failed, older documents may still be usable.
         cached.result(now).unwrap_or(fetched)
     }
 }

@@ -95,8 +95,9 @@ impl Providers<'_> {
     }
 
     /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps
-    /// the stored one. A new issuer must answer before anything is stored. Without `permissions`,
-    /// the stored permissions and quirks are kept.
+    /// the stored one. A new issuer must be reachable before anything is stored. If `permissions`
+    /// is `None`, the stored permissions are kept, and the given quirks (workarounds for a
+    /// provider's deviations from the standard) are added to the stored ones.
     pub async fn save(
         self,
         caller: &Caller,
@@ -111,13 +112,14 @@ impl Providers<'_> {
             .await?;
         let issuer = self.issuer()?;
         settings.complete();
-        let mut edits = edits(&settings)?;
+        let mut edits = settings_edits(&settings)?;
         settings.check()?;
         service.read_barrier(caller).await?;
         let stored = Provider::find(&service.node.read()?, &settings.name)?;
         if let Some(permissions) = permissions {
             edits.extend(permission_edits(stored.as_ref(), permissions)?);
         } else if let Some(stored) = &stored {
+            // The stored quirks come first, followed by the new ones.
             settings.quirks.retain(|quirk| !stored.settings.has(*quirk));
             settings.quirks.splice(..0, stored.settings.quirks.clone());
         }
@@ -130,7 +132,8 @@ impl Providers<'_> {
             let names = settings.quirks.iter().map(|quirk| quirk.as_str());
             edits.push(edit(PROVIDER_QUIRK, names)?);
         }
-        // Another issuer must not get the secret of the former one.
+        // The stored secret counts only if the issuer stays the same, because it must not be sent
+        // to another one.
         let has_secret = stored.as_ref().is_some_and(|stored| {
             stored.secret.is_some() && stored.settings.issuer == settings.issuer
         });
@@ -245,7 +248,7 @@ pub fn untestable_reason(preset: Preset, keys: &str) -> Option<&'static str> {
 
 /// Runs the checks of completed settings that need neither the directory nor the provider.
 pub fn check_settings(settings: &Settings) -> Result<(), Error> {
-    edits(settings)?;
+    settings_edits(settings)?;
     Ok(settings.check()?)
 }
 
@@ -307,7 +310,7 @@ fn permission_edits(
 }
 
 /// The edits that store all settings.
-fn edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
+fn settings_edits(settings: &Settings) -> Result<Vec<AttributeEdit>, Error> {
     // The name is a segment of the redirect URI.
     let name = &settings.name;
     if !name.starts_with(|first: char| first.is_ascii_alphanumeric())

@@ -1,6 +1,10 @@
 //! The offboardings that still have open tasks.
 //!
-//! No stored index lists them, because a task depends on the apps and on their answers. So each
+//! A *departure* is the moment at which a user was disabled, expired or deleted. Their
+//! *checklist* stores it, with the apps that they had access to. An open *task* is an app that has
+//! not confirmed the deprovisioning, and that nobody has marked as done.
+//!
+//! No stored index lists the tasks, because they depend on the apps and on their answers. So each
 //! server keeps the departures in memory, and marks those that it has found to be complete.
 //!
 //! **Invariant:** a departure is skipped only while nothing that its tasks depend on has changed.
@@ -46,6 +50,7 @@ struct Departures {
     revision: Option<Revision>,
     /// The versions of the services and targets against which the departures were examined.
     versions: Vec<(ObjectId, Revision)>,
+    /// The time at which each user left.
     times: BTreeMap<ObjectId, Time>,
     /// The departures that are not known to be complete.
     candidates: BTreeSet<OffboardingCursor>,
@@ -94,7 +99,7 @@ impl Deliveries<'_> {
         self.catch_up(caller, &mut cache).await?;
         // The versions are read first, so that the next request notices a change in between.
         cache.set_versions(self.versions()?);
-        let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
+        let apps_for_everybody = apps_open_to_everybody(&self.service.node.read()?)?;
         let mut page = Offboardings::default();
         let mut examined = 0;
         while let Some(departure) = cache.before(cursor) {
@@ -103,7 +108,7 @@ impl Deliveries<'_> {
                 break;
             }
             let (_, user) = departure;
-            match self.status_with_open_tasks(user, &open_apps)? {
+            match self.status_with_open_tasks(user, &apps_for_everybody)? {
                 Some(status) => page.open.push((user, status)),
                 None => {
                     cache.candidates.remove(&departure);
@@ -122,7 +127,7 @@ impl Deliveries<'_> {
     fn status_with_open_tasks(
         self,
         user: ObjectId,
-        open_apps: &[DirectoryObject],
+        apps_for_everybody: &[DirectoryObject],
     ) -> Result<Option<DeprovisioningStatus>, ServiceError> {
         let (_, status, checklist) =
             match self.read_deprovisioning_status(&ObjectSelector::AccountId(user)) {
@@ -131,10 +136,11 @@ impl Deliveries<'_> {
                 read => read?,
             };
         let mut status = status.value;
-        // Otherwise a new SCIM target would reopen the offboarding of everyone who ever left.
+        // Ignore targets that never concerned the user. Otherwise a new SCIM target would reopen
+        // the offboarding of everyone who ever left.
         let unrelated = Answer::Unasked { is_unrelated: true };
         status.confirmations.retain(|line| line.answer != unrelated);
-        status.manual_tasks = self.manual_tasks(open_apps, checklist)?;
+        status.manual_tasks = self.manual_tasks(apps_for_everybody, checklist)?;
         Ok((status.open_tasks() > 0).then_some(status))
     }
 

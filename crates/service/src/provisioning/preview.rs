@@ -1,5 +1,9 @@
 //! Dry runs: what a target would get next. They compare the directory with the stored copies, and
 //! send nothing.
+//!
+//! A *copy* is the stored record of what a SCIM target has of a user, group or membership. A
+//! *namesake* is an active account at the target that has a local user's name or email address, but
+//! that Quorid does not manage.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
@@ -78,7 +82,9 @@ impl TargetView {
         let mut preview = Preview::default();
         for _ in 0..STEPS_MAX {
             turn(&SEARCHES, caller.source()).await;
-            let ids = self.objects(!lists_namesakes, after, STEP_SIZE)?;
+            // Namesakes are recorded in copies, so objects without a copy have none.
+            let includes_uncopied = !lists_namesakes;
+            let ids = self.objects(includes_uncopied, after, STEP_SIZE)?;
             after = ids.last().copied();
             preview.intentions.extend(if lists_namesakes {
                 self.namesakes(&ids)?
@@ -128,6 +134,7 @@ impl TargetView {
 
     /// The [`Intention::action`] of a step; `None` if it would send nothing.
     fn action(&self, step: &Step) -> Option<&'static str> {
+        // `copy` is `Some` only if the object exists at the target.
         let copy = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
         Some(match step.desired_state {
             DesiredState::Purged if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,

@@ -3,6 +3,11 @@
 //!
 //! A deprovisioning status follows from the replicated state alone, so a client that waits for one
 //! can continue at any server.
+//!
+//! The status has a *line* for each target (an app's SCIM server or webhook endpoint), and for each
+//! app that needs manual work. A user has *left* if they are disabled, expired or deleted. Their
+//! stored *checklist* has that departure, the apps that they had access to, and the lines that were
+//! marked as done. A *copy* is the stored record of what a SCIM target has of an object.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -30,7 +35,7 @@ use crate::{AtRevision, Caller, ServiceError, model::objects::or_rejected};
 const WAIT_MAX: Duration = Duration::from_secs(2);
 /// Minimum time between two reads of the status, because each read makes a busy server commit its
 /// batch.
-const PAUSE: Duration = Duration::from_millis(1);
+const POLL_PAUSE: Duration = Duration::from_millis(1);
 const NO_ANSWER: &str = "it has not responded yet";
 const HIDDEN: &str = "it has reported an existing account for this user, but does not return that \
     account; deactivate the account in the app, and mark the app as done";
@@ -165,33 +170,35 @@ impl Deliveries<'_> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.authorize_status(caller).await?;
         let deadline = Instant::now() + wait.min(WAIT_MAX);
-        let (mut receipt, checklist) = loop {
-            let (account, receipt, checklist) = self.read_deprovisioning_status(account)?;
-            let lines = receipt.value.confirmations.iter();
+        let (mut status, checklist) = loop {
+            let (account, status, checklist) = self.read_deprovisioning_status(account)?;
+            let lines = status.value.confirmations.iter();
             let unasked = lines.filter(|line| {
                 line.protocol == Some(Protocol::Scim)
                     && (asks_anew || matches!(line.answer, Answer::Unasked { .. }))
             });
             let apps: Vec<_> = unasked.map(|line| line.app_id).collect();
-            let query_result = self.ask(account.id, apps).await;
+            let query_result = self.query_targets(account.id, apps).await;
+            // `asks_anew` applies to the first round only. Its query must succeed, and `status` has
+            // the answers from before it, so read again.
             if std::mem::take(&mut asks_anew) {
                 query_result?;
                 continue;
             }
-            // Without a leader, the line stays pending.
+            // Otherwise ignore `query_result`: without a leader, the line just stays pending.
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let lines = &receipt.value.confirmations;
+            let lines = &status.value.confirmations;
             if remaining.is_zero() || !lines.iter().any(Confirmation::is_pending) {
-                break (receipt, checklist);
+                break (status, checklist);
             }
-            sleep(PAUSE).await;
-            self.wait_beyond(receipt.revision, remaining).await?;
+            sleep(POLL_PAUSE).await;
+            self.wait_beyond(status.revision, remaining).await?;
         };
-        if receipt.value.has_left {
-            let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
-            receipt.value.manual_tasks = self.manual_tasks(&open_apps, checklist)?;
+        if status.value.has_left {
+            let apps_for_everybody = apps_open_to_everybody(&self.service.node.read()?)?;
+            status.value.manual_tasks = self.manual_tasks(&apps_for_everybody, checklist)?;
         }
-        Ok(receipt)
+        Ok(status)
     }
 
     /// Marks the offboarding task of a user at an app as done, or reopens it.
@@ -207,7 +214,7 @@ impl Deliveries<'_> {
         let principal = self.service.authorize_auditor(caller, what).await?;
         let wait = Duration::ZERO;
         let asks_anew = false;
-        let receipt = self
+        let status = self
             .deprovisioning_status(caller, account, wait, asks_anew)
             .await?
             .value;
@@ -216,12 +223,12 @@ impl Deliveries<'_> {
         let app = or_rejected(&view, view.find(app)?)?;
         drop(view);
         let username = user.username();
-        if !receipt.has_left {
+        if !status.has_left {
             return invalid(format!(
                 "{username} is not a disabled, expired or deleted user"
             ));
         }
-        let mut lines = receipt.confirmations.iter().chain(&receipt.manual_tasks);
+        let mut lines = status.confirmations.iter().chain(&status.manual_tasks);
         if !lines.any(|line| line.app_id == app.id) {
             return invalid(format!(
                 "the deprovisioning status of {username} has no entry for {}",
@@ -242,7 +249,11 @@ impl Deliveries<'_> {
     }
 
     /// Makes the leader query these apps about a user.
-    async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
+    async fn query_targets(
+        self,
+        account: ObjectId,
+        apps: Vec<ObjectId>,
+    ) -> Result<(), ServiceError> {
         let service = self.service;
         if !apps.is_empty() {
             let command = service.own_command(Operation::AskTargets(Recheck { account, apps }));
@@ -253,6 +264,8 @@ impl Deliveries<'_> {
         Ok(())
     }
 
+    /// Reads the account, its status and its checklist from this server's state. The status has no
+    /// `manual_tasks` yet.
     pub(super) fn read_deprovisioning_status(
         self,
         account: &ObjectSelector,
@@ -260,6 +273,8 @@ impl Deliveries<'_> {
         let view = self.service.node.read()?;
         let (account, deleted) = find_account(&view, account)?;
         let membership_changes = view.mentions(&account.id, None, 1)?;
+        // The revision that the apps must confirm: the deletion or last change of the account, or
+        // the last change of its memberships if that is later.
         let revision = membership_changes
             .into_iter()
             .fold(deleted.unwrap_or(account.version), Revision::max);
@@ -302,14 +317,14 @@ impl Deliveries<'_> {
     }
 
     /// The lines for apps without a SCIM target: those on the user's checklist, and those among
-    /// `open_apps` that existed when the user left.
+    /// `apps_for_everybody` that existed when the user left.
     pub(super) fn manual_tasks(
         self,
-        open_apps: &[DirectoryObject],
+        apps_for_everybody: &[DirectoryObject],
         mut checklist: Checklist,
     ) -> Result<Vec<Confirmation>, ServiceError> {
         let view = &self.service.node.read()?;
-        for app in open_apps {
+        for app in apps_for_everybody {
             if existed_at_departure(&checklist, app) {
                 checklist.add(app.id);
             }
@@ -429,7 +444,8 @@ fn confirmation(
 }
 
 impl TargetView {
-    /// `None` if the target was added after the change at `revision`.
+    /// Whether the change at `revision` was delivered to this webhook endpoint. `None` if the
+    /// target was added after that change.
     fn webhook_answer(&self, revision: Revision) -> Result<Option<Answer>, Fault> {
         let progress = &self.target.progress;
         if revision <= self.target.added_revision {
@@ -447,7 +463,8 @@ impl TargetView {
         Ok(Some(answer))
     }
 
-    /// `None` if the target has nothing to do with the account.
+    /// The answer of this SCIM target about an account. `None` if the target has nothing to do with
+    /// the account. `had_access` is whether the user has left, and had access to the app.
     fn scim_answer(
         &self,
         account: &DirectoryObject,
@@ -456,13 +473,19 @@ impl TargetView {
     ) -> Result<Option<Answer>, Fault> {
         let plan = self.scope()?.plan(&account.id)?;
         let progress = &self.target.progress;
-        // A step that exists only for the checklist is useless if there is nothing to confirm.
+        // A plan has a step for the account, and one for each of its memberships.
+        // `is_for_checklist` means that the user has left and was never sent to the target. Such a
+        // plan matters only if the target must give *evidence*: a response after `evidence_after`
+        // that shows that the user has no active account there.
         let is_needless = plan.is_for_checklist && plan.evidence_after.is_none();
         let account_step = if is_needless { None } else { plan.own_step() };
         let Some(account_step) = account_step else {
             // Until the target's accounts have been listed, it may have an account for any user.
-            let is_unread = progress.last_listing.is_none() && account.kind == ObjectKind::User;
-            return is_unread.then(|| self.unconfirmed_answer(None)).transpose();
+            let may_have_unknown_account =
+                progress.last_listing.is_none() && account.kind == ObjectKind::User;
+            return may_have_unknown_account
+                .then(|| self.unconfirmed_answer(None))
+                .transpose();
         };
         // Before the restore, the cluster may have sent changes that the backup does not record.
         if self.target.pause == Some(Pause::Restored) {
@@ -471,6 +494,8 @@ impl TargetView {
         let error_of =
             |step: &Step| Some(step.copy.as_ref()?.error.clone()).filter(|error| !error.is_empty());
         if plan.lacks_evidence() && self.stopped().is_none() {
+            // The line is `Unasked`, which triggers a query, unless the sender is about to contact
+            // the target about this user anyway.
             let is_idle = account_step.copy.as_ref().is_none_or(|copy| {
                 copy.state == CopyState::Inactive && copy.retry_at.is_none_or(|due| due > self.now)
             });
@@ -488,6 +513,7 @@ impl TargetView {
                 .unconfirmed_answer(plan.steps.iter().find_map(error_of))
                 .map(Some);
         }
+        // The account itself is confirmed, so only its memberships can still be unconfirmed.
         let is_deactivated = account_step.desired_state.copy_state() == CopyState::Inactive;
         let mut remark = String::new();
         for step in plan.steps.iter().filter(|step| !step.is_confirmed()) {

@@ -1,4 +1,12 @@
 //! The reads and writes that the leader's SCIM and webhook senders need.
+//!
+//! A *target* is an app's SCIM server or webhook endpoint. The leader runs a *sender* for each,
+//! which reads the history after the target's *cursor*. A *copy* is the stored record of what a
+//! SCIM target has of a user, group or membership. Three types describe a target:
+//!
+//! - [`ProvisioningTarget`] is its stored row, with the cursor and the encrypted secrets.
+//! - [`TargetView`] adds its app and a read transaction.
+//! - [`DecryptedTarget`] has what a request needs: the URL and the decrypted secrets.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -21,14 +29,14 @@ use crate::{ServiceError, SsoAvailability, VisibleChange, model::objects::object
 
 /// Maximum size of the changes that are read at once, in bytes as stored.
 const PAGE_BYTES_MAX: u64 = 256 * 1024;
-/// Maximum number of changes that [`Deliveries::outlook`] reads.
-const OUTLOOK_CHANGES_MAX: usize = 512;
-/// Maximum number of changes that are searched for removed nested groups.
-const SEARCHED_MAX: usize = 10_000;
+/// Maximum number of changes that [`Deliveries::sender_work`] searches for urgent ones.
+const URGENT_SCAN_MAX: usize = 512;
+/// Maximum number of changes that are searched for expired memberships of nested groups.
+const EXPIRY_SCAN_MAX: usize = 10_000;
 /// Number of members that are read at once.
 const MEMBERS_STEP: usize = 1_000;
 /// Time for which a replaced secret still signs webhooks, in ms.
-const OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
+const SECRET_OVERLAP_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// A target and its app, in one state of the directory. Drop it before a request is sent.
 pub struct TargetView {
@@ -51,7 +59,8 @@ pub struct Target {
     pub header: Zeroizing<String>,
     /// The URL.
     pub address: String,
-    /// The secret, and a replaced one with the time until which it is used.
+    /// The secrets, each with the time until which it is used. The first is the current one, which
+    /// is always present and never expires. After a rotation, the previous one follows.
     pub secrets: Vec<(Zeroizing<String>, Time)>,
     /// Id of this cluster. A restored one has another.
     pub cluster: String,
@@ -73,23 +82,24 @@ pub struct Outlook {
     pub targets: Vec<(TargetId, Revision)>,
     /// Revision up to which the history was read.
     pub seen: Revision,
-    /// Number of the changes.
+    /// Number of changes that this call has read from the history, urgent or not.
     pub changes: usize,
-    /// The changes that are sent ahead of the backlog.
+    /// Those of these changes that may have revoked access. They are sent ahead of the backlog.
     pub urgent: Vec<(Revision, ChangeRecord)>,
     /// Revision of the last request to query a target for a deprovisioning status.
     pub last_query: Revision,
 }
 
 impl Deliveries<'_> {
-    /// Reads the targets, and the changes after `seen`. Fails unless this server leads.
+    /// Reads the running targets, and the changes after the revision `seen`, at which the previous
+    /// call stopped. `seen` is `None` for a new leader. Fails unless this server is the leader.
     pub fn outlook(self, seen: Option<Revision>) -> Result<Outlook, ServiceError> {
         let node = &self.service.node;
         node.check_leader()?;
         let view = node.read()?;
         let term = node.cluster().borrow().term;
         let revision = view.revision()?;
-        let mut outlook = Outlook {
+        let mut work = Outlook {
             term,
             targets: Vec::new(),
             seen: revision,
@@ -97,32 +107,29 @@ impl Deliveries<'_> {
             urgent: Vec::new(),
             last_query: Revision(0),
         };
-        for running in self.views(&view)? {
-            if running.stopped().is_none() {
-                let TargetView { app, target, .. } = running;
-                outlook
-                    .targets
+        for target_view in self.views(&view)? {
+            if target_view.stopped().is_none() {
+                let TargetView { app, target, .. } = target_view;
+                work.targets
                     .push((target.id, target.admin_revision.max(app.version)));
-                outlook.last_query = outlook.last_query.max(target.recheck_revision);
+                work.last_query = work.last_query.max(target.recheck_revision);
             }
         }
-        if !outlook.targets.is_empty() {
+        if !work.targets.is_empty() {
             // A new leader also checks its predecessor's last changes for urgent ones.
-            let seen = seen.unwrap_or(Revision(
-                revision.0.saturating_sub(OUTLOOK_CHANGES_MAX as u64),
-            ));
+            let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(URGENT_SCAN_MAX as u64)));
             view.changes(seen, |revision, record| {
-                outlook.changes += 1;
+                work.changes += 1;
                 if let Some(change) = record.into_object().filter(is_urgent) {
-                    outlook.urgent.push((revision, change));
+                    work.urgent.push((revision, change));
                 }
-                if outlook.changes == OUTLOOK_CHANGES_MAX {
-                    outlook.seen = revision;
+                if work.changes == URGENT_SCAN_MAX {
+                    work.seen = revision;
                 }
-                Ok(outlook.changes < OUTLOOK_CHANGES_MAX)
+                Ok(work.changes < URGENT_SCAN_MAX)
             })?;
         }
-        Ok(outlook)
+        Ok(work)
     }
 
     /// Waits until this server has applied a later revision, at most for `longest`.
@@ -179,7 +186,7 @@ impl Deliveries<'_> {
             Some(Zeroizing::new(str::from_utf8(&plain).ok()?.to_owned()))
         };
         // The current secret is first, and the one that it has replaced follows.
-        let expiries = [Time::NEVER, stored.secret_time.after(OVERLAP_MS)];
+        let expiries = [Time::NEVER, stored.secret_time.after(SECRET_OVERLAP_MS)];
         let secrets = stored.secrets.iter().zip(expiries);
         let secrets = secrets.map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
         let header = if stored.header.is_empty() {
@@ -209,8 +216,8 @@ impl Deliveries<'_> {
         Ok(self.service.node.check_leader()?)
     }
 
-    /// Fails unless a majority confirms that this server leads. An app that then asks any server
-    /// about a change sees it.
+    /// Fails unless a majority confirms that this server is the leader. Afterwards, an app that is
+    /// told of a change can read it at any server.
     pub async fn confirm_leader(self) -> Result<(), ServiceError> {
         Ok(self
             .service
@@ -219,8 +226,8 @@ impl Deliveries<'_> {
             .await?)
     }
 
-    /// Stores a report. Returns the target's new `revision`, or `None` if somebody else has changed
-    /// it first.
+    /// Stores a sender's progress. Returns the target's new `revision`, or `None` if somebody else
+    /// has changed the target first.
     pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
         let service = self.service;
         let id = report.target;
@@ -269,42 +276,45 @@ impl TargetView {
         VisibleChange::unrestricted(&self.view, revision, record)
     }
 
-    /// The work that each of these changes causes for a SCIM target. `after` is the revision before
-    /// them, if they are next in the history.
+    /// The work that each of these changes causes for a SCIM target.
+    ///
+    /// If the changes are next in the backlog, `after` is the revision before them. It is used to
+    /// find nested groups whose membership has expired since: they still count as the app's groups
+    /// for these changes. It is `None` for urgent changes, which are sent out of order.
     pub fn consequences<'r>(
         &self,
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
         after: Option<Revision>,
     ) -> Result<Vec<Consequences>, Fault> {
         let scope = self.scope()?;
-        let removes_members = records
+        let has_expired_members = records
             .clone()
             .any(|record| ended_members(record).next().is_some());
-        let ended = match after {
-            Some(after) if removes_members => self.ended_groups(after)?,
+        let expired = match after {
+            Some(after) if has_expired_members => self.expired_subgroups(after)?,
             _ => Vec::new(),
         };
-        let groups = scope.groups_at_any_depth(&ended)?;
+        let groups = scope.groups_at_any_depth(&expired)?;
         Ok(records
             .map(|record| scope.consequences(&groups, record))
             .collect())
     }
 
-    /// The nested group memberships that ended after a revision, as pairs of group and member. A
-    /// membership inside such a group may have ended at the same time.
-    fn ended_groups(&self, after: Revision) -> Result<Vec<(ObjectId, ObjectId)>, Fault> {
-        let mut ended = Vec::new();
+    /// The memberships of nested groups that expired after a revision, as pairs of group and
+    /// member. A membership inside such a group may have expired at the same time.
+    fn expired_subgroups(&self, after: Revision) -> Result<Vec<(ObjectId, ObjectId)>, Fault> {
+        let mut expired = Vec::new();
         let mut searched = 0;
         self.view.changes(after, |_, record| {
             if let Some(record) = record.object() {
                 let groups =
                     ended_members(record).filter(|member| member.kind == ObjectKind::Group);
-                ended.extend(groups.map(|member| (record.id, member.member)));
+                expired.extend(groups.map(|member| (record.id, member.member)));
             }
             searched += 1;
-            Ok(searched < SEARCHED_MAX)
+            Ok(searched < EXPIRY_SCAN_MAX)
         })?;
-        Ok(ended)
+        Ok(expired)
     }
 
     /// The users in a group, at any depth.
@@ -340,7 +350,8 @@ impl TargetView {
         Ok(users)
     }
 
-    /// Compares objects with their copies.
+    /// Compares the state that each object should have at the target with its stored copies.
+    /// Returns a plan for each object.
     pub fn plans(&self, ids: &[ObjectId]) -> Result<Vec<Plan>, Fault> {
         let scope = self.scope()?;
         ids.iter().map(|id| scope.plan(id)).collect()
@@ -370,15 +381,15 @@ impl TargetView {
         self.view.due_copies(self.target.added_revision, limit)
     }
 
-    /// Returns the next objects after `after` that have copies, or all next objects if
-    /// `with_others` is set. An empty list marks the end.
+    /// Returns the ids after `after` of the objects that have copies. With `includes_uncopied`,
+    /// also returns those of all other existing objects. An empty list marks the end.
     pub fn objects(
         &self,
-        with_others: bool,
+        includes_uncopied: bool,
         after: Option<ObjectId>,
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
         self.view
-            .compared_objects(self.target.added_revision, with_others, after, limit)
+            .compared_objects(self.target.added_revision, includes_uncopied, after, limit)
     }
 }

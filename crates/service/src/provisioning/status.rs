@@ -1,5 +1,8 @@
 //! The state of targets, as admins and monitors read it. It is replicated, so every server can
 //! answer.
+//!
+//! A *target* is an app's SCIM server or webhook endpoint, and its *cursor* is the revision up to
+//! which the changes were delivered. An *item* is a user, a group or a membership at a SCIM target.
 
 use quorid_directory::{
     Action, ObjectId, ObjectSelector, StateView as _, Time,
@@ -65,7 +68,8 @@ pub enum State {
     NoSecret,
     /// The last request has failed.
     Failing,
-    /// Deactivations or creations wait for an admin.
+    /// Deactivations or creations exceed the threshold for mass changes, and wait for approval by
+    /// an admin.
     Held,
     /// All objects are being compared.
     Comparing,
@@ -203,6 +207,7 @@ impl TargetView {
         let target = &self.target;
         let progress = &target.progress;
         let mut oldest = progress.failing_since.unwrap_or(self.now);
+        // Read only the first change after the cursor, which is the oldest pending one.
         self.view.changes(progress.cursor, |_, record| {
             oldest = oldest.min(record.stamp().time);
             Ok(false)

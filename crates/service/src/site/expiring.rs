@@ -23,7 +23,8 @@ impl ClusterCertificates<'_> {
         let mut all = Vec::new();
         for admin in certificates.admins {
             let name = admin.name;
-            if view.revoked_until(&HolderName::Admin(name.clone()))? < Some(admin.issued) {
+            let revoked_until = view.revoked_until(&HolderName::Admin(name.clone()))?;
+            if revoked_until.is_none_or(|until| until < admin.issued) {
                 all.push(Expiring {
                     item: format!("the certificate of admin {name}"),
                     begins: admin.issued,
@@ -44,13 +45,13 @@ impl ClusterCertificates<'_> {
         }
         let configuration = view.sso_configuration()?;
         for key in configuration.into_iter().flat_map(|sso| sso.saml_keys) {
-            let Ok(facts) = parse_details(&key.public) else {
+            let Ok(details) = parse_details(&key.public) else {
                 continue;
             };
             all.push(Expiring {
                 item: format!("the SAML certificate {}", Certificate(key.public).id()),
                 begins: key.published,
-                expires: Time(facts.not_after.max(0).cast_unsigned() * 1_000),
+                expires: Time(details.not_after.max(0).cast_unsigned() * 1_000),
                 fix:
                     "quorid sso saml-key add; move the apps to the new key, and remove the old one"
                         .to_owned(),
@@ -59,7 +60,8 @@ impl ClusterCertificates<'_> {
         for client in clients.into_iter().filter(|client| client.is_active) {
             let mut secrets = view.tokens_at(&client.app.id, None)?;
             secrets.retain(|token| token.purpose == TokenPurpose::ClientSecret);
-            // During a rotation, the older secret is meant to expire.
+            // During a rotation, the older secret is meant to expire, so only the one that lasts
+            // longest counts. It is skipped if it never expires, or has expired already.
             let last = secrets.into_iter().max_by_key(|secret| secret.end());
             let Some(last) = last.filter(|last| last.expires > Some(self.service.time())) else {
                 continue;

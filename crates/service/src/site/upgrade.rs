@@ -1,4 +1,7 @@
 //! Lists who is affected when the feature level rises, so that an admin can prepare.
+//!
+//! The *feature level* of the directory decides which rules the servers apply. Each function below
+//! returns the sentences for one rule that the highest level changes.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +42,7 @@ impl DirectoryService {
     }
 }
 
-/// The users with a role who do not need MFA yet.
+/// The users with a role who do not need MFA yet, but will after the upgrade.
 fn role_holders(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
     let mut effects = BTreeSet::new();
     for user in users_with_roles(view)? {
@@ -144,7 +147,8 @@ fn narrowed_flows(view: &ReadView) -> Result<Vec<String>, Fault> {
     Ok(effects)
 }
 
-/// The users with an unconfirmed username who have access to an app that identifies them by it.
+/// The users with an unconfirmed username who have access to an app that identifies them by it. A
+/// username is unconfirmed if a stranger may have chosen it, and no manager has confirmed it.
 fn unconfirmed_names(view: &ReadView, now: Time) -> Result<Vec<String>, Fault> {
     let mut apps = Vec::new();
     let mut users = Vec::new();

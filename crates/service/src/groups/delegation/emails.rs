@@ -1,4 +1,7 @@
 //! The queue of emails about delegated groups, which the leader sends.
+//!
+//! A queue entry is a [`Notice`]. It only names a request or a group: the recipients and the
+//! content are read from the state when the email is sent.
 
 use quorid_directory::{
     DirectoryObject, ObjectId, ObjectView as _, Operation, StateView as _, Time,
@@ -20,7 +23,7 @@ pub struct GroupEmail {
     pub group: ObjectId,
     /// Name of the group.
     pub group_name: String,
-    /// The group with the apps that a request for it gives.
+    /// Name of the requested access: the apps that the group gives access to, and the group.
     pub access: String,
     /// The occasion of the email.
     pub topic: Topic,
@@ -81,6 +84,7 @@ impl Delegation<'_> {
             Notice::Answered(key) => view.object(&key.account)?.into_iter().collect::<Vec<_>>(),
             Notice::Asked(_) | Notice::Review(_) => owners(&view, now, &group, OWNERS_MAX)?,
         };
+        // An owner who has made the request is not asked to answer it.
         if let Notice::Asked(key) = notice {
             accounts.retain(|owner| owner.id != key.account);
         }
@@ -105,6 +109,8 @@ impl Delegation<'_> {
     }
 }
 
+/// The topic of the email for a notice. `None` if the notice is obsolete, for example because the
+/// request was withdrawn.
 fn topic(
     view: &ReadView,
     now: Time,

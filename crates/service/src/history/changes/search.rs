@@ -75,6 +75,7 @@ impl History<'_> {
         }
         let started = Instant::now();
         let mut changes = Vec::new();
+        // The work since other requests could last run, counted in small changes.
         let mut cost_since_yield = 0;
         let floor = view.changes_floor()?;
         // Restores are stored apart from the changes, so merge them in by revision.

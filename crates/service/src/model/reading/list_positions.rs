@@ -40,10 +40,10 @@ struct ListPosition {
     list: List,
     /// Id after which the list continues.
     after: ObjectId,
-    /// Revision at which `passed` and `total` were counted.
+    /// Revision at which `objects_before` and `total` were counted.
     revision: Revision,
     /// Number of objects whose id is `after` or lower.
-    passed: usize,
+    objects_before: usize,
     /// Number of all objects in the list.
     total: usize,
 }
@@ -64,7 +64,7 @@ impl Reader {
         let list = required
             .is_none_or(|attribute| self.shows_of_users(attribute))
             .then_some(List { kinds, required });
-        let (_, total) = self.page_of(list, search, 0, 0).await?;
+        let (_, total) = self.page_and_total(list, search, 0, 0).await?;
         Ok(total)
     }
 
@@ -80,10 +80,12 @@ impl Reader {
             kinds,
             required: None,
         });
-        self.page_of(list, search, skip, limit).await
+        self.page_and_total(list, search, skip, limit).await
     }
 
-    async fn page_of(
+    /// Like [`page_by_index`](Self::page_by_index). `list` is the key of the remembered positions;
+    /// `None` if the positions of this search cannot be remembered.
+    async fn page_and_total(
         &self,
         list: Option<List>,
         mut search: RunningDirectorySearch,
@@ -93,37 +95,41 @@ impl Reader {
         let cached = match list.and_then(|list| self.positions.nearest(list, skip, self.revision)) {
             Some(cached) => cached
                 .advance_to(&self.view)?
-                .filter(|position| position.passed <= skip),
+                .filter(|position| position.objects_before <= skip),
             None => None,
         };
         search.after = cached.map(|position| position.after);
         let mut ids = Vec::new();
-        let mut passed = cached.map_or(0, |position| position.passed);
+        let mut objects_before = cached.map_or(0, |position| position.objects_before);
+        // A cached position has the total, so the search stops when the page is full. Without one,
+        // it continues to the end to count all results.
         while !search.has_ended() && (cached.is_none() || ids.len() < limit) {
-            let remaining = cached.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
+            let remaining =
+                cached.map_or(usize::MAX, |_| skip.saturating_add(limit) - objects_before);
             for object in self.next(&mut search, remaining).await? {
-                passed += 1;
-                if passed > skip && ids.len() < limit {
+                objects_before += 1;
+                if objects_before > skip && ids.len() < limit {
                     ids.push(object.id);
                 }
             }
         }
-        let total = cached.map_or(passed, |position| position.total);
+        let total = cached.map_or(objects_before, |position| position.total);
         if let Some(list) = list {
-            // Apps ask for the first page or the total again and again, to test their connection.
+            // Also remember the start of the list, because apps ask for the first page or the total
+            // again and again, to test their connection.
             let start = ListPosition {
                 list,
                 after: ObjectId::from_bytes([0; 16]),
                 revision: self.revision,
-                passed: 0,
+                objects_before: 0,
                 total,
             };
             self.positions.remember(start);
             if let Some(&after) = ids.last() {
-                let passed = skip + ids.len();
+                let objects_before = skip + ids.len();
                 self.positions.remember(ListPosition {
                     after,
-                    passed,
+                    objects_before,
                     ..start
                 });
             }
@@ -143,15 +149,17 @@ fn only_kinds(filter: &SearchFilter) -> Option<&'static [ObjectKind]> {
 }
 
 impl RecentListPositions {
-    /// Returns the last position in a list that has passed at most `skip` objects, and is not newer
+    /// Returns the last position in a list that follows at most `skip` objects, and is not newer
     /// than `revision`.
     fn nearest(&self, list: List, skip: usize, revision: Revision) -> Option<ListPosition> {
         let all = self.0.lock();
         let usable = all.iter().filter(|position| {
-            position.list == list && position.passed <= skip && position.revision <= revision
+            position.list == list
+                && position.objects_before <= skip
+                && position.revision <= revision
         });
         usable
-            .max_by_key(|position| (position.passed, position.revision))
+            .max_by_key(|position| (position.objects_before, position.revision))
             .copied()
     }
 
@@ -174,7 +182,8 @@ impl List {
                 ObjectChangeKind::Changed | ObjectChangeKind::Purged => 0,
             });
         };
-        // A purge erases the values in earlier records.
+        // The object joins when the attribute gets its first value, and leaves when it loses its
+        // last. A purge erases the values in earlier records, so they can no longer be counted.
         (record.change_kind != ObjectChangeKind::Purged).then(|| {
             record.attributes.get(&attribute).map_or(0, |values| {
                 isize::from(values.before.is_empty()) - isize::from(values.after.is_empty())
@@ -202,7 +211,7 @@ impl ListPosition {
                 };
                 self.total = self.total.saturating_add_signed(added);
                 if record.id <= self.after {
-                    self.passed = self.passed.saturating_add_signed(added);
+                    self.objects_before = self.objects_before.saturating_add_signed(added);
                 }
             }
             bytes += record.bytes();

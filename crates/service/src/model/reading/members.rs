@@ -16,7 +16,8 @@ pub struct GroupMemberCursor {
     groups: Vec<ObjectId>,
     /// Position in `groups` of each group, by which an account that is in several groups is listed
     /// only once. `None` if the list has only the direct members of one group.
-    accounts: Option<BTreeMap<ObjectId, usize>>,
+    nested_indexes: Option<BTreeMap<ObjectId, usize>>,
+    /// Index in `groups` of the group that is being listed.
     group_index: usize,
     after: Option<GroupMembership>,
 }
@@ -65,7 +66,7 @@ impl Reader {
     pub fn members(&self, group: &ObjectId) -> GroupMemberCursor {
         GroupMemberCursor {
             groups: vec![*group],
-            accounts: None,
+            nested_indexes: None,
             group_index: 0,
             after: None,
         }
@@ -76,6 +77,7 @@ impl Reader {
         let mut members = self.members(group);
         let mut group_indexes = BTreeMap::from([(*group, 0)]);
         let mut group_index = 0;
+        // Breadth-first search: `members.groups` is both the queue and the result.
         while let Some(group) = members.groups.get(group_index) {
             for subgroup in self.view.nested_groups(group)? {
                 let index = members.groups.len();
@@ -86,7 +88,7 @@ impl Reader {
             }
             group_index += 1;
         }
-        members.accounts = Some(group_indexes);
+        members.nested_indexes = Some(group_indexes);
         Ok(members)
     }
 
@@ -104,7 +106,7 @@ impl Reader {
         let step = self.members_step(group, members.after.as_ref(), limit)?;
         let mut names = Vec::with_capacity(step.members.len());
         for GroupMembership { kind, member, .. } in &step.members {
-            let is_nested_group = members.accounts.is_some() && !kind.is_account();
+            let is_nested_group = members.nested_indexes.is_some() && !kind.is_account();
             if is_nested_group || self.is_already_listed(members, member)? {
                 continue;
             }
@@ -118,8 +120,9 @@ impl Reader {
         Ok(names)
     }
 
-    /// Whether a large change of members is not settled yet in one of the listed groups. The list
-    /// may then take many steps, because it skips the rows of removed members.
+    /// Whether one of the listed groups has a large change of members that is committed, but not
+    /// yet moved into the stored memberships. The list may then take many steps, because it skips
+    /// the rows of removed members.
     pub fn has_unsettled_members(&self, members: &GroupMemberCursor) -> Result<bool, ServiceError> {
         let mut changes = self.view.staged_changes()?.into_iter();
         Ok(changes.any(|change| {
@@ -133,7 +136,7 @@ impl Reader {
         members: &GroupMemberCursor,
         account: &ObjectId,
     ) -> Result<bool, ServiceError> {
-        let Some(group_indexes) = &members.accounts else {
+        let Some(group_indexes) = &members.nested_indexes else {
             return Ok(false);
         };
         if members.group_index == 0 {

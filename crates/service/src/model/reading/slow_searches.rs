@@ -14,7 +14,7 @@ use crate::{Objects, ServiceError};
 /// Number of objects without a match that a search reads before it counts as slow. That takes about
 /// 50 ms.
 pub(super) const MISSES_MAX: usize = 10_000;
-/// Number of characters of a filter's shape in the log.
+/// Maximum number of characters that the log shows of a filter's shape.
 const SHAPE_MAX: usize = 500;
 
 #[derive(Default)]
@@ -38,15 +38,16 @@ impl Reader {
         &self,
         search: &RunningDirectorySearch,
     ) -> Result<(), ServiceError> {
+        // Nothing to extrapolate if the search has ended, is no full scan, or was reported already.
         if search.has_ended
             || search.source != SearchCandidateSource::All
             || search.misses >= MISSES_MAX
         {
             return Ok(());
         }
-        let misses =
+        let expected_misses =
             search.misses as u64 * self.view.count_accounts()? / search.examined.max(1) as u64;
-        if misses >= MISSES_MAX as u64 {
+        if expected_misses >= MISSES_MAX as u64 {
             self.report_slow(&search.filter)?;
         }
         Ok(())

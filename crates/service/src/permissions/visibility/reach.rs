@@ -16,11 +16,13 @@ enum Reach<'s> {
     Nobody,
     /// No user, as long as these attributes are hidden.
     Hidden(Vec<&'s SchemaAttribute>),
+    /// Possibly some other user.
     Anybody,
 }
 
 impl Visibility {
-    /// The error that replaces an empty result of this search, if any. Reads nothing of other
+    /// The error to return instead of an empty result, if this search can match other users only by
+    /// a hidden attribute. It depends on the filter alone, so it reveals nothing about other
     /// accounts.
     pub(crate) fn denial(
         &self,
@@ -34,7 +36,8 @@ impl Visibility {
             return Ok(None);
         };
         let own_name = view.text_of(&own, LOGIN_NAME)?.unwrap_or_default();
-        let Reach::Hidden(rows) = self.reach(filter, false, &own_name) else {
+        let negated = false;
+        let Reach::Hidden(rows) = self.reach(filter, negated, &own_name) else {
             return Ok(None);
         };
         Ok(rows.first().map(|first| AccessDenied::HiddenAttribute {
@@ -45,11 +48,13 @@ impl Visibility {
         }))
     }
 
+    /// The other users that `filter` can match, or that its negation can match if `negated`.
     #[allow(
         clippy::wildcard_enum_match_arm,
         reason = "other conditions name no attribute"
     )]
     fn reach(&self, filter: &SearchFilter, negated: bool, own_name: &str) -> Reach<'_> {
+        // The result for a condition that is false for all other users.
         let no_match = if negated {
             Reach::Anybody
         } else {
