@@ -1,5 +1,8 @@
 //! Metadata: the documents by which apps and identity providers describe themselves (SAML Metadata,
 //! section 2.4).
+//!
+//! An app is a SAML service provider. Its *consumers* are the URLs of its Assertion Consumer
+//! Services (ACS), to which browsers post login responses.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use roxmltree::Node;
@@ -12,7 +15,7 @@ use crate::{
     writer::{Element, MD, SHIBMD},
 };
 
-/// Maximum size of metadata. That of AD FS has 80 KiB.
+/// Maximum size of a metadata document, in KiB. For comparison, the metadata of AD FS has 80 KiB.
 const KIB_MAX: usize = 1024;
 
 /// The parts of an app's metadata that an identity provider needs.
@@ -24,9 +27,9 @@ pub struct ServiceProvider {
     pub consumers: Vec<String>,
     /// Whether email address is the only `NameID` format that the app lists.
     pub needs_email: bool,
-    /// The consumers by their indexes.
+    /// Each consumer that has an `index` attribute, as a pair of index and ACS URL.
     pub indexes: Vec<(u16, String)>,
-    /// The attributes of its default service.
+    /// The attributes that the app's default `AttributeConsumingService` requests.
     pub attributes: Vec<RequestedAttribute>,
     /// Its logout endpoint for browsers, preferably with the binding HTTP-Redirect.
     pub logout: Option<LogoutEndpoint>,
@@ -58,11 +61,11 @@ impl ServiceProvider {
     /// Reads metadata with exactly one service provider. Its signature is ignored.
     pub fn parse(xml: &str) -> Result<Self, Error> {
         let document = parse(xml, KIB_MAX)?;
-        let all: Vec<_> = document
+        let providers: Vec<_> = document
             .descendants()
             .filter(|node| node.has_tag_name((METADATA, "SPSSODescriptor")))
             .collect();
-        let provider = match all[..] {
+        let provider = match providers[..] {
             [only] => only,
             [] => {
                 return Err(Error::Content(
@@ -92,6 +95,7 @@ impl ServiceProvider {
                 Some((index, consumer.attribute("Location")?.trim().to_owned()))
             })
             .collect();
+        // Take the first service that is marked as the default, or else the first of all.
         let service = children(provider, (METADATA, "AttributeConsumingService"))
             .min_by_key(|service| !flag(*service, "isDefault"));
         let attributes = service
@@ -155,7 +159,8 @@ fn logout_endpoint(provider: Node<'_, '_>) -> Option<LogoutEndpoint> {
     })
 }
 
-/// Certificates that cannot be read are skipped.
+/// Returns the public keys of the app's signing certificates, skipping unreadable ones. A
+/// `KeyDescriptor` without `use` is valid for signing too.
 fn signing_keys(provider: Node<'_, '_>) -> Vec<String> {
     let keys = children(provider, (METADATA, "KeyDescriptor"));
     let certificates = keys
@@ -173,8 +178,8 @@ fn signing_keys(provider: Node<'_, '_>) -> Vec<String> {
 
 /// Writes the metadata of the identity provider whose paths are below the URL `origin`.
 ///
-/// For an `app`, it includes the app's scope and lists only the app's `NameID` format, because
-/// libraries request the first one listed.
+/// Metadata for a specific `app` includes the domain of that app's scoped attributes. It lists only
+/// the app's `NameID` format, because SAML libraries request the first format that is listed.
 pub fn identity_provider(
     origin: &str,
     certificates: &[&Certificate],

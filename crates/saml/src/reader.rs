@@ -38,9 +38,13 @@ pub(crate) fn parse(text: &str, kib_max: usize) -> Result<Document<'_>, Error> {
         .map_err(|error| Error::Xml(error.to_string()))
 }
 
-/// Checks the depth and the attributes of all tags. The parser stops at or before the first one
-/// that is malformed.
+/// Enforces `DEPTH_MAX` and `ATTRIBUTES_MAX` with a cheap scan, before the parser sees the text.
+///
+/// The scan may miscount after a malformed tag. That is harmless, because the parser never gets
+/// past such a tag.
 fn check_shape(mut text: &str) -> Result<(), Error> {
+    // How comments, CDATA sections and processing instructions begin (after `<`) and end. A `<`
+    // inside them starts no tag.
     const SKIPPED: [(&str, &str); 3] = [("!--", "-->"), ("![CDATA[", "]]>"), ("?", "?>")];
     let mut depth = 0_usize;
     while let Some((_, tag)) = text.split_once('<') {
@@ -66,7 +70,8 @@ fn check_shape(mut text: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Returns the number of a tag's attributes, and its length up to the `>`.
+/// Returns the number of a tag's attributes, counted by their quoted values, and the tag's length
+/// up to the `>`. `tag` is the text after the `<`.
 fn scan_tag(tag: &str) -> (usize, usize) {
     let mut attributes = 0;
     let mut quote = None;
@@ -84,6 +89,7 @@ fn scan_tag(tag: &str) -> (usize, usize) {
     (attributes, tag.len())
 }
 
+/// Returns the child elements with this `name`, which is a namespace URI and a local name.
 pub(crate) fn children<'a, 'i>(
     parent: Node<'a, 'i>,
     name: (&'static str, &'static str),
@@ -93,7 +99,8 @@ pub(crate) fn children<'a, 'i>(
         .filter(move |child| child.has_tag_name(name))
 }
 
-/// All text of an element. A comment within it does not end it.
+/// Returns the trimmed text of an element. The parts around an XML comment are joined, so that an
+/// inserted comment cannot truncate a value.
 pub(crate) fn text(element: Node<'_, '_>) -> String {
     let parts = element
         .children()
@@ -102,6 +109,7 @@ pub(crate) fn text(element: Node<'_, '_>) -> String {
     parts.collect::<String>().trim().to_owned()
 }
 
+/// Reads a boolean XML attribute. A missing attribute is false.
 pub(crate) fn flag(element: Node<'_, '_>, attribute: &str) -> bool {
     matches!(
         element.attribute(attribute).map(str::trim),

@@ -1,8 +1,11 @@
 //! Checks whether a request can be satisfied, given the registration of its app.
+//!
+//! A *consumer* is the URL of an Assertion Consumer Service (ACS), to which the browser posts the
+//! response.
 
 use crate::{AuthnRequest, Comparison, NameFormat, Status, context};
 
-/// Maximum number of characters of a request that a message repeats.
+/// Maximum number of characters that an error message quotes from a request.
 const QUOTED_MAX: usize = 200;
 
 /// The settings of an app that uses SAML.
@@ -12,22 +15,24 @@ pub struct Registration<'a> {
     pub entity_id: &'a str,
     /// ACS URLs, the default first.
     pub consumers: &'a [String],
-    /// ACS URLs by their indexes in the app's metadata.
+    /// Pairs of an index in the app's metadata and the ACS URL that has this index.
     pub indexes: Vec<(&'a str, &'a str)>,
     /// Format of the `NameID` that it gets.
     pub format: NameFormat,
-    /// Whether its subject is configured, which overrides a request for a transient `NameID`.
+    /// Whether an admin has chosen the app's `NameID` with the `subject` setting. That choice
+    /// overrides a request for a transient `NameID`.
     pub has_subject: bool,
     /// Whether a request is rejected if it cannot be met. Otherwise the parts that cannot be met
     /// are ignored.
     pub is_strict: bool,
     /// The `RelayState` of an IdP-initiated login; may be empty.
     pub relay_state: &'a str,
-    /// The domain of its scoped attributes; may be empty.
+    /// The domain after the `@` in the values of scoped attributes; may be empty.
     pub scope: &'a str,
-    /// Id of the key that signs for it; empty for the oldest.
+    /// Id of the key that signs the responses to this app; empty for the oldest key.
     pub key: &'a str,
-    /// Names of the levels of authentication that it can request.
+    /// Names of the app's authentication levels, which it can request as authentication contexts in
+    /// addition to the standard ones.
     pub levels: Vec<&'a str>,
 }
 
@@ -88,6 +93,7 @@ impl<'a> Registration<'a> {
             Some(index) if self.is_strict => index,
             _ => return Ok(default),
         };
+        // If no indexes are registered and there is only one consumer, any index means that one.
         let has_single_consumer = self.indexes.is_empty() && self.consumers.len() == 1;
         match self.indexes.iter().find(|(known, _)| known == index) {
             Some((_, url)) => Ok(url),
@@ -96,10 +102,10 @@ impl<'a> Registration<'a> {
         }
     }
 
-    /// Finds the login that meets a request.
+    /// Returns what a login must be like to satisfy a request.
     ///
-    /// Anybody can forge a request, so it cannot select a permanent `NameID` other than the app's
-    /// configured subject.
+    /// Anybody can forge a request. So a request can get only the `NameID` that is configured for
+    /// the app, or a transient one.
     pub fn meet(&self, request: &AuthnRequest) -> Result<LoginDemands, UnmetRequest> {
         let comparison = if self.is_strict {
             request.comparison
@@ -116,12 +122,13 @@ impl<'a> Registration<'a> {
         if contexts.is_empty() && !request.contexts.is_empty() {
             return Err(UnmetRequest::Context(quoted(&request.contexts.join(", "))));
         }
-        // Some libraries send a word such as `Issuer`, which is not an entity id.
-        if let Some(other) = &request.name_qualifier
-            && other.contains(':')
-            && other != self.entity_id
+        // Reject a request for the `NameID` of another entity. A qualifier without a colon is
+        // ignored: some libraries send a word such as `Issuer`, which is not an entity id.
+        if let Some(qualifier) = &request.name_qualifier
+            && qualifier.contains(':')
+            && qualifier != self.entity_id
         {
-            return Err(UnmetRequest::NameQualifier(quoted(other)));
+            return Err(UnmetRequest::NameQualifier(quoted(qualifier)));
         }
         let requested = request.name_format.as_deref().unwrap_or(self.format.uri());
         // Several libraries write the version 2.0 into the formats of SAML 1.1.

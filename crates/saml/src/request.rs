@@ -10,10 +10,11 @@ use crate::{
     reader::{Error, children, flag, parse, text},
 };
 
+/// Maximum size of a request's XML, in KiB.
 pub(crate) const KIB_MAX: usize = 32;
-/// Salesforce's ids have 296 characters.
+/// Maximum length of a request's id. It is generous, because Salesforce's ids have 296 characters.
 const ID_BYTES_MAX: usize = 1024;
-/// The browser carries the subject during the login.
+/// Maximum length of the requested `NameID`, which the browser has to carry through the login.
 const SUBJECT_BYTES_MAX: usize = 1024;
 
 /// An `AuthnRequest`. It is unauthenticated, so anybody can forge it.
@@ -44,8 +45,8 @@ pub struct AuthnRequest {
 }
 
 impl AuthnRequest {
-    /// Reads the parameter `SAMLRequest` of the binding Redirect or POST. Some apps deflate it for
-    /// both.
+    /// Reads the `SAMLRequest` parameter of the Redirect or the POST binding. Deflated XML is
+    /// accepted with either binding, because some apps deflate it for POST too.
     pub fn decode(parameter: &str) -> Result<Self, Error> {
         Self::parse(&decode(parameter)?)
     }
@@ -101,6 +102,7 @@ impl AuthnRequest {
             comparison: match context.and_then(|context| context.attribute("Comparison")) {
                 Some("better") => Comparison::Better,
                 Some("maximum") => Comparison::Maximum,
+                // This includes `minimum`, which an exact match also satisfies.
                 Some(_) | None => Comparison::Exact,
             },
             name_format: policy("Format"),
@@ -110,7 +112,7 @@ impl AuthnRequest {
     }
 }
 
-/// The XML in a parameter of either binding.
+/// Returns the XML in a Base64 parameter of the Redirect or the POST binding.
 pub(crate) fn decode(parameter: &str) -> Result<String, Error> {
     // A `+` that an app has not escaped arrives as a space.
     let base64 = parameter.trim().replace(['\r', '\n'], "").replace(' ', "+");
@@ -122,6 +124,7 @@ pub(crate) fn decode(parameter: &str) -> Result<String, Error> {
         Err(error) if error.status == TINFLStatus::HasMoreOutput => {
             return Err(Error::TooLarge(KIB_MAX, "KiB"));
         }
+        // Data that cannot be inflated is taken as plain XML.
         Err(_) => bytes,
     };
     String::from_utf8(bytes).map_err(|_| Error::Encoding)

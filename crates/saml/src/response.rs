@@ -13,7 +13,7 @@ use crate::{
 
 /// Time in which the browser must bring the response to the app, in ms.
 const LIFETIME_MS: u64 = 5 * 60 * 1_000;
-/// Time by which an app's clock may be behind, in ms.
+/// Time by which an app's clock may be behind, in ms. `NotBefore` is backdated by this much.
 const SKEW_MS: u64 = 60 * 1_000;
 pub(crate) const RSA_SHA256: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256";
 const CANONICAL: &str = "http://www.w3.org/2001/10/xml-exc-c14n#";
@@ -118,6 +118,7 @@ impl Assertion<'_> {
         }
     }
 
+    /// Returns the children of the `Assertion` element that follow its `Issuer`.
     fn statements(&self) -> Vec<Element> {
         let saml = |name| Element::new(SAML, name);
         let expiry =
@@ -178,8 +179,8 @@ pub enum Status {
     NoAuthnContext,
 }
 
-/// A response that logs nobody in. It is not signed: a signed one could be reused against apps that
-/// check too little.
+/// An error response, which logs nobody in. It is deliberately unsigned: an attacker could add a
+/// forged assertion to a signed one, and fool apps that check signatures carelessly.
 #[derive(Debug, Clone)]
 pub struct Refusal<'a> {
     /// Random letters and digits, from which the id of the message is made.

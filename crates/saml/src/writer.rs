@@ -46,6 +46,7 @@ impl Element {
         self.optional(name, Some(value))
     }
 
+    /// Adds the attribute if `value` is `Some`.
     pub(crate) fn optional(mut self, name: &'static str, value: Option<&str>) -> Self {
         self.attributes
             .extend(value.map(|value| (name, value.to_owned())));
@@ -68,13 +69,15 @@ impl Element {
         self
     }
 
-    /// The canonical form of this element alone.
+    /// Returns the canonical XML of this element and its descendants, as if it were the root.
     pub(crate) fn canonical(&self) -> Result<String, ForbiddenCharacter> {
         let mut xml = String::new();
         self.write(&mut xml, &mut Vec::new())?;
         Ok(xml)
     }
 
+    /// Appends the element to `xml`. `declared` has the namespaces of its ancestors, which
+    /// canonical XML does not declare again.
     fn write(
         &self,
         xml: &mut String,
@@ -87,11 +90,11 @@ impl Element {
         }
         for (name, value) in &self.attributes {
             xml.extend([" ", name, "=\""]);
-            escape(value, true, xml)?;
+            escape(value, /* is_attribute */ true, xml)?;
             xml.push('"');
         }
         xml.push('>');
-        escape(&self.text, false, xml)?;
+        escape(&self.text, /* is_attribute */ false, xml)?;
         declared.push(self.namespace);
         for child in &self.children {
             child.write(xml, declared)?;

@@ -1,5 +1,8 @@
 //! SCIM resources that describe the server: its capabilities, resource types and schemas (RFC 7643,
 //! 5 to 7; RFC 7644, 4).
+//!
+//! A `row` is the definition of one attribute in the directory's schema. `base` is the URL of the
+//! SCIM service.
 
 use quorid_directory::{AttributeSyntax, Role, Schema, SchemaAttribute};
 use serde_json::{Value as Json, json};
@@ -121,18 +124,20 @@ fn capitalised(word: &str) -> String {
     first.chain(chars).collect()
 }
 
-fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec<Json> {
+/// Describes the attributes of the SCIM schema whose URN is `schema_urn`.
+fn attributes(schema: &Schema, resource_type: ScimResourceType, schema_urn: &str) -> Vec<Json> {
     let mut attributes: Vec<Json> = Vec::new();
     for row in resource_type.rows(schema) {
         let path = ScimAttributePath::for_attribute(row, resource_type);
         // `externalId` is a common attribute of all SCIM resources and belongs to no schema.
-        if path.schema != id || row.scim == "externalId" {
+        if path.schema != schema_urn || row.scim == "externalId" {
             continue;
         }
         let Some(sub) = path.sub else {
             attributes.push(describe_attribute(row, &path, path.attribute));
             continue;
         };
+        // Rows such as `name.givenName` and `name.familyName` share one complex attribute.
         let part = describe_attribute(row, &path, sub);
         let parent = attributes
             .iter_mut()
@@ -142,7 +147,8 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec
             None => attributes.push(complex(path.attribute, "readWrite", &[part])),
         }
     }
-    if id == ScimResourceType::User.core() {
+    // The password and the memberships are not rows of the directory's schema.
+    if schema_urn == ScimResourceType::User.core() {
         let mut password = simple("password", "string", "writeOnly");
         password["returned"] = "never".into();
         attributes.push(password);
@@ -151,7 +157,7 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec
         parts.push(one_of("type", "readOnly", &["direct", "indirect"]));
         attributes.push(complex_list("groups", "readOnly", &parts));
     }
-    if id == ScimResourceType::Group.core() {
+    if schema_urn == ScimResourceType::Group.core() {
         let mut parts = reference("immutable", &["User", "Group"]);
         parts.push(one_of("type", "immutable", &["User", "Group"]));
         attributes.push(complex_list("members", "readWrite", &parts));
@@ -159,6 +165,7 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec
     attributes
 }
 
+/// Describes a directory attribute as the SCIM attribute or sub-attribute called `name`.
 fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name: &str) -> Json {
     let is_multi_valued = row.values_max > 1;
     if path.is_typed(row) {
@@ -230,6 +237,7 @@ fn simple(name: &str, kind: &str, mutability: &str) -> Json {
     })
 }
 
+/// Describes a string attribute whose canonical values are `words`.
 fn one_of(name: &str, mutability: &str, words: &[&str]) -> Json {
     let mut attribute = simple(name, "string", mutability);
     attribute["canonicalValues"] = words.into();

@@ -1,11 +1,14 @@
 //! The attribute `active`. A SCIM client adds and lifts only its own [`Hold`].
+//!
+//! A *hold* is one reason why an account is disabled. The account stays disabled while it has any
+//! hold, so one client cannot reactivate a user whom another has deactivated.
 
 use quorid_directory::{AttributeEdit, DISABLED, DirectoryObject, HOLDS, Hold, SchemaAttribute};
 
 use super::draft::ScimDraftChanges;
 
-/// Whether SCIM requests cannot write an attribute. A client that returned a stale copy of `holds`
-/// would lift the holds of other clients.
+/// Whether SCIM requests cannot write an attribute. `holds` is read-only, because a client that
+/// sent back a stale copy of it would lift the holds of other clients.
 pub(super) fn is_read_only(row: &SchemaAttribute) -> bool {
     row.is_read_only() || row.number == HOLDS
 }
@@ -24,10 +27,12 @@ impl ScimDraftChanges {
     }
 }
 
+/// Returns the edit that adds or lifts the client's `own` hold, given the user's current `holds`.
+/// `None` if there is nothing to change.
 fn hold_edit(own: &Hold, holds: &[Hold], is_active: bool) -> Option<AttributeEdit> {
     if is_active {
-        // Below the feature level of holds, the client's deactivation may have been stored as a
-        // manual hold. The rules decide whether the client may lift it.
+        // A deactivation from before the cluster supported holds may have been stored as a manual
+        // hold. The directory's rules decide whether the client may lift it.
         (holds.contains(own) || holds == [Hold::Manual]).then(|| own.lift())
     } else {
         (!holds.contains(own)).then(|| own.add())

@@ -1,5 +1,9 @@
 //! Mapping between SCIM attribute paths and the attributes of the directory (RFC 7643; RFC 7644,
 //! 3.10).
+//!
+//! A `row` is the definition of one attribute in the directory's schema. [`ScimAttributePath`] says
+//! where a row appears in a resource. [`AttributePath`] is a path as a client wrote it, which
+//! resolves to a [`SelectedAttribute`].
 
 use std::fmt;
 
@@ -152,8 +156,8 @@ impl<'r> ScimAttributePath<'r> {
         }
     }
 
-    /// Whether the values of the SCIM attribute are list entries with a type, such as `work` in
-    /// `emails`.
+    /// Whether the values of the SCIM attribute are list entries with a `type`, such as `work` in
+    /// `emails`. That holds for every multi-valued attribute of a core schema.
     pub(super) fn is_typed(&self, row: &SchemaAttribute) -> bool {
         row.values_max > 1 && self.is_core()
     }
@@ -203,6 +207,7 @@ impl AttributePath {
             .into_iter()
             .flat_map(ScimResourceType::schemas)
             .find(is_prefix);
+        // After a known URN, the path may be empty. An unknown URN ends at the last colon.
         let (schema, path) = match known {
             Some(schema) => (Some(schema), text[schema.len()..].trim_start_matches(':')),
             None => match text.rsplit_once(':') {
@@ -224,10 +229,11 @@ impl AttributePath {
 
     /// Whether the path belongs to `schema`. A path without a URN belongs to `core`.
     fn is_of(&self, schema: &str, core: &str) -> bool {
-        let own = self.schema.as_deref().unwrap_or(core);
-        own.eq_ignore_ascii_case(schema)
+        let urn = self.schema.as_deref().unwrap_or(core);
+        urn.eq_ignore_ascii_case(schema)
     }
 
+    /// Whether the path ends with the sub-attribute `name`, ignoring case.
     pub(super) fn is_sub(&self, name: &str) -> bool {
         self.sub
             .as_deref()
@@ -270,9 +276,10 @@ impl<'s> SelectedAttribute<'s> {
         resource_type: ScimResourceType,
         path: &AttributePath,
     ) -> Option<Self> {
-        let core = path.is_of(resource_type.core(), resource_type.core());
+        let is_core = path.is_of(resource_type.core(), resource_type.core());
         let name = path.attribute.to_ascii_lowercase();
-        if core {
+        // First, the attributes that are not rows of the directory's schema.
+        if is_core {
             match (name.as_str(), resource_type) {
                 ("id", _) => return Some(Self::Id),
                 ("schemas", _) => return Some(Self::Schemas),
@@ -283,21 +290,24 @@ impl<'s> SelectedAttribute<'s> {
                 _ => {}
             }
         }
+        // Then the rows. An empty `name` means that the path is only a URN, which selects all rows
+        // of that schema.
         let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
         let matches_path = |row: &&SchemaAttribute| {
-            let place = ScimAttributePath::for_attribute(row, resource_type);
-            let matches_sub = match (place.sub, &path.sub) {
-                (Some(own), Some(requested)) => same(own, requested),
+            let row_path = ScimAttributePath::for_attribute(row, resource_type);
+            let matches_sub = match (row_path.sub, &path.sub) {
+                (Some(row_sub), Some(requested)) => same(row_sub, requested),
                 (Some(_) | None, _) => true,
             };
-            path.is_of(place.schema, resource_type.core())
-                && (name.is_empty() || same(place.attribute, &name))
+            path.is_of(row_path.schema, resource_type.core())
+                && (name.is_empty() || same(row_path.attribute, &name))
                 && matches_sub
         };
         let rows: Vec<_> = resource_type.rows(schema).filter(matches_path).collect();
+        // Whether the path names the parent of the row, as `name` does for `name.givenName`.
         let selects_parent = |row: &SchemaAttribute| {
-            let place = ScimAttributePath::for_attribute(row, resource_type);
-            place.sub.is_some() && path.sub.is_none()
+            let row_path = ScimAttributePath::for_attribute(row, resource_type);
+            row_path.sub.is_some() && path.sub.is_none()
         };
         match rows[..] {
             [] => {}
@@ -310,22 +320,24 @@ impl<'s> SelectedAttribute<'s> {
             }
             _ => return Some(Self::Several(rows)),
         }
-        if core && resource_type == ScimResourceType::User {
+        // No row matches. Try the fallback paths before `NOT_STORED`, which also covers
+        // `name.formatted`.
+        if is_core && resource_type == ScimResourceType::User {
             let requested = match &path.sub {
                 Some(sub) => format!("{name}.{sub}"),
                 None => name.clone(),
             };
-            let other = FALLBACK_PATHS
+            let fallback = FALLBACK_PATHS
                 .iter()
                 .find(|(from, _)| same(from, &requested));
             let row =
-                other.and_then(|(_, to)| resource_type.rows(schema).find(|row| row.scim == *to));
+                fallback.and_then(|(_, to)| resource_type.rows(schema).find(|row| row.scim == *to));
             if let Some(row) = row {
                 return Some(Self::AlternativeOf(row));
             }
         }
-        let standard = core || path.is_of(ENTERPRISE, resource_type.core());
-        let is_not_stored = standard
+        let is_standard = is_core || path.is_of(ENTERPRISE, resource_type.core());
+        let is_not_stored = is_standard
             && resource_type == ScimResourceType::User
             && NOT_STORED
                 .iter()

@@ -30,6 +30,7 @@ enum ScimBodyPart {
         group: ObjectId,
         /// The last membership that was read.
         after: Option<GroupMembership>,
+        /// Whether no member has been written yet, so that the next needs no comma before it.
         is_first: bool,
     },
 }
@@ -83,6 +84,7 @@ impl ScimBodyWriter {
         push_items: impl FnOnce(&mut Self),
     ) {
         let mut text = to_json(object);
+        // Reopen the object by removing its closing brace.
         assert_eq!(text.pop(), Some(b'}'));
         self.push_text(&text);
         self.push_text(format!(",\"{name}\":[").as_bytes());
@@ -99,14 +101,15 @@ impl ScimBodyWriter {
         }
     }
 
-    /// Returns the body. An error in a part that is read later closes the connection.
+    /// Returns the body. Its beginning is built at once, and the rest, if any, is streamed. An
+    /// error in the streamed part closes the connection, because the status has already been sent.
     pub(super) async fn finish(mut self) -> Result<Body, ServiceError> {
-        let mut first = Vec::new();
-        while first.len() < WHOLE_BYTES_MAX && !self.parts.is_empty() {
-            self.write_next(&mut first).await?;
+        let mut beginning = Vec::new();
+        while beginning.len() < WHOLE_BYTES_MAX && !self.parts.is_empty() {
+            self.write_next(&mut beginning).await?;
         }
         if self.parts.is_empty() {
-            return Ok(Body::from(first));
+            return Ok(Body::from(beginning));
         }
         let rest = stream::try_unfold(self, async |mut body| {
             let mut piece = Vec::new();
@@ -115,11 +118,11 @@ impl ScimBodyWriter {
             }
             Ok::<_, ServiceError>((!piece.is_empty()).then_some((piece, body)))
         });
-        Ok(Body::from_stream(stream::iter([Ok(first)]).chain(rest)))
+        Ok(Body::from_stream(stream::iter([Ok(beginning)]).chain(rest)))
     }
 
     /// Writes the next text, or one step of the next members.
-    async fn write_next(&mut self, to: &mut Vec<u8>) -> Result<(), ServiceError> {
+    async fn write_next(&mut self, output: &mut Vec<u8>) -> Result<(), ServiceError> {
         let (group, after, mut is_first) = match self.parts.pop_front() {
             Some(ScimBodyPart::Members {
                 group,
@@ -127,7 +130,7 @@ impl ScimBodyWriter {
                 is_first,
             }) => (group, after, is_first),
             Some(ScimBodyPart::Text(text)) => {
-                to.extend(text);
+                output.extend(text);
                 return Ok(());
             }
             None => return Ok(()),
@@ -141,9 +144,9 @@ impl ScimBodyWriter {
                 continue;
             };
             if !std::mem::take(&mut is_first) {
-                to.push(b',');
+                output.push(b',');
             }
-            to.extend(to_json(&ScimGroupMember {
+            output.extend(to_json(&ScimGroupMember {
                 value: member.to_string(),
                 location: resource_type.location(&self.base, member),
                 kind: resource_type.name(),

@@ -1,4 +1,8 @@
 //! SCIM requests that create, change and delete resources (RFC 7644, 3.3, 3.5 and 3.6).
+//!
+//! A client deactivates a user by adding its own *hold*, which is one reason why an account is
+//! disabled. An invalid value of a descriptive attribute, such as a phone number, can be *left
+//! out*: the rest of the request is applied, and the response names the value in a warning.
 
 use std::collections::BTreeSet;
 
@@ -74,12 +78,12 @@ impl UpdateBody {
             }
             Self::Operations(operations) => operations
                 .iter()
-                .try_for_each(|value| operation(draft, value)),
+                .try_for_each(|operation| apply_operation(draft, operation)),
         }
     }
 }
 
-fn operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), ScimError> {
+fn apply_operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), ScimError> {
     let Json::Object(operation) = operation else {
         return Err(ScimError::invalid_syntax(
             "each element of Operations must be an object",
@@ -140,12 +144,15 @@ impl ScimRequest {
             ..CreateRequest::new(resource_type.kinds()[0], changes.edits)
         };
         let mut left_out = changes.left_out;
-        let is_open = self.frontend.shared.access.anonymous_can_write();
+        let anonymous_can_write = self.frontend.shared.access.anonymous_can_write();
         let objects = self.frontend.service.objects();
         let created = match objects.create(&self.caller, new.clone()).await {
-            // Okta sends a short placeholder for each new user. In an open directory, anybody
-            // could take over the account without a password.
-            Err(ServiceError::Password(PasswordHashingError::Weak(why))) if !is_open => {
+            // Okta sends a short placeholder password for each new user, so create the user without
+            // a password. That is unsafe if anonymous clients can write, because anybody could then
+            // take over the account.
+            Err(ServiceError::Password(PasswordHashingError::Weak(why)))
+                if !anonymous_can_write =>
+            {
                 left_out.push(format!("password: {why}"));
                 let new = CreateRequest {
                     password: None,
@@ -178,6 +185,8 @@ impl ScimRequest {
         id: ObjectId,
         change: &UpdateBody,
     ) -> Result<Response, ScimError> {
+        // Each attempt reads the resource, computes the edits, and submits them with the version
+        // that it read.
         let mut tries = 1;
         loop {
             let reader = self.reading(ReadConsistency::Linearizable).await?;
@@ -193,8 +202,8 @@ impl ScimRequest {
             let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
-            // A PATCH is atomic, with one exception: an invalid value must not prevent a user's
-            // deactivation or reactivation.
+            // A PATCH is atomic, so a value that was left out fails it. The exception is a PATCH
+            // that deactivates or reactivates a user, which an invalid value must not prevent.
             let changes_active = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
             if let (UpdateBody::Operations(_), Some(why)) = (change, left_out.first())
                 && !changes.edits.iter().any(changes_active)
@@ -235,6 +244,7 @@ impl ScimRequest {
                 }
                 Err(error) => return Err(error),
             };
+            // The response to a PATCH of a large group is empty: see `RESPONSE_MEMBERS_MAX`.
             let may_omit_body = resource_type == ScimResourceType::Group
                 && matches!(change, UpdateBody::Operations(_))
                 && !self.parameters.selection(resource_type).lists_attributes();
@@ -278,7 +288,7 @@ impl ScimRequest {
         object: &DirectoryObject,
         changes: ScimDraftChanges,
     ) -> Result<Option<(VisibleObject, Revision)>, ScimError> {
-        let members = members(reader, object, &changes.members).await?;
+        let members = member_edits(reader, object, &changes.members).await?;
         let keeps_attributes =
             changes.edits.is_empty() && matches!(changes.password, PasswordChange::Keep);
         if keeps_attributes && members.is_none() {
@@ -352,6 +362,7 @@ fn with_warnings(
     response
 }
 
+/// Adds a `Warning` header with the code 299, "Miscellaneous Persistent Warning" (RFC 7234, 5.5).
 fn add_warning(response: &mut Response, warning: &str) {
     let text = format!("299 - \"{}\"", warning.replace(['"', '\\'], "'"));
     if let Ok(value) = HeaderValue::try_from(text.into_bytes()) {
@@ -383,7 +394,7 @@ fn check_if_match(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), S
 }
 
 /// Creates the edit for the members of a group. `None` if the SCIM request does not change them.
-async fn members(
+async fn member_edits(
     reader: &Reader,
     group: &DirectoryObject,
     changes: &ScimMemberChanges,
@@ -402,8 +413,8 @@ async fn members(
     Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
 }
 
-/// Returns the members of a group that are not in `listed`, and removes the other members from
-/// `listed`.
+/// Compares a group with the client's complete list of its members. Returns the members that are
+/// not in `listed`, and leaves in `listed` only the ids that are not members yet.
 async fn members_not_listed(
     reader: &Reader,
     group: &ObjectId,
@@ -442,7 +453,7 @@ enum UnknownMembers {
 async fn selectors(
     reader: &Reader,
     ids: &BTreeSet<ObjectId>,
-    missing: UnknownMembers,
+    unknown_members: UnknownMembers,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
     let mut selectors = Vec::with_capacity(ids.len());
     for (index, id) in ids.iter().enumerate() {
@@ -455,7 +466,7 @@ async fn selectors(
                 found = Some(selector);
             }
         }
-        if found.is_none() && missing == UnknownMembers::Rejected {
+        if found.is_none() && unknown_members == UnknownMembers::Rejected {
             let why = format!("members: there is no user or group {id}");
             return Err(ScimError::invalid_value(why));
         }

@@ -1,4 +1,6 @@
 //! Conversion of SCIM filters to the directory's own filter type.
+//!
+//! A `row` is the definition of one attribute in the directory's schema.
 
 use std::ops::RangeInclusive;
 
@@ -67,7 +69,7 @@ impl ScimFilterConverter<'_> {
         let unsupported = || Err(self.unsupported(path));
         match target {
             SelectedAttribute::Row(row) | SelectedAttribute::AlternativeOf(row) => {
-                self.row(row, path, comparison)
+                self.row_filter(row, path, comparison)
             }
             SelectedAttribute::Several(rows) => match comparison {
                 None => Ok(SearchFilter::Or(rows.into_iter().map(present).collect())),
@@ -75,7 +77,7 @@ impl ScimFilterConverter<'_> {
             },
             SelectedAttribute::NotStored => Ok(match_none()),
             SelectedAttribute::Id => match comparison {
-                None => Ok(everything()),
+                None => Ok(match_all()),
                 Some((CompareOp::Equal, value)) => {
                     let id = text(value).parse::<ObjectId>();
                     Ok(id.map_or(match_none(), |id| SearchFilter::Ids([id].into())))
@@ -83,28 +85,28 @@ impl ScimFilterConverter<'_> {
                 Some(_) => unsupported(),
             },
             SelectedAttribute::Schemas => match comparison {
-                None => Ok(everything()),
+                None => Ok(match_all()),
                 Some((CompareOp::Equal, value)) => {
                     let schema = text(value);
                     if schema.eq_ignore_ascii_case(self.resource_type.core()) {
-                        return Ok(everything());
+                        return Ok(match_all());
                     }
                     // A resource has an extension if it has one of its attributes.
                     let rows = self.resource_type.rows(self.schema);
                     let rows = rows.filter(|row| {
-                        let place = ScimAttributePath::for_attribute(row, self.resource_type);
-                        schema.eq_ignore_ascii_case(place.schema)
+                        let row_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                        schema.eq_ignore_ascii_case(row_path.schema)
                     });
                     Ok(SearchFilter::Or(rows.map(present).collect()))
                 }
                 Some(_) => unsupported(),
             },
-            SelectedAttribute::Meta => self.meta(path, comparison),
+            SelectedAttribute::Meta => self.meta_filter(path, comparison),
             SelectedAttribute::Active(row) => {
                 let disabled =
                     SearchFilter::equal(row.number, AttributeValue::Text("true".to_owned()));
                 match comparison {
-                    None => Ok(everything()),
+                    None => Ok(match_all()),
                     Some((CompareOp::Equal, value)) => {
                         match text(value).to_ascii_lowercase().as_str() {
                             "true" => Ok(not(disabled)),
@@ -116,6 +118,8 @@ impl ScimFilterConverter<'_> {
                 }
             }
             SelectedAttribute::ExternalId(row) => {
+                // External ids are stored as `CLIENT:ID`. The prefix limits the search to this
+                // client's ids.
                 let prefix = format!("{}:", self.client);
                 let Some((op, value)) = comparison else {
                     return Ok(substring_filter(row, &prefix, "", ""));
@@ -136,7 +140,7 @@ impl ScimFilterConverter<'_> {
                 })
             }
             SelectedAttribute::Members | SelectedAttribute::Groups => {
-                self.membership(path, comparison)
+                self.membership_filter(path, comparison)
             }
             SelectedAttribute::Password => unsupported(),
         }
@@ -150,13 +154,15 @@ impl ScimFilterConverter<'_> {
         ScimError::invalid_filter(format!("this comparison is not supported for {name:?}"))
     }
 
-    fn row(
+    /// Creates a filter for one directory attribute, from the comparison and from the condition in
+    /// the brackets of `path`, if it has one.
+    fn row_filter(
         &self,
         row: &SchemaAttribute,
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
-        let typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
+        let is_typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
         let in_brackets = match &path.condition {
             None => None,
             Some(condition) => Some(self.bracket_filter(row, condition)?),
@@ -165,7 +171,7 @@ impl ScimFilterConverter<'_> {
             // The directory does not store the type of a SCIM list entry, such as `work` in
             // `emails`: it follows from the entry's position, which filters do not consider. So the
             // condition matches every user with a value.
-            Some((CompareOp::Equal, kind)) if typed && path.is_sub("type") => {
+            Some((CompareOp::Equal, kind)) if is_typed && path.is_sub("type") => {
                 let is_stored_type = ["work", "other"].contains(&text(kind).as_str());
                 if is_stored_type {
                     present(row)
@@ -173,7 +179,7 @@ impl ScimFilterConverter<'_> {
                     match_none()
                 }
             }
-            _ if typed && path.is_sub("primary") => present(row),
+            _ if is_typed && path.is_sub("primary") => present(row),
             None => present(row),
             Some((op, value)) => match path.sub.as_deref() {
                 Some(sub) if !sub.eq_ignore_ascii_case(VALUE) && !has_sub_attribute(row, sub) => {
@@ -202,21 +208,23 @@ impl ScimFilterConverter<'_> {
             };
             if let Some((CompareOp::NotEqual, value)) = comparison {
                 return self
-                    .row(row, &sub_attribute, Some((CompareOp::Equal, value)))
+                    .row_filter(row, &sub_attribute, Some((CompareOp::Equal, value)))
                     .map(not);
             }
-            self.row(row, &sub_attribute, comparison)
+            self.row_filter(row, &sub_attribute, comparison)
         })
     }
 
     /// Creates a filter for group members or for the groups of a user, from a SCIM filter such as
     /// `members eq "…"`, `groups.value eq "…"` or `members[value eq "…"]`.
-    fn membership(
+    fn membership_filter(
         &self,
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
-        let (comparison, by_value) = match (path.condition.as_deref(), comparison) {
+        // The comparison is either in the brackets or after the path. Only the id, which is the
+        // sub-attribute `value`, can be compared.
+        let (comparison, compares_id) = match (path.condition.as_deref(), comparison) {
             (Some(Condition::Compared { path, op, value }), None) => (
                 Some((*op, value)),
                 path.attribute.eq_ignore_ascii_case(VALUE),
@@ -226,7 +234,7 @@ impl ScimFilterConverter<'_> {
         };
         match (comparison, self.resource_type) {
             (None, ScimResourceType::User) => Ok(SearchFilter::InAnyGroup),
-            (Some((CompareOp::Equal, value)), resource_type) if by_value => {
+            (Some((CompareOp::Equal, value)), resource_type) if compares_id => {
                 let Ok(id) = text(value).parse::<ObjectId>() else {
                     return Ok(match_none());
                 };
@@ -245,20 +253,25 @@ impl ScimFilterConverter<'_> {
         }
     }
 
-    fn meta(
+    /// Creates a filter for `meta.resourceType`, `meta.created` or `meta.lastModified`.
+    fn meta_filter(
         &self,
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         let Some((op, value)) = comparison else {
-            return Ok(everything());
+            return Ok(match_all());
         };
         let value = text(value);
         if path.is_sub("resourceType") && op == CompareOp::Equal {
-            let is_own = value.eq_ignore_ascii_case(self.resource_type.name());
-            return Ok(if is_own { everything() } else { match_none() });
+            let is_same_type = value.eq_ignore_ascii_case(self.resource_type.name());
+            return Ok(if is_same_type {
+                match_all()
+            } else {
+                match_none()
+            });
         }
-        let times: fn(RangeInclusive<Time>) -> SearchFilter = match path.sub.as_deref() {
+        let time_filter: fn(RangeInclusive<Time>) -> SearchFilter = match path.sub.as_deref() {
             Some(sub) if sub.eq_ignore_ascii_case("created") => SearchFilter::Created,
             Some(sub) if sub.eq_ignore_ascii_case("lastModified") => SearchFilter::Changed,
             _ => return Err(self.unsupported(path)),
@@ -270,12 +283,12 @@ impl ScimFilterConverter<'_> {
         let first = Time(0);
         let last = Time(u64::MAX);
         Ok(match op {
-            CompareOp::Equal => times(time..=time),
-            CompareOp::GreaterOrEqual => times(time..=last),
-            CompareOp::Greater => times(Time(time.0.saturating_add(1))..=last),
-            CompareOp::LessOrEqual => times(first..=time),
+            CompareOp::Equal => time_filter(time..=time),
+            CompareOp::GreaterOrEqual => time_filter(time..=last),
+            CompareOp::Greater => time_filter(Time(time.0.saturating_add(1))..=last),
+            CompareOp::LessOrEqual => time_filter(first..=time),
             CompareOp::Less => match time.0.checked_sub(1) {
-                Some(before) => times(first..=Time(before)),
+                Some(before) => time_filter(first..=Time(before)),
                 None => match_none(),
             },
             CompareOp::NotEqual
@@ -306,10 +319,11 @@ fn convert(
 }
 
 /// Whether the SCIM path of a directory attribute ends with this sub-attribute, as in
-/// `name.givenName`.
+/// `name.givenName`. `formatted` is always accepted, because `name.formatted` stands for the row of
+/// `displayName`.
 fn has_sub_attribute(row: &SchemaAttribute, sub: &str) -> bool {
-    let own = row.scim.rsplit_once('.');
-    own.is_some_and(|(_, own)| own.eq_ignore_ascii_case(sub)) || sub == "formatted"
+    let parts = row.scim.rsplit_once('.');
+    parts.is_some_and(|(_, row_sub)| row_sub.eq_ignore_ascii_case(sub)) || sub == "formatted"
 }
 
 fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
@@ -330,6 +344,7 @@ fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
         from,
         to,
     };
+    // `Between` includes its bounds, so `gt` and `lt` must exclude the bound itself.
     let exclusive = |range: SearchFilter| match bound() {
         Some(value) => SearchFilter::And(vec![range, not(SearchFilter::equal(row.number, value))]),
         None => match_none(),
@@ -372,7 +387,7 @@ fn not(filter: SearchFilter) -> SearchFilter {
     SearchFilter::Not(Box::new(filter))
 }
 
-fn everything() -> SearchFilter {
+fn match_all() -> SearchFilter {
     SearchFilter::And(Vec::new())
 }
 

@@ -1,5 +1,10 @@
 //! Draft of a SCIM resource. Requested operations are applied to the draft one after the other.
 //! Then only the differences from the stored object become edits.
+//!
+//! A `row` is the definition of one attribute in the directory's schema. A *descriptive* attribute,
+//! such as a title or a phone number, neither identifies an account nor limits its logins. An
+//! invalid value of such an attribute is *left out*: it is recorded in `left_out` instead of
+//! failing the draft.
 
 use std::collections::BTreeMap;
 
@@ -179,19 +184,19 @@ impl<'a> ScimResourceDraft<'a> {
             | SelectedAttribute::Groups => read_only(),
             SelectedAttribute::Row(row) if is_read_only(row) => read_only(),
             SelectedAttribute::Members => self.members.change(action, path, value),
-            SelectedAttribute::Password => self.password(action, value),
+            SelectedAttribute::Password => self.apply_password(action, value),
             SelectedAttribute::Active(row) => {
                 let value = match (action, value) {
                     (PatchKind::Remove, _) | (_, None) => Vec::new(),
-                    (_, Some(value)) => self.disabled(row, value)?,
+                    (_, Some(value)) => self.disabled_values(row, value)?,
                 };
                 self.values.insert(row.number, value);
                 Ok(())
             }
-            SelectedAttribute::ExternalId(row) => self.external_id(action, row, value),
-            SelectedAttribute::Row(row) => self.row(action, row, path, value),
+            SelectedAttribute::ExternalId(row) => self.apply_external_id(action, row, value),
+            SelectedAttribute::Row(row) => self.apply_to_row(action, row, path, value),
             SelectedAttribute::AlternativeOf(row) if self.is_unset_or_derived(row) => {
-                self.row(action, row, &AttributePath::plain(row.scim), value)
+                self.apply_to_row(action, row, &AttributePath::plain(row.scim), value)
             }
             SelectedAttribute::AlternativeOf(_) => Ok(()),
             SelectedAttribute::Several(rows) => match (action, value) {
@@ -221,6 +226,8 @@ impl<'a> ScimResourceDraft<'a> {
             self.check_required()?;
         }
         let before = self.before;
+        // `None` if the request does not mention `active`. A user without a value of `disabled` is
+        // active.
         let is_active = self.values.get(&DISABLED).map(Vec::is_empty);
         let values = self.values.into_iter();
         let edits = values.filter_map(|(attribute, values)| {
@@ -299,6 +306,8 @@ impl<'a> ScimResourceDraft<'a> {
         self.before.map_or(&[], |object| object.values(attribute))
     }
 
+    /// Parses a value. An invalid one is accepted if the object already has it, so that a client
+    /// can send back what an earlier version stored.
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ValueError> {
         let stored = self.stored_values(row.number);
         row.syntax
@@ -326,7 +335,8 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
-    fn disabled(
+    /// Converts a requested value of `active` to the values of `disabled`: none for an active user.
+    fn disabled_values(
         &self,
         row: &SchemaAttribute,
         active: &Json,
@@ -338,7 +348,7 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    fn password(&mut self, action: PatchKind, value: Option<&Json>) -> Result<(), ScimError> {
+    fn apply_password(&mut self, action: PatchKind, value: Option<&Json>) -> Result<(), ScimError> {
         self.password = match (action, value) {
             (PatchKind::Remove, _) => PasswordChange::Remove,
             (_, None) => return Ok(()),
@@ -354,12 +364,13 @@ impl<'a> ScimResourceDraft<'a> {
 
     /// Changes the external id that this SCIM client has set. The external ids of other clients
     /// stay.
-    fn external_id(
+    fn apply_external_id(
         &mut self,
         action: PatchKind,
         row: &SchemaAttribute,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
+        // External ids are stored as `CLIENT:ID`.
         let prefix = format!("{}:", self.client);
         let mut ids = self.values_of(row.number).to_vec();
         ids.retain(|id| !id.to_string().starts_with(&prefix));
@@ -371,7 +382,8 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
-    fn row(
+    /// Applies an operation to one directory attribute. A blank value clears a single-valued one.
+    fn apply_to_row(
         &mut self,
         action: PatchKind,
         row: &SchemaAttribute,
@@ -379,7 +391,7 @@ impl<'a> ScimResourceDraft<'a> {
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
         if row.values_max > 1 {
-            return self.list(action, row, path, value);
+            return self.apply_to_list(action, row, path, value);
         }
         // The SCIM sub-attribute `manager.displayName` is derived from the manager's account, so it
         // is ignored in requests.
@@ -407,7 +419,9 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    fn list(
+    /// Applies an operation to a multi-valued attribute. The first value of a list is its primary
+    /// one.
+    fn apply_to_list(
         &mut self,
         action: PatchKind,
         row: &SchemaAttribute,
@@ -419,7 +433,7 @@ impl<'a> ScimResourceDraft<'a> {
         let count_before = current.len();
         let key = |value: &AttributeValue| row.syntax.key(value);
         if let Some(condition) = &path.condition {
-            self.entries(action, row, path, condition, value, &mut current)?;
+            self.apply_to_entries(action, row, path, condition, value, &mut current)?;
         } else {
             let requested = self.parse_list(row, value)?;
             // The limit on the number of attribute values is checked first, because each value is
@@ -439,9 +453,10 @@ impl<'a> ScimResourceDraft<'a> {
                 (PatchKind::Add, _) => {}
             }
             if action != PatchKind::Remove {
-                for (value, is_first) in requested {
+                for (value, is_primary) in requested {
                     let existing = current.iter().position(|other| key(other) == key(&value));
-                    match (existing, is_first) {
+                    match (existing, is_primary) {
+                        // Move the existing value to the front.
                         (Some(at), true) => current[..=at].rotate_right(1),
                         (Some(_), false) => {}
                         (None, true) => current.insert(0, value),
@@ -450,11 +465,15 @@ impl<'a> ScimResourceDraft<'a> {
                 }
             }
         }
-        // Keep the old values if skipping an invalid new value would shorten the list, unless valid
-        // values replace the whole list or the values are SSH keys.
-        let keeps_old = self.left_out.len() > left_out_before
-            && current.len() < count_before
-            && (current.is_empty() || path.condition.is_some())
+        // Leaving out an invalid value must not delete the value that it was meant to replace. So
+        // the old list is kept, unless the request replaces it as a whole and has valid values too.
+        // SSH keys are never kept this way, because a replaced key must stop granting access.
+        let has_left_out = self.left_out.len() > left_out_before;
+        let is_shorter = current.len() < count_before;
+        let has_valid_replacement = !current.is_empty() && path.condition.is_none();
+        let keeps_old = has_left_out
+            && is_shorter
+            && !has_valid_replacement
             && row.syntax != AttributeSyntax::SshKey;
         if !keeps_old {
             self.values.insert(row.number, current);
@@ -485,7 +504,7 @@ impl<'a> ScimResourceDraft<'a> {
 
     /// Changes the list values that a SCIM path with a condition selects, as in
     /// `emails[type eq "work"].value`.
-    fn entries(
+    fn apply_to_entries(
         &mut self,
         action: PatchKind,
         row: &SchemaAttribute,
@@ -505,9 +524,11 @@ impl<'a> ScimResourceDraft<'a> {
         let selected: Vec<_> = (0..current.len())
             .filter(|&at| is_selected(&current[at], at == 0))
             .collect();
+        // Only values and their order are stored. So setting `primary` moves the entry to the
+        // front, and other sub-attributes, such as `type`, are ignored.
         if path.is_sub("primary") {
-            let is_first = value.is_some_and(|value| text(value).eq_ignore_ascii_case("true"));
-            if is_first && let Some(&at) = selected.first() {
+            let makes_primary = value.is_some_and(|value| text(value).eq_ignore_ascii_case("true"));
+            if makes_primary && let Some(&at) = selected.first() {
                 current[..=at].rotate_right(1);
             }
             return Ok(());
@@ -521,6 +542,7 @@ impl<'a> ScimResourceDraft<'a> {
                 self.parse_list(row, value)?.pop().map(|(new, _)| new)
             }
         };
+        // No entry is selected: append the new value if it would meet the condition there.
         if let (Some(new), None) = (&new, selected.first()) {
             if is_selected(new, current.is_empty()) {
                 current.push(new.clone());
@@ -530,10 +552,11 @@ impl<'a> ScimResourceDraft<'a> {
                     "no entry of {scim_path} matches the path"
                 )));
             }
-            // The condition in the SCIM path asks for an entry type that the directory does not
-            // store, such as `home`. The new value is ignored.
+            // If the value was not appended, the condition asks for a type that it cannot have,
+            // such as `home`. The value is then ignored.
             return Ok(());
         }
+        // Remove the selected entries. The new value, if any, takes the place of the first of them.
         for &at in selected.iter().rev() {
             current.remove(at);
         }

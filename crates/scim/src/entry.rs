@@ -38,7 +38,7 @@ pub(super) fn as_list(value: Option<&Json>) -> &[Json] {
 /// Finds a member of a JSON object by its name, ignoring case.
 pub(super) fn part<'j>(parts: &'j serde_json::Map<String, Json>, name: &str) -> Option<&'j Json> {
     let mut parts = parts.iter();
-    let found = parts.find(|(own, _)| own.eq_ignore_ascii_case(name));
+    let found = parts.find(|(key, _)| key.eq_ignore_ascii_case(name));
     found.map(|(_, value)| value)
 }
 

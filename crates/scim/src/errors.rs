@@ -40,7 +40,6 @@ impl ScimError {
         Self {
             status,
             kind: None,
-            // The error message can quote a long value of the request, so it is shortened.
             detail: detail.chars().take(DETAIL_CHARS_MAX).collect(),
             retry_after: None,
             allow: None,
@@ -130,7 +129,7 @@ impl ScimError {
     }
 }
 
-/// Returns the code of an HTTP status in metrics and traces.
+/// Returns the gRPC code under which metrics and traces record an HTTP status.
 pub(super) fn code(status: StatusCode) -> Code {
     match status {
         StatusCode::CONFLICT => Code::AlreadyExists,

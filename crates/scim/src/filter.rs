@@ -52,17 +52,17 @@ const EXAMPLE: &str = "userName eq \"ana\"";
 
 /// Parses a SCIM filter.
 pub(super) fn filter(text: &str) -> Result<Condition, ScimError> {
-    let mut reader = ScimFilterParser::new(text, ScimError::invalid_filter)?;
-    let condition = reader.disjunction(0)?;
-    reader.end("`and`, `or` or the end")?;
+    let mut parser = ScimFilterParser::new(text, ScimError::invalid_filter)?;
+    let condition = parser.disjunction(0)?;
+    parser.expect_end("`and`, `or` or the end")?;
     Ok(condition)
 }
 
 /// Parses the path of a SCIM PATCH operation, which can contain a condition.
 pub(super) fn path(text: &str) -> Result<AttributePath, ScimError> {
-    let mut reader = ScimFilterParser::new(text, ScimError::invalid_path)?;
-    let path = reader.path(0)?;
-    reader.end("the end")?;
+    let mut parser = ScimFilterParser::new(text, ScimError::invalid_path)?;
+    let path = parser.path(0)?;
+    parser.expect_end("the end")?;
     Ok(path)
 }
 
@@ -70,6 +70,7 @@ struct ScimFilterParser<'t> {
     text: &'t str,
     /// Position in bytes of the next character of the SCIM filter.
     at: usize,
+    /// Number of terms parsed so far, which is limited.
     terms: usize,
     make_error: fn(String) -> ScimError,
 }
@@ -94,21 +95,22 @@ impl<'t> ScimFilterParser<'t> {
 
     fn disjunction(&mut self, depth: usize) -> Result<Condition, ScimError> {
         let mut all = vec![self.conjunction(depth)?];
-        while self.word("or") {
+        while self.consume_word("or") {
             all.push(self.conjunction(depth)?);
         }
         Ok(one_or(all, Condition::Or))
     }
 
     fn conjunction(&mut self, depth: usize) -> Result<Condition, ScimError> {
-        let mut all = vec![self.single(depth)?];
-        while self.word("and") {
-            all.push(self.single(depth)?);
+        let mut all = vec![self.operand(depth)?];
+        while self.consume_word("and") {
+            all.push(self.operand(depth)?);
         }
         Ok(one_or(all, Condition::And))
     }
 
-    fn single(&mut self, depth: usize) -> Result<Condition, ScimError> {
+    /// Parses an operand of `and` or `or`: a negation, a filter in parentheses, or a term.
+    fn operand(&mut self, depth: usize) -> Result<Condition, ScimError> {
         if depth > SearchFilter::DEPTH_MAX {
             let why = format!(
                 "the filter is nested more than {} levels deep",
@@ -116,8 +118,8 @@ impl<'t> ScimFilterParser<'t> {
             );
             return Err((self.make_error)(why));
         }
-        if self.word("not") {
-            return Ok(Condition::Not(Box::new(self.single(depth + 1)?)));
+        if self.consume_word("not") {
+            return Ok(Condition::Not(Box::new(self.operand(depth + 1)?)));
         }
         if !self.consume_char('(') {
             return self.term(depth);
@@ -130,6 +132,7 @@ impl<'t> ScimFilterParser<'t> {
         }
     }
 
+    /// Parses a test of one attribute, such as `title pr` or `userName eq "ana"`.
     fn term(&mut self, depth: usize) -> Result<Condition, ScimError> {
         self.terms += 1;
         if self.terms > SearchFilter::TERMS_MAX {
@@ -140,10 +143,13 @@ impl<'t> ScimFilterParser<'t> {
             return Err((self.make_error)(why));
         }
         let path = self.path(depth)?;
-        if self.word("pr") {
+        if self.consume_word("pr") {
             return Ok(Condition::Present(path));
         }
-        let Some((_, op)) = CompareOp::ALL.into_iter().find(|(word, _)| self.word(word)) else {
+        let Some((_, op)) = CompareOp::ALL
+            .into_iter()
+            .find(|(word, _)| self.consume_word(word))
+        else {
             // A SCIM path with a condition in brackets, such as `emails[type eq "work"]`, needs no
             // comparison: it matches if such a value exists.
             return match path.condition {
@@ -189,6 +195,7 @@ impl<'t> ScimFilterParser<'t> {
                     escaped = c == '\\' && !escaped;
                     ends
                 });
+                // Include both quotation marks.
                 end.map(|end| end + 2)
             }
             None => Some(rest.find([' ', ')', ']']).unwrap_or(rest.len())),
@@ -220,7 +227,7 @@ impl<'t> ScimFilterParser<'t> {
     }
 
     /// Consumes `word`, ignoring case, if it is the next word of the SCIM filter.
-    fn word(&mut self, word: &str) -> bool {
+    fn consume_word(&mut self, word: &str) -> bool {
         self.skip_spaces();
         let rest = self.rest();
         let is_match = rest
@@ -245,7 +252,7 @@ impl<'t> ScimFilterParser<'t> {
         is_match
     }
 
-    fn end(&mut self, expected: &str) -> Result<(), ScimError> {
+    fn expect_end(&mut self, expected: &str) -> Result<(), ScimError> {
         self.skip_spaces();
         match self.rest() {
             "" => Ok(()),

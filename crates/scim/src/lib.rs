@@ -73,8 +73,8 @@ const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Creates the HTTP routes of the SCIM service.
 pub fn router(frontend: &Arc<Frontend>) -> Router {
     Router::new()
-        .route(PATH, any(answer))
-        .route(&format!("{PATH}/{{*rest}}"), any(answer))
+        .route(PATH, any(handle))
+        .route(&format!("{PATH}/{{*rest}}"), any(handle))
         .with_state(Arc::clone(frontend))
 }
 
@@ -175,7 +175,7 @@ struct ScimRequest {
 
 /// Handles a SCIM request: applies the time limit and the connection's limits, and records metrics
 /// and a trace.
-async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
+async fn handle(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
     let segments = segments(&request);
     let remote = request.extensions().get::<Remote>().cloned();
     let envelope = RequestEnvelope {
@@ -185,7 +185,7 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
         remote: remote.as_ref(),
         deadline: RESPONSE_TIMEOUT,
     };
-    let answer = async {
+    let respond = async {
         let result = dispatch(&frontend, remote.as_ref(), &segments, request).await;
         result.unwrap_or_else(ScimError::into_response)
     };
@@ -197,7 +197,7 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
         EnvelopeError::TimedOut => ScimError::timed_out(RESPONSE_TIMEOUT).into_response(),
     };
     let code = |response: &Response| code(response.status());
-    let (response, permit) = envelope.run(answer, on_envelope_error, code).await;
+    let (response, permit) = envelope.run(respond, on_envelope_error, code).await;
     response.map(|body| hold_until_sent(body, permit))
 }
 
@@ -237,6 +237,7 @@ const HOST_BYTES_MAX: usize = 260;
 /// Last path segment of SCIM searches by POST.
 const SEARCH: &str = ".search";
 
+/// Finds the endpoint of a request and runs its operation. `segments` is the path after `/scim/v2`.
 async fn dispatch(
     frontend: &Arc<Frontend>,
     remote: Option<&Remote>,
@@ -288,7 +289,7 @@ async fn dispatch(
     // A path segment that is not a valid id belongs to no SCIM resource.
     let missing =
         || ScimError::not_found(&format!("{} {id:?}", resource_type.name().to_lowercase()));
-    let object = || id.parse::<ObjectId>().map_err(|_| missing());
+    let object_id = || id.parse::<ObjectId>().map_err(|_| missing());
     match action {
         ScimResourceOperation::Search => request.search(resource_type, &request.parameters).await,
         ScimResourceOperation::SearchPosted => {
@@ -300,13 +301,13 @@ async fn dispatch(
             let request = request.begin_change().await?;
             request.create(resource_type, resource).await
         }
-        ScimResourceOperation::Get => request.get(resource_type, object()?).await,
+        ScimResourceOperation::Get => request.get(resource_type, object_id()?).await,
         ScimResourceOperation::Delete => {
             let request = request.begin_change().await?;
-            request.delete(resource_type, object()?).await
+            request.delete(resource_type, object_id()?).await
         }
         ScimResourceOperation::Replace | ScimResourceOperation::Patch => {
-            let id = object()?;
+            let id = object_id()?;
             let body = request.body(body).await?;
             let change = if matches!(action, ScimResourceOperation::Patch) {
                 UpdateBody::operations(body)?
@@ -362,13 +363,14 @@ impl ScimRequest {
         Ok(Self { caller, ..self })
     }
 
+    /// Returns a reader for the part of the directory that the client may see.
     async fn reading(&self, consistency: ReadConsistency) -> Result<Reader, ScimError> {
         let service = &self.frontend.service;
         Ok(service.objects().reader(&self.caller, consistency).await?)
     }
 
-    /// Name under which the external ids of this SCIM client are stored. Each client has its own
-    /// external ids.
+    /// Name under which this SCIM client's external ids and its deactivations of users are stored:
+    /// the name of the admin or the account, or else `scim`.
     fn client(&self, reader: &Reader) -> Result<String, ScimError> {
         if let Some(admin) = &self.caller.admin {
             return Ok(admin.as_str().to_owned());
@@ -391,8 +393,8 @@ impl ScimRequest {
         };
         // The SCIM search awaits this memory reservation only after it has checked its parameters,
         // and only if it will hold many ids.
-        let room = self.remote.reserve_response(&self.frontend.large_responses);
-        let found = search(&builder, parameters, room).await?;
+        let reservation = self.remote.reserve_response(&self.frontend.large_responses);
+        let found = search(&builder, parameters, reservation).await?;
         let page = async { Ok(with_body(StatusCode::OK, found.into_body(&builder).await?)) };
         Ok(self.long_response(page).await)
     }
@@ -469,28 +471,30 @@ impl ScimRequest {
                 .await
                 .unwrap_or_else(ScimError::into_response)
         };
-        let all = &self.frontend.large_responses;
-        self.remote.large_response(all, build_response).await
+        let limit = &self.frontend.large_responses;
+        self.remote.large_response(limit, build_response).await
     }
 
     /// Reads the JSON object in the body of a SCIM request.
     async fn body(&self, body: Body) -> Result<Map<String, Json>, ScimError> {
         // This check of the media type prevents cross-site requests: another web page can make a
         // browser send forms or text with an admin's certificate, but not JSON.
-        let kind = self.headers.get(header::CONTENT_TYPE);
-        let kind = kind
+        let media_type = self.headers.get(header::CONTENT_TYPE);
+        let media_type = media_type
             .and_then(|value| value.to_str().ok())
             .unwrap_or_default();
-        let kind = kind.split(';').next().unwrap_or_default().trim();
+        let media_type = media_type.split(';').next().unwrap_or_default().trim();
         if ![SCIM_JSON, "application/json"]
             .iter()
-            .any(|known| known.eq_ignore_ascii_case(kind))
+            .any(|known| known.eq_ignore_ascii_case(media_type))
         {
             let why = format!("the Content-Type header must be {SCIM_JSON}");
             return Err(ScimError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
         }
         let length = self.headers.get(header::CONTENT_LENGTH);
         let length = length.and_then(|value| value.to_str().ok()?.parse().ok());
+        // Only an authenticated client may send a large body, and it first waits for a memory
+        // reservation. A body of unknown length counts as large.
         let is_short = length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX);
         let allows_large_body = !is_short && {
             // Clients without read access get an authentication error instead of an error about the
@@ -502,12 +506,12 @@ impl ScimRequest {
                 .log_in(&self.caller, ReadConsistency::Leased);
             self.caller.admin.is_some() || login.await.is_ok()
         };
-        let (max, _room) = if allows_large_body {
-            let room = self
+        let (max, _reservation) = if allows_large_body {
+            let reservation = self
                 .remote
                 .reserve_response(&self.frontend.large_responses)
                 .await;
-            (BODY_BYTES_MAX, Some(room))
+            (BODY_BYTES_MAX, Some(reservation))
         } else {
             (UNAUTHENTICATED_BYTES_MAX, None)
         };
@@ -530,8 +534,10 @@ fn json(value: &impl Serialize) -> Response {
 fn with_body(status: StatusCode, json: Body) -> Response {
     let mut response = Response::new(json);
     *response.status_mut() = status;
-    let kind = HeaderValue::from_static(SCIM_JSON);
-    response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    let media_type = HeaderValue::from_static(SCIM_JSON);
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, media_type);
     response
 }
 

@@ -41,7 +41,7 @@ impl ScimSearchParameters {
         let Self(parameters) = self;
         let found = parameters
             .iter()
-            .find(|(own, _)| own.eq_ignore_ascii_case(name));
+            .find(|(key, _)| key.eq_ignore_ascii_case(name));
         found.map(|(_, value)| value.as_str())
     }
 

@@ -16,8 +16,8 @@ use super::{
 pub(super) struct ScimResource {
     #[serde(flatten)]
     attributes: Map<String, Json>,
-    /// The group whose members belong to the resource. They are read while the response is sent,
-    /// because a group can have as many members as there are accounts.
+    /// The id of this group, if the response lists its members. They are read while the response is
+    /// sent, because a group can have as many members as there are accounts.
     #[serde(skip)]
     pub(super) members_of: Option<ObjectId>,
     /// Value of the `ETag` header for the SCIM resource.
@@ -65,10 +65,10 @@ impl ScimResourceBuilder<'_> {
             attributes.insert("groups".to_owned(), groups.into());
         }
         self.selection.trim(&mut attributes);
-        let has = |schema: &&str| {
+        let is_used = |schema: &&str| {
             *schema == self.resource_type.core() || attributes.contains_key(*schema)
         };
-        let schemas: Vec<_> = self.resource_type.schemas().filter(has).collect();
+        let schemas: Vec<_> = self.resource_type.schemas().filter(is_used).collect();
         attributes.insert("schemas".to_owned(), schemas.into());
         let has_members =
             self.resource_type == ScimResourceType::Group && self.selection.has("members");
@@ -86,17 +86,19 @@ impl ScimResourceBuilder<'_> {
             let values = object.values(row.number);
             let path = ScimAttributePath::for_attribute(row, self.resource_type);
             let value = match row.scim {
+                // If the client may not see `disabled`, omit `active` instead of reporting true.
                 "active" => self
                     .reader
                     .shows(object, row.number)
                     .then(|| Json::from(!object.is_set(row.number))),
+                // External ids are stored as `CLIENT:ID`, and a client sees only its own.
                 "externalId" => {
-                    let own = |value: &quorid_directory::AttributeValue| {
+                    let id_of_client = |value: &quorid_directory::AttributeValue| {
                         let id = value.to_string();
                         let id = id.strip_prefix(self.client)?.strip_prefix(':')?;
                         Some(Json::from(id))
                     };
-                    values.iter().find_map(own)
+                    values.iter().find_map(id_of_client)
                 }
                 _ if values.is_empty() => None,
                 _ if path.is_typed(row) => {
@@ -118,6 +120,8 @@ impl ScimResourceBuilder<'_> {
             let Some(value) = value else {
                 continue;
             };
+            // Find the JSON object that holds the value: the resource itself, a complex attribute
+            // such as `name`, or the object of an extension schema.
             let parts = match (path.schema == self.resource_type.core(), path.sub) {
                 (true, None) => &mut *attributes,
                 (true, Some(_)) => object_at(attributes, path.attribute),
@@ -153,6 +157,7 @@ pub(super) fn type_of(kind: ObjectKind) -> Option<ScimResourceType> {
     }
 }
 
+/// Returns the JSON object under the key `name`, which is created if it is missing.
 fn object_at<'m>(attributes: &'m mut Map<String, Json>, name: &str) -> &'m mut Map<String, Json> {
     let entry = attributes.entry(name).or_insert_with(|| json!({}));
     entry.as_object_mut().expect("only objects stand there")
@@ -171,20 +176,21 @@ fn etag(version: Revision, groups: &[Json]) -> String {
 
 /// Whether an `If-Match` header contains the version of an object. The checksum of the user's
 /// groups in the ETag is ignored.
-pub(super) fn has_version(condition: &str, version: Revision) -> bool {
-    tags(condition).any(|tag| {
-        let own = tag.split('.').next().unwrap_or_default();
-        tag == "*" || own == version.etag()
+pub(super) fn has_version(header: &str, version: Revision) -> bool {
+    tags(header).any(|tag| {
+        let tag_version = tag.split('.').next().unwrap_or_default();
+        tag == "*" || tag_version == version.etag()
     })
 }
 
 /// Whether an `If-None-Match` header contains the ETag `etag`.
-pub(super) fn has_etag(condition: &str, etag: &str) -> bool {
-    let own = tags(etag).next();
-    tags(condition).any(|tag| tag == "*" || Some(tag) == own)
+pub(super) fn has_etag(header: &str, etag: &str) -> bool {
+    let current_tag = tags(etag).next();
+    tags(header).any(|tag| tag == "*" || Some(tag) == current_tag)
 }
 
-fn tags(condition: &str) -> impl Iterator<Item = &str> {
-    let tags = condition.split(',').map(str::trim);
+/// Splits a list of ETags, and strips the `W/` and the quotation marks from each.
+fn tags(header: &str) -> impl Iterator<Item = &str> {
+    let tags = header.split(',').map(str::trim);
     tags.map(|tag| tag.trim_start_matches("W/").trim_matches('"'))
 }

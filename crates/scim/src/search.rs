@@ -28,6 +28,7 @@ pub(super) struct ScimSearchResult {
     ids: Vec<ObjectId>,
     total: Option<usize>,
     start: Option<usize>,
+    /// Cursor of the next page, if the search uses cursors and has not ended.
     next: Option<ObjectId>,
 }
 
@@ -55,34 +56,35 @@ enum ScimSortCriterion<'s> {
     Row(&'s SchemaAttribute),
 }
 
-/// Runs a SCIM search. If the search needs much memory, it first waits for the reservation `room`
-/// and keeps it until the search ends.
+/// Runs a SCIM search. If the search needs much memory, it first waits for `reserve_memory` and
+/// keeps that reservation until the search ends.
 pub(super) async fn search(
     builder: &ScimResourceBuilder<'_>,
     parameters: &ScimSearchParameters,
-    room: impl Future,
+    reserve_memory: impl Future,
 ) -> Result<ScimSearchResult, ScimError> {
     let reader = builder.reader;
-    let conditions = ScimFilterConverter {
+    let converter = ScimFilterConverter {
         schema: reader.schema(),
         resource_type: builder.resource_type,
         client: builder.client,
     };
     let condition = parameters.get("filter").map(filter).transpose()?;
-    let condition = conditions.of_type(condition.as_ref())?;
+    let search_filter = converter.of_type(condition.as_ref())?;
     let (page_start, count) = requested_page(parameters)?;
     let order = sort_order(builder, parameters)?;
     let after = match page_start {
         ScimPageStart::Index(_) => None,
         ScimPageStart::Cursor(after) => after,
     };
-    let mut search = reader.search(condition, after).await?;
+    let mut search = reader.search(search_filter, after).await?;
     let mut reservation = None;
+    // Sorting needs much memory, and so does a "long" search, which holds many candidate ids.
     if order.is_some() || search.is_long() {
         // The search is dropped while it waits for a memory reservation, so that it holds no
         // memory.
         let filter = search.into_filter();
-        reservation = Some(room.await);
+        reservation = Some(reserve_memory.await);
         search = reader.search(filter, after).await?;
     }
     let mut found = ScimSearchResult::default();
@@ -183,7 +185,16 @@ fn sort_order<'s>(
         Some(SelectedAttribute::Meta) if path.is_sub("lastModified") => {
             ScimSortCriterion::LastChange
         }
-        Some(_) | None => {
+        Some(
+            SelectedAttribute::Meta
+            | SelectedAttribute::Schemas
+            | SelectedAttribute::Groups
+            | SelectedAttribute::Members
+            | SelectedAttribute::Password
+            | SelectedAttribute::Several(_)
+            | SelectedAttribute::NotStored,
+        )
+        | None => {
             let name = builder.resource_type.name();
             let why = format!("{name}s cannot be sorted by {sort_by:?}");
             return Err(ScimError::invalid_path(why));
@@ -193,9 +204,11 @@ fn sort_order<'s>(
     Ok(Some((criterion, order.eq_ignore_ascii_case("descending"))))
 }
 
-/// Position of a resource in sorted search results. Resources without a value are last.
+/// Position of a resource in sorted search results. The fields are compared in this order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct SortKey {
+    /// Sorts resources without a value last in ascending order. `value` alone would sort them
+    /// first, because `None` is less than `Some`.
     is_missing: bool,
     value: Option<AttributeValue>,
     id: ObjectId,
@@ -204,6 +217,7 @@ struct SortKey {
 impl ScimSortCriterion<'_> {
     fn key(&self, object: &DirectoryObject) -> SortKey {
         let value = match self {
+            // All resources get the same value, so that `id` decides.
             Self::Age => Some(AttributeValue::Number(0)),
             Self::LastChange => Some(AttributeValue::Number(object.version.0)),
             Self::Row(row) => object.values(row.number).first().map(|value| match value {

@@ -10,9 +10,10 @@ const ALWAYS: [&str; 2] = ["id", "schemas"];
 /// Selection of the attributes that a SCIM response contains.
 #[derive(Debug, Default)]
 pub(super) struct ScimAttributeSelection {
-    /// Attributes that the SCIM client requested. Empty if the response contains all attributes.
+    /// Attributes that the SCIM client requested, each as the JSON keys that lead to it, such as
+    /// `["name", "givenName"]`. Empty if the client did not list any.
     only: Vec<Vec<String>>,
-    /// Attributes that the SCIM client excluded from the response.
+    /// Attributes that the SCIM client excluded, in the same form. Ignored unless `only` is empty.
     without: Vec<Vec<String>>,
 }
 
@@ -79,6 +80,7 @@ fn json_keys(resource_type: ScimResourceType, path: AttributePath) -> Vec<String
         .chain(attribute)
         .chain(path.sub)
         .collect();
+    // `has` reads the first key of every path. The empty key matches no attribute.
     if keys.is_empty() {
         keys.push(String::new());
     }
@@ -89,6 +91,8 @@ fn json_keys(resource_type: ScimResourceType, path: AttributePath) -> Vec<String
 /// true, and otherwise removes them.
 fn filter_attributes(attributes: &mut Map<String, Json>, named: &[&[String]], keep: bool) {
     attributes.retain(|name, value| {
+        // Collect the rest of each path that leads into this attribute. A path that ends here
+        // decides about the whole attribute.
         let mut deeper = Vec::new();
         for keys in named {
             if let [first, rest @ ..] = keys

@@ -2,6 +2,8 @@
 //!
 //! A server needs its renewals before it opens the state, and `quorid admin recover` reads the
 //! encrypted CA key beside a running server. Neither file has a secret in the clear.
+//!
+//! *Renewals* are a server's future certificates, which an admin has signed in advance.
 
 use std::{
     fs, io,
@@ -45,7 +47,8 @@ pub fn read_ca_key(data_dir: &Path) -> io::Result<Vec<Vec<u8>>> {
     }
 }
 
-/// Writes the files of one server, if their content differs.
+/// Writes the renewals of `server` and the encrypted CA key. A file is left alone if it is up to
+/// date, or if there is nothing to write to it.
 pub(crate) fn save(
     data_dir: &Path,
     server: &str,
@@ -62,7 +65,8 @@ pub(crate) fn save(
         let path = data_dir.join(name);
         if !content.is_empty() && fs::read(&path).ok().as_deref() != Some(content.as_bytes()) {
             write_file(&path, &content, 0o600, /* force */ true)?;
-            // A restore may run as root.
+            // A restore may run as root. Give the file to the owner of the data directory, so that
+            // the server can read it.
             let chowned = fs::metadata(data_dir).and_then(|owner| {
                 if rustix::process::geteuid().is_root() {
                     chown(&path, Some(owner.uid()), Some(owner.gid()))?;

@@ -78,6 +78,7 @@ impl DataDirectoryProblem {
 /// has another format version or cannot be opened.
 pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     let directory = Arc::new(ReadOnlyDataDirectory::open(path)?);
+    // Drop the files from the page cache, so that the check reads what is really on the disk.
     directory.evict();
     // The server's identity file was already read when the data directory was opened, so
     // `identity()` cannot fail.
@@ -101,8 +102,9 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
         problems.push(DataDirectoryProblem::new(fault, advice));
     });
     let state = state.ok();
-    if let (Some(log), Some((content, position))) = (&log, &state) {
-        problems.extend(check_start(identity.as_ref(), log, position, content.level).err());
+    // If log and state are each readable, check that a server could start with them.
+    if let (Some(log), Some((state_summary, position))) = (&log, &state) {
+        problems.extend(check_start(identity.as_ref(), log, position, state_summary.level).err());
         if let Err(fault) = check_commands(&directory, position.applied) {
             let advice = "run the version of quorid that wrote the log, or a newer one";
             problems.push(DataDirectoryProblem::new(fault, advice));
@@ -129,7 +131,7 @@ fn read_state(
     view.check()?;
     let (accounts, groups) = view.count_accounts_and_groups()?;
     let position = view.position()?;
-    let content = OnDiskStateSummary {
+    let state_summary = OnDiskStateSummary {
         applied: position.applied.map(|at| at.index),
         received: position.received.map(|at| at.index),
         accounts,
@@ -138,7 +140,7 @@ fn read_state(
         secret: *state.current_secret().borrow(),
         level: view.level()?,
     };
-    Ok((content, position))
+    Ok((state_summary, position))
 }
 
 /// Checks that identity, log, state and this binary are consistent, as a server does at startup.
@@ -193,8 +195,10 @@ fn check_commands(
     Ok(())
 }
 
-/// Advice for a state that is unusable. `is_detected` means that the server notices this by itself.
+/// Advice for a state that is unusable. `is_alone` means that the cluster has no other server, and
+/// `is_detected` that the server notices the problem by itself when it starts.
 fn state_advice(log: Option<&RaftLogFilesSummary>, is_alone: bool, is_detected: bool) -> String {
+    // A log from which nothing was purged still has every entry.
     let source = if log.is_some_and(|log| log.purged.is_none()) {
         "rebuilds the state from its log"
     } else if is_alone {

@@ -1,5 +1,9 @@
 //! Configuration of a server. The settings come from command-line flags, environment variables and
 //! a file, and are validated together. A [`ValidatedServerConfig`] is always valid.
+//!
+//! The *site settings* are not part of this configuration: they are stored in the directory and
+//! apply to the whole cluster. The table `fallback` has the choices of `quorid init`, which apply
+//! only where nothing else is configured.
 
 mod checks;
 mod display;
@@ -96,6 +100,7 @@ pub struct ScheduledBackupSettings {
     reason = "each setting is explained once, at its flag in `ServerSettings`"
 )]
 pub struct ValidatedServerConfig {
+    /// This server's name, and the addresses at which others reach it.
     pub own: NamedServer,
     pub data_dir: PathBuf,
     pub client_listen: String,
@@ -107,8 +112,8 @@ pub struct ValidatedServerConfig {
     /// Highest feature level that this server supports. It is not configurable; simulations lower
     /// it.
     pub supports: FeatureLevel,
-    /// Time after which a SCIM object is sent again, if a late request may have changed it. Only
-    /// simulations shorten it.
+    /// Time after which provisioning sends an object to a SCIM target again, if a delayed earlier
+    /// request may have overwritten it there. Only simulations shorten it.
     pub delivery_repeat: Duration,
     pub tls: ServerTlsFilePaths,
     pub certificate_warning_days: u64,
@@ -122,7 +127,8 @@ pub struct ValidatedServerConfig {
     pub console_address: String,
     /// Whether `url` comes from the table `fallback`.
     pub has_fallback_url: bool,
-    /// Whether `console_address` is derived from the fallback URL.
+    /// Whether `console_address` is only derived from the fallback URL. If so, links use the issuer
+    /// of single sign-on instead, once there is one.
     pub console_follows_issuer: bool,
     /// The `fallback` table as configured. The values in effect are also in the other fields.
     pub fallback: FallbackConfigSection,
@@ -222,6 +228,7 @@ impl ValidatedServerConfig {
     ) -> Result<Self, ServerConfigError> {
         let mut warnings = Vec::new();
         let outgoing_proxy = proxy::resolve(&settings, variables, &mut warnings)?;
+        // The server's name, and whether it forms a new cluster or joins one.
         let name = settings.name.ok_or_else(|| missing("name"))?;
         check_name(&name).map_err(invalid_setting("name"))?;
         let mut join = settings.join.unwrap_or(false);
@@ -235,6 +242,7 @@ impl ValidatedServerConfig {
         check_initial_servers(&name, join, &initial_servers, &mut warnings)?;
         let listed = initial_servers.iter().find(|server| server.name == name);
 
+        // The addresses on which it listens, and those at which others reach it.
         let client_listen = settings
             .client_listen
             .unwrap_or_else(|| CLIENT_LISTEN.to_owned());
@@ -262,6 +270,7 @@ impl ValidatedServerConfig {
             listed.map(|server| &server.peer_address),
         )?;
 
+        // The URL and the audit log come from the table `fallback` unless they are configured.
         let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
         let url = url.transpose().map_err(invalid_setting("url"))?;
         let mut fallback = settings.fallback;
@@ -304,8 +313,10 @@ impl ValidatedServerConfig {
 
         let language = language(settings.language)?;
         let memory_bytes = memory::available_bytes();
-        let state_cache = default_cache_bytes(memory_bytes);
+        let default_cache = default_cache_bytes(memory_bytes);
 
+        // Evaluates to the setting `$key` or its default, and returns an error if it is out of
+        // bounds.
         macro_rules! bounded {
             ($key:ident, $default:expr, $bounds:expr) => {
                 within(stringify!($key), settings.$key.unwrap_or($default), $bounds)?
@@ -343,7 +354,7 @@ impl ValidatedServerConfig {
             proxy_protocol_from: parse_all("proxy_protocol_from", &settings.proxy_protocol_from)?,
             http: http(settings.http_listen, settings.http_proxies)?,
             server_threads: server_threads(settings.server_threads)?,
-            cache_bytes: bounded!(cache_bytes, state_cache, MEBIBYTE..=TEBIBYTE),
+            cache_bytes: bounded!(cache_bytes, default_cache, MEBIBYTE..=TEBIBYTE),
             log_cache_bytes: bounded!(log_cache_bytes, MEBIBYTE, MEBIBYTE..=TEBIBYTE),
             password: password(&settings.password, memory_bytes)?,
             backup: backup(settings.backup, &fallback)?,

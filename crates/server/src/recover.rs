@@ -42,7 +42,7 @@ pub struct SurvivingServerSummary {
     /// Whether the log is gone or ends before the state. In that case it is unknown whether the log
     /// had later entries.
     pub is_log_behind: bool,
-    /// Whether the log is known to end where it should.
+    /// Whether it is certain that no entries are missing at the end of the log.
     pub is_end_proven: bool,
 }
 
@@ -148,27 +148,29 @@ pub fn inspect(
 /// of them may have been acknowledged to clients. The old content of the data directory is replaced
 /// only when the new content is complete. With `accept_loss`, the log may end at a damaged entry.
 ///
-/// All sessions and links are revoked, because the server may have missed their revocation.
+/// All sessions and password links are revoked, because the server may have missed their
+/// revocation.
 pub fn recover(
     path: &Path,
     accept_loss: bool,
     now: Time,
 ) -> Result<ClusterRecoverySummary, ClusterRecoveryError> {
+    // Work on a copy of the state, and bring it up to date from the old log.
     let replacement = DataDirectoryReplacement::begin(path)?;
     replacement.copy_state().or_fault("copying the state")?;
-    let content = replacement.open()?;
-    let disk: Arc<dyn Disk> = Arc::<DataDirectory>::clone(&content);
+    let new_directory = replacement.open()?;
+    let disk: Arc<dyn Disk> = Arc::<DataDirectory>::clone(&new_directory);
     let state = DirectoryStore::open(Arc::clone(&disk), StateStoreOptions::default())?;
     let tail = replacement
         .log_after(state.durable().applied)
         .or_fault(READING)?;
-    let own = survey(path, replacement.identity(), &state, &tail, accept_loss)?.server;
+    let server = survey(path, replacement.identity(), &state, &tail, accept_loss)?.server;
     apply_entries(&state, &tail.entries)?;
     let log = disk
         .open_log(&LogOptions::default())
         .or_fault("opening the log")?;
     if let Some(vote) = tail.summary.vote {
-        // The new cluster begins with a later term.
+        // Carry the old vote over, so that the new cluster begins with a later term.
         log.save_vote(vote, Box::new(drop))
             .or_fault("writing the log")?;
     }
@@ -185,9 +187,10 @@ pub fn recover(
     let last_change = view.last_time()?;
     drop(view);
     sessions::end_all(&state, now)?;
-    let identity = begin_new_cluster(&*disk, &*log, &state, own, &ThreadRandom)?;
+    let identity = begin_new_cluster(&*disk, &*log, &state, server, &ThreadRandom)?;
     let revision = state.read()?.revision()?.0;
-    drop((log, state, disk, content));
+    // Close the new files before they are moved into place.
+    drop((log, state, disk, new_directory));
     let replaced = replacement
         .put_in_place()
         .or_fault("putting the data directory in place")?;
@@ -203,7 +206,8 @@ pub fn recover(
     })
 }
 
-/// Decides whether the content of a data directory can be recovered, and describes it.
+/// Decides whether the content of a data directory can be recovered, and describes it. `tail` is
+/// the part of the log after the state's last checkpoint.
 fn survey(
     path: &Path,
     identity: io::Result<Option<ServerIdentity>>,
@@ -246,6 +250,7 @@ fn survey(
         server: survivor.server,
         others: survivor.others,
         last: tail.last(),
+        // An applied entry is committed too, but no entry after the usable log is kept.
         committed: log.committed.max(checkpoint.applied).min(tail.last()),
         loss,
         is_log_behind: coverage == LogCoverage::LogBehind,
@@ -291,6 +296,7 @@ fn identify(
             others: Vec::new(),
         });
     }
+    // The server cannot be identified. Report the most specific reason.
     identity.or_fault("reading the identity")?;
     if tail.last().is_some() {
         return Err(no_address());

@@ -43,21 +43,23 @@ const CACHE_BYTES: usize = 64 << 20;
 pub struct RestoreOptions {
     /// The current time, which marks the end of the period whose changes are lost.
     pub now: Time,
-    /// Whether the new cluster opens no outgoing connections.
+    /// Whether this is a restore drill: a test in which the new cluster opens no outgoing
+    /// connections.
     pub is_drill: bool,
     /// The credentials to revoke.
     pub revocations: Revocations,
 }
 
-/// The revocations of a restore, in addition to all sessions and links.
+/// What a restore revokes in addition to all sessions and password links.
 #[derive(Debug, Clone, Default)]
 pub struct Revocations {
     /// Revokes all server certificates issued up to this time, including those of servers that
     /// joined after the backup.
     pub servers: Option<Time>,
-    /// Whether the CA key and the renewals are dropped, because the cluster gets another CA.
+    /// Whether to drop the CA key and the server certificates that it signed in advance, because
+    /// the cluster gets another CA.
     pub drops_ca: bool,
-    /// Backup keys that replace those of the site, if it has any.
+    /// Public keys that replace the backup keys in the cluster-wide settings, if those have any.
     pub recipients: Option<Vec<String>>,
 }
 
@@ -245,7 +247,8 @@ fn restore_backup(
     })
 }
 
-/// Begins a new cluster with the rows that `load` provides and that `backup` describes.
+/// Begins a new cluster from a backup or a point-in-time recovery. `load` completes the restored
+/// state, which `backup` describes.
 fn install(
     directory: &Path,
     replacement: DataDirectoryReplacement,
@@ -262,6 +265,8 @@ fn install(
     let mut restored_certificates = Certificates::default();
     let summary = create_cluster(directory, replacement, server, options, |state| {
         load(state)?;
+        // Keep the new cluster from repeating the old one's emails and provisioning, and from
+        // accepting credentials that may have been revoked since the backup.
         invitations::fail_queued(state)?;
         provisioning::pause_all(state)?;
         certificates::revoke(state, &options.revocations)?;
@@ -275,7 +280,8 @@ fn install(
             digest: backup.digest.clone(),
         })
     })?;
-    // The server's own certificate may have expired, so it needs its renewals for the first start.
+    // The server's own certificate may have expired. So its first start needs the file with its
+    // renewals, the certificates that were signed for it in advance.
     let saved = certificate_files::save(directory, &name, &restored_certificates);
     saved.or_fault("writing the certificates")?;
     Ok(summary)
@@ -300,6 +306,7 @@ fn create_cluster(
     let identity = begin_new_cluster(&*disk, &*log, &state, server, &ThreadRandom)?;
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let revision = applied.index;
+    // Record the restore in the state, with the period whose changes are lost.
     state.write(|batch| {
         batch.applied(applied);
         batch.add_restore(Restore {
@@ -310,8 +317,10 @@ fn create_cluster(
         })
     })?;
     state.checkpoint()?;
-    let secret = *state.current_secret().borrow();
+    // The state has only the fingerprint of the cluster secret, and none without single sign-on.
+    let fingerprint = *state.current_secret().borrow();
     let level = state.level()?;
+    // Close the new files before they are moved into place.
     drop((log, state, disk, new_directory));
     let replaced = replacement
         .put_in_place()
@@ -322,9 +331,10 @@ fn create_cluster(
         revision,
         replaced,
         noncanonical: Vec::new(),
-        has_sso: secret.is_some(),
-        lacks_secret: secret
-            .is_some_and(|secret| secrets::find(secret_candidates(directory), secret).is_none()),
+        has_sso: fingerprint.is_some(),
+        lacks_secret: fingerprint.is_some_and(|fingerprint| {
+            secrets::find(secret_candidates(directory), fingerprint).is_none()
+        }),
         level,
     })
 }

@@ -1,4 +1,7 @@
 //! Reads the backups and log segments in a directory or a bucket, without a running server.
+//!
+//! A log *segment* is a file with consecutive Raft log entries. Replaying the segments after a
+//! backup restores a later *point*, which is a revision with its time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,8 +33,10 @@ enum Location {
     Bucket(Box<Client>, Runtime),
 }
 
-/// The backups and segments of one history. A restore starts a new cluster and a rollback starts a
-/// new timeline; each gets its own lineage.
+/// The backups and segments of one timeline of one cluster.
+///
+/// A restore starts a new cluster. A rollback of the servers' data, such as a reverted virtual
+/// machine, starts a new *timeline*, because the cluster then reuses revisions.
 #[derive(Debug, Default)]
 pub struct Lineage {
     /// The first characters of the cluster ID.
@@ -66,6 +71,7 @@ impl Archive {
             .iter()
             .filter_map(|(name, _)| name.strip_suffix(VERIFIED_SUFFIX))
             .collect();
+        // A backup in a bucket counts only if a marker object says that it was verified.
         let needs_marker = matches!(self.0, Location::Bucket(..));
         let mut lineages = BTreeMap::<(String, u32), Lineage>::new();
         for (name, bytes) in &files {
@@ -79,6 +85,8 @@ impl Archive {
         if lineages.is_empty() {
             return Ok(Vec::new());
         }
+        // Add each segment to its lineage. Segments without a backup cannot be restored, and are
+        // ignored.
         for (path, bytes) in self.log_files()? {
             let name = path.rsplit('/').next().unwrap_or_default();
             if let Some(origin) = Origin::of_segment(name)
@@ -91,6 +99,8 @@ impl Archive {
                     .extend(segment.map(|segment| SegmentName { path, ..segment }));
             }
         }
+        // The map is ordered by cluster and then by timeline. So a lineage is abandoned if the next
+        // one has the same cluster.
         let mut sorted = Vec::<Lineage>::new();
         for ((cluster, timeline), mut lineage) in lineages {
             lineage.backups.sort();
@@ -210,12 +220,14 @@ impl Lineage {
         self.backups.iter().map(Backup::point).chain(segments)
     }
 
-    /// The first and last point of each period that has no gap, judged by names.
+    /// The first and last point of each period to which the cluster can be restored, according to
+    /// the file names. A period begins at a backup, and ends at the first gap in the log.
     #[must_use]
     pub fn windows(&self) -> Vec<(Point, Point)> {
         let mut windows: Vec<(Point, Point)> = Vec::new();
         for point in self.backups.iter().map(Backup::point) {
             match windows.last_mut() {
+                // This backup is inside the last window.
                 Some((_, end)) if point.revision <= end.revision => {
                     end.time = end.time.max(point.time)
                 }
@@ -226,14 +238,17 @@ impl Lineage {
     }
 }
 
-/// Reads an object range by range.
+/// Reads an object in a bucket with one range request after the other.
 struct Download<'a> {
     client: &'a Client,
     runtime: &'a Runtime,
     on_retry: &'a dyn Fn(&bucket::Error),
     name: String,
+    /// Size of the whole object.
     bytes: u64,
+    /// Position in the object at which the next range begins.
     offset: u64,
+    /// The range that was downloaded last.
     range: io::Cursor<Vec<u8>>,
 }
 

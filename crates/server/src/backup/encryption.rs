@@ -24,7 +24,7 @@ use super::header::encryptor;
 #[derive(Default)]
 pub struct BackupDecryptionKeys {
     private: Vec<Box<dyn age::Identity + Send + Sync>>,
-    /// The public halves of the keys that were given as text.
+    /// The public keys that belong to the keys from `add_file` and `add_text`.
     pub public: Vec<BackupPublicKey>,
 }
 

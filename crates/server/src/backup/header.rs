@@ -1,5 +1,9 @@
 //! The age header of a backup or a log segment. Beside the keys, it has a stanza that identifies
 //! the file's history. A server can read that stanza, although it cannot decrypt the file.
+//!
+//! A *stanza* is an entry of the header, normally the file key wrapped for one recipient. The
+//! *history* is a checksum of the last command in the file. A server compares it with its own log
+//! to detect that the cluster's data was rolled back since.
 
 use std::{
     collections::HashSet,
@@ -67,7 +71,8 @@ pub(crate) fn history_in(first_bytes: &[u8]) -> Option<HistoryChecksum> {
     HEXLOWER.decode(hex).ok()?.try_into().ok()
 }
 
-/// Reads the rest of a header into `header`, unless it exceeds the limits.
+/// Appends the rest of an age header to `header`, which has its first line. Fails if it exceeds the
+/// limits. A truncated header is left for age to report.
 pub(super) fn read_rest(reader: impl BufRead, header: &mut Vec<u8>) -> Result<(), BackupFileError> {
     let mut reader = reader.take(BYTES_MAX as u64);
     for _ in 0..LINES_MAX {
@@ -87,6 +92,7 @@ pub(super) fn read_rest(reader: impl BufRead, header: &mut Vec<u8>) -> Result<()
     ))
 }
 
+/// Whether this is the line with the MAC, which ends an age header.
 fn is_mac_line(line: &[u8]) -> bool {
     line.starts_with(b"---")
 }

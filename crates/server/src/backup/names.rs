@@ -1,4 +1,13 @@
 //! The names of scheduled backups and log segments, and the choice of backups to remove.
+//!
+//! A log *segment* is a file with consecutive Raft log entries. The names have these forms:
+//!
+//! - backup: `{name_prefix}TIME-REVISION.backup`
+//! - segment: `{name_prefix}LAST-FIRST-TIME.log`
+//!
+//! The `name_prefix` is `quorid-CLUSTER[.TIMELINE]-[SERVER-]`. It identifies the *writer*: one
+//! server in a directory, or the whole cluster in a bucket. A new *timeline* begins when the
+//! cluster's data is rolled back.
 
 use std::{fmt, time::Duration};
 
@@ -32,11 +41,11 @@ pub(crate) struct Origin<'a> {
 
 impl<'a> Origin<'a> {
     pub(crate) fn of_backup(name: &'a str) -> Option<Self> {
-        Self::from_name(name, 2)
+        Self::from_name(name, /* trailing_fields */ 2)
     }
 
     pub(crate) fn of_segment(name: &'a str) -> Option<Self> {
-        Self::from_name(name, 3)
+        Self::from_name(name, /* trailing_fields */ 3)
     }
 
     /// Whether the name has the form used in buckets. Names in a directory also include the server.
@@ -210,11 +219,13 @@ pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
     point
 }
 
-/// Chooses the backups to remove from a list that has the oldest first.
+/// Chooses the backups to remove so that `keep` remain. `backups` has the oldest first, and `every`
+/// is the interval of the schedule.
 ///
-/// If two backups are close together, one of them is pruned first, so that a few on-demand backups
-/// do not displace last week's. The newest is always kept. Nothing is pruned for the first backup
-/// after a rollback, because the older backups are the only copy of the rolled-back changes.
+/// If two backups are less than half an interval apart, one of them is pruned first, so that a few
+/// on-demand backups do not displace last week's. Otherwise the oldest is. The newest is always
+/// kept. Nothing is pruned for the first backup after a rollback, because the older backups are the
+/// only copy of the rolled-back changes.
 pub(crate) fn backups_to_prune(
     mut backups: Vec<Backup>,
     keep: usize,
@@ -229,9 +240,10 @@ pub(crate) fn backups_to_prune(
     };
     let mut to_prune = Vec::new();
     while backups.len() > keep.max(1) {
+        // Find the first backup, other than the newest, that came soon after its predecessor.
         let early = (1..backups.len() - 1).find(|&i| are_close(&backups[i - 1], &backups[i]));
-        // An early backup may bridge a gap in the log. If a long interval follows it, keep it and
-        // prune its predecessor instead.
+        // Such a backup may have been made to bridge a gap in the log. So if its successor is not
+        // close too, keep it and prune its predecessor instead.
         let index = match early {
             Some(i) if are_close(&backups[i], &backups[i + 1]) => i,
             Some(i) => i - 1,

@@ -1,5 +1,8 @@
 //! Reads backup files. The lengths in a file are checked before memory is allocated, so a few
 //! megabytes of memory suffice for any file, even a malicious one.
+//!
+//! A file consists of *parts*: one head, chunks of the state's rows, and one tail with their
+//! totals.
 
 use std::{
     fmt,
@@ -239,9 +242,10 @@ pub(super) fn open_content<'r>(
     Ok((from, is_encrypted))
 }
 
+/// Fails if data follows the content, or if the checks at the end of the file fail.
 pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileError> {
-    // The decompressed and the decrypted stream must both be read to the end: only
-    // there, zstd checks its checksum and age its end marker.
+    // Read both the decompressed and the decrypted stream to the end. Only then does zstd verify
+    // its checksum, and age its end marker.
     let expect_eof = |from: &mut dyn Read| match from.read(&mut [0]) {
         Ok(0) => Ok(()),
         Ok(_) => Err(BackupFileError::damaged(
@@ -296,7 +300,7 @@ pub struct VerifiedBackupSummary {
     /// Whether single sign-on is set up in the backup's directory, and the backup has no cluster
     /// secret.
     pub lacks_secret: bool,
-    /// The domain; `None` without single sign-on.
+    /// The issuer URL of single sign-on; `None` if single sign-on is not set up.
     pub issuer: Option<String>,
     /// Whether email is configured in the site settings. Backups never include the configuration
     /// file.
@@ -308,7 +312,8 @@ pub struct VerifiedBackupSummary {
 }
 
 impl VerifiedBackupSummary {
-    /// Describes a state, without the properties of a file.
+    /// Creates the summary of a state. The fields that describe a file (`is_encrypted`, `totals`
+    /// and `bytes`) are false or zero.
     pub(crate) fn new(
         head: BackupHead,
         sso: Option<SsoConfiguration>,
@@ -356,16 +361,16 @@ pub fn check(
             "its cluster secret has the wrong length",
         ));
     }
-    let mut check = DirectoryStore::check_snapshot();
+    let mut verifier = DirectoryStore::check_snapshot();
     let mut sso = None;
     let mut certificates = None;
     while let Some(chunk) = reader.next_chunk()? {
-        check.add(&chunk)?;
+        verifier.add(&chunk)?;
         sso = sso.or(DirectoryStore::sso_in(&chunk)?);
         certificates = certificates.or(quorid_state::certificates_in(&chunk)?);
     }
     let totals = reader.totals();
-    let content = check.finish(totals)?;
+    let content = verifier.finish(totals)?;
     if content.applied.map_or(0, |at| at.index) != reader.head.revision {
         return Err(BackupFileError::damaged(
             "its rows do not match its stated revision",

@@ -37,7 +37,8 @@ pub(crate) struct Segment {
     /// Every change acknowledged before this time is in this segment or an earlier one.
     #[prost(uint64, tag = "4")]
     pub(crate) time_ms: u64,
-    /// The row sum of the state after the last entry; empty if the server no longer knew it.
+    /// Checksum over all rows of the state after the last entry, with which a replay verifies its
+    /// result. Empty if the server no longer knew it.
     #[prost(bytes = "vec", tag = "5")]
     pub(crate) sum: Vec<u8>,
     /// The cluster secrets, so that a replay can continue past a key rotation.
@@ -57,7 +58,8 @@ struct Entry {
 }
 
 impl Segment {
-    /// `confirmed` is a time at which the entries were proven to be the end of the log.
+    /// Creates a segment from applied entries. `confirmed` is a time at which they were proven to
+    /// be the end of the log. Without it, the segment gets the time of its last command, or else 0.
     pub(crate) fn new(
         cluster_id: String,
         applied: AppliedEntries,
@@ -118,7 +120,8 @@ impl Segment {
             })
     }
 
-    /// Compresses and encrypts the segment. Fails without recipients.
+    /// Compresses and encrypts the segment. Fails without recipients. `history` goes into the
+    /// unencrypted header, so that a server can later tell whether the file is from its own log.
     pub(crate) fn seal(
         &self,
         recipients: &[BackupPublicKey],

@@ -13,7 +13,7 @@ const RENAME_ADVICE: &str = "rename the file to cluster-secrets.old: the server 
      secret";
 
 /// Reports a problem if the file is unreadable or is missing the secret with `fingerprint`, which
-/// the state refers to.
+/// the state refers to. `fingerprint` is `None` if the state needs no secret or is unreadable.
 pub(super) fn check(
     path: &Path,
     disk: &dyn Disk,
@@ -22,7 +22,9 @@ pub(super) fn check(
     let problem = |what: String, remedy: &str| Some(DataDirectoryProblem::new(what, remedy));
     let what = match disk.cluster_secrets() {
         Ok(stored) => {
-            if find(stored, fingerprint?).is_some() {
+            // Without a fingerprint, a readable file is no problem.
+            let fingerprint = fingerprint?;
+            if find(stored, fingerprint).is_some() {
                 return None;
             }
             "the cluster-secrets file is missing, or does not contain the secret that single sign-on and \
@@ -31,6 +33,7 @@ pub(super) fn check(
         Err(error) if error.kind() == ErrorKind::InvalidData => error.to_string(),
         Err(error) => return problem(error.to_string(), remedy(&error, /* is_alone */ false)),
     };
+    // The advice depends on whether the secret survives in the damaged file or in a copy of it.
     match fingerprint {
         Some(fingerprint) if find(secret_candidates(path), fingerprint).is_some() => {
             problem(what, START_ADVICE)

@@ -93,6 +93,8 @@ pub(super) fn console_address(
         return Err(invalid("console_address", why));
     }
     let (host, path) = address.split_at(address.find('/').unwrap_or(address.len()));
+    // `check_reachable` needs a port. Try with one added, in case `host` has none, and then as it
+    // is.
     if check_reachable(&format!("{host}:443")).is_err() {
         check_reachable(host).map_err(invalid_setting("console_address"))?;
     }
@@ -199,6 +201,7 @@ pub(super) fn check_timing(timing: Timing) -> Result<(), ServerConfigError> {
     Ok(())
 }
 
+/// Returns `value` if it is in `bounds`, or else an error for the setting `key`.
 pub(super) fn within<T: PartialOrd + Display>(
     key: &'static str,
     value: T,
@@ -254,17 +257,17 @@ pub(super) fn parse_all<T: FromStr<Err: Display>>(
         .collect()
 }
 
-pub(super) fn tls(flags: TlsConfigSection) -> Result<ServerTlsFilePaths, ServerConfigError> {
-    let public = match (flags.public_cert, flags.public_key) {
+pub(super) fn tls(section: TlsConfigSection) -> Result<ServerTlsFilePaths, ServerConfigError> {
+    let public = match (section.public_cert, section.public_key) {
         (Some(cert), Some(key)) => Some(PublicCertPaths { cert, key }),
         (Some(_), None) => return Err(missing("tls.public_key")),
         (None, Some(_)) => return Err(missing("tls.public_cert")),
         (None, None) => None,
     };
     Ok(ServerTlsFilePaths {
-        ca: flags.ca.ok_or_else(|| missing("tls.ca"))?,
-        cert: flags.cert.ok_or_else(|| missing("tls.cert"))?,
-        key: flags.key.ok_or_else(|| missing("tls.key"))?,
+        ca: section.ca.ok_or_else(|| missing("tls.ca"))?,
+        cert: section.cert.ok_or_else(|| missing("tls.cert"))?,
+        key: section.key.ok_or_else(|| missing("tls.key"))?,
         public,
     })
 }
@@ -296,15 +299,15 @@ pub(super) fn http(
 
 /// Validates the LDAP settings. Returns none if no listening address is set, which disables LDAP.
 pub(super) fn ldap(
-    flags: LdapConfigSection,
+    section: LdapConfigSection,
 ) -> Result<Option<LdapListenerSettings>, ServerConfigError> {
-    let Some(listen) = flags.listen.filter(|listen| !listen.is_empty()) else {
+    let Some(listen) = section.listen.filter(|listen| !listen.is_empty()) else {
         return Ok(None);
     };
     for address in &listen {
         check_address(address).map_err(invalid_setting("ldap.listen"))?;
     }
-    let base = flags.base.ok_or_else(|| missing("ldap.base"))?;
+    let base = section.base.ok_or_else(|| missing("ldap.base"))?;
     let tree = LdapTreeLayout::new(&base).map_err(|error| {
         let why = format!("`{base}` is not a distinguished name: {error}; try: dc=example,dc=org");
         invalid("ldap.base", why)
@@ -312,41 +315,42 @@ pub(super) fn ldap(
     Ok(Some(LdapListenerSettings {
         listen,
         tree,
-        without_tls: flags.without_tls.unwrap_or_default(),
-        stale_reads: flags.stale_reads.unwrap_or_default(),
+        without_tls: section.without_tls.unwrap_or_default(),
+        stale_reads: section.stale_reads.unwrap_or_default(),
     }))
 }
 
 pub(super) fn email(
-    flags: MailConfigSection,
+    section: MailConfigSection,
     language: Language,
 ) -> Result<Option<EmailSettings>, ServerConfigError> {
-    if flags == MailConfigSection::default() {
+    if section == MailConfigSection::default() {
         return Ok(None);
     }
-    let secret_file = email_secret_file(&flags)?;
-    let rate = flags.invitations_per_minute.map(|rate| {
+    let secret_file = email_secret_file(&section)?;
+    let rate = section.invitations_per_minute.map(|rate| {
         within(
             "mail.invitations_per_minute",
             rate,
             1..=INVITATIONS_PER_MINUTE_MAX,
         )
     });
-    let server = flags.server.ok_or_else(|| missing("mail.server"))?;
-    if flags.user.is_some() != secret_file.is_some() {
-        return Err(missing(match flags.user {
+    let server = section.server.ok_or_else(|| missing("mail.server"))?;
+    // A login needs both a user and a secret.
+    if section.user.is_some() != secret_file.is_some() {
+        return Err(missing(match section.user {
             Some(_) => "mail.password_file",
             None => "mail.user",
         }));
     }
     let email = SiteEmail {
         server,
-        from: flags.from.ok_or_else(|| missing("mail.from"))?,
-        tls: flags.tls.unwrap_or_default().as_str().to_owned(),
-        user: flags.user.unwrap_or_default(),
-        token_address: flags.token_address.unwrap_or_default(),
-        client_id: flags.client_id.unwrap_or_default(),
-        scope: flags.scope.unwrap_or_default(),
+        from: section.from.ok_or_else(|| missing("mail.from"))?,
+        tls: section.tls.unwrap_or_default().as_str().to_owned(),
+        user: section.user.unwrap_or_default(),
+        token_address: section.token_address.unwrap_or_default(),
+        client_id: section.client_id.unwrap_or_default(),
+        scope: section.scope.unwrap_or_default(),
         invitations_per_minute: rate.transpose()?.unwrap_or_default(),
         secret: Vec::new(),
     };
@@ -354,28 +358,30 @@ pub(super) fn email(
         EmailSettings::parse(&email, language).map_err(|error| invalid(error.key, error.why))?;
     Ok(Some(EmailSettings {
         secret_file,
-        authorities: flags.authorities,
+        authorities: section.authorities,
         ..settings
     }))
 }
 
 /// Returns the password file, or the client secret file if XOAUTH2 is used.
-fn email_secret_file(flags: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
-    if flags.token_address.is_none() {
-        if flags.client_id.is_some() || flags.client_secret_file.is_some() || flags.scope.is_some()
+fn email_secret_file(section: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
+    if section.token_address.is_none() {
+        if section.client_id.is_some()
+            || section.client_secret_file.is_some()
+            || section.scope.is_some()
         {
             return Err(missing("mail.token_address"));
         }
-        return Ok(flags.password_file.clone());
+        return Ok(section.password_file.clone());
     }
-    if flags.password_file.is_some() {
+    if section.password_file.is_some() {
         let why = "use either a password or a token to log in; remove either mail.password_file or mail.token_address";
         return Err(invalid("mail.password_file", why));
     }
-    if flags.client_id.is_none() {
+    if section.client_id.is_none() {
         return Err(missing("mail.client_id"));
     }
-    let file = flags.client_secret_file.clone();
+    let file = section.client_secret_file.clone();
     file.ok_or_else(|| missing("mail.client_secret_file"))
         .map(Some)
 }
@@ -395,24 +401,25 @@ pub(super) fn language(tag: Option<String>) -> Result<Language, ServerConfigErro
 
 /// Validates the settings for passwords of a server that may use `memory_bytes` of memory in all.
 pub(super) fn password(
-    flags: &PasswordConfigSection,
+    section: &PasswordConfigSection,
     memory_bytes: u64,
 ) -> Result<PasswordSettings, ServerConfigError> {
     let preset = PasswordSettings::for_cores(cores());
-    let memory_kib = flags.memory_kib.unwrap_or(preset.memory_kib);
+    let memory_kib = section.memory_kib.unwrap_or(preset.memory_kib);
     let server_memory_kib = u32::try_from(memory_bytes / 1024).unwrap_or(u32::MAX);
+    // By default, concurrent hashes may use a quarter of the server's memory.
     let affordable_threads = (server_memory_kib / 4 / memory_kib.max(1)).max(1) as usize;
     let settings = PasswordSettings {
         memory_kib,
         server_memory_kib,
-        iterations: flags.iterations.unwrap_or(preset.iterations),
-        parallelism: flags.parallelism.unwrap_or(preset.parallelism),
-        threads: flags
+        iterations: section.iterations.unwrap_or(preset.iterations),
+        parallelism: section.parallelism.unwrap_or(preset.parallelism),
+        threads: section
             .threads
             .unwrap_or(preset.threads.min(affordable_threads)),
-        queue: flags.queue.unwrap_or(preset.queue),
-        length_min: flags.length_min,
-        shared_networks: parse_all("password.shared_networks", &flags.shared_networks)?,
+        queue: section.queue.unwrap_or(preset.queue),
+        length_min: section.length_min,
+        shared_networks: parse_all("password.shared_networks", &section.shared_networks)?,
     };
     let lanes = settings.parallelism;
     within("password.parallelism", lanes, 1..=PARALLELISM_MAX)?;
@@ -448,27 +455,27 @@ pub(super) fn traces(
 }
 
 pub(super) fn backup(
-    flags: BackupConfigSection,
+    section: BackupConfigSection,
     fallback: &FallbackConfigSection,
 ) -> Result<Option<ScheduledBackupSettings>, ServerConfigError> {
-    if flags == BackupConfigSection::default() && fallback.backup_directory.is_none() {
+    if section == BackupConfigSection::default() && fallback.backup_directory.is_none() {
         return Ok(None);
     }
     let fallback_recipients = parse_all("fallback.backup_recipients", &fallback.backup_recipients)?;
     let bounded =
         |key, value: Option<u32>, max| value.map(|value| within(key, value, 1..=max)).transpose();
-    let directory = flags
+    let directory = section
         .directory
         .or_else(|| fallback.backup_directory.clone());
     Ok(Some(ScheduledBackupSettings {
         directory: directory.ok_or_else(|| missing("backup.directory"))?,
-        keep: bounded("backup.keep", flags.keep, BackupSchedule::KEEP_MAX)?,
+        keep: bounded("backup.keep", section.keep, BackupSchedule::KEEP_MAX)?,
         every_minutes: bounded(
             "backup.every_minutes",
-            flags.every_minutes,
+            section.every_minutes,
             BackupSchedule::EVERY_MINUTES_MAX,
         )?,
-        recipients: parse_all("backup.recipients", &flags.recipients)?,
+        recipients: parse_all("backup.recipients", &section.recipients)?,
         fallback_recipients,
     }))
 }

@@ -42,6 +42,7 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "access = \"{}\"", self.access)?;
         lines!(f, self => self_rename, console);
         writeln!(f, "language = {}", quoted(self.language.tag()))?;
+        // Omit what only follows from `fallback.url`: loaded again, it would count as configured.
         if !self.has_fallback_url
             && let Some(url) = &self.url
         {

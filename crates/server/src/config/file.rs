@@ -64,6 +64,8 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
         file: path.to_owned(),
         reason: describe_toml_error(&error),
     };
+    // Check the keys in a generic table first, to give better hints than serde's error for an
+    // unknown field.
     let table: toml::Table = toml::from_str(text).map_err(malformed)?;
     reject_unknown_keys(path, "", &table, ServerSettings::KEYS)?;
     for (name, known) in TABLES {
@@ -132,7 +134,8 @@ fn misplaced_key_hint(key: &str) -> Option<String> {
     (!headings.is_empty()).then(|| format!("it belongs under the table header {headings}"))
 }
 
-/// Returns the valid key that is most similar to an unknown one, if the user probably meant it.
+/// Returns the valid key that is most similar to an unknown one, unless more than about a third of
+/// its characters differ.
 fn most_similar_key<'a>(key: &str, known: &[&'a str]) -> Option<&'a str> {
     known
         .iter()

@@ -11,7 +11,7 @@ pub(super) fn available_bytes() -> u64 {
     host_bytes().min(limit.unwrap_or(u64::MAX))
 }
 
-/// Uses a system call, because the unit for systemd hides `/proc/meminfo`.
+/// Returns the host's memory. Uses a system call, because the systemd unit hides `/proc/meminfo`.
 #[cfg(target_os = "linux")]
 fn host_bytes() -> u64 {
     let host = rustix::system::sysinfo();
@@ -29,6 +29,8 @@ fn host_bytes() -> u64 {
 /// container may see its own group as the root, so missing directories are skipped.
 fn cgroup_limit(groups: &str, root: &Path) -> Option<u64> {
     let limit_of = |line: &str| {
+        // A line is `ID:CONTROLLERS:PATH`. The controllers are empty for cgroup v2, and named for
+        // v1.
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
         let (root, file) = match controllers {
             "" => (root.to_owned(), "memory.max"),

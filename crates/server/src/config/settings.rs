@@ -52,14 +52,16 @@ pub(super) fn variable_of(flag: &str) -> String {
 
 /// Extension of clap's arguments, for use in `#[arg(…)]`.
 trait SettingArg {
-    /// Also reads the setting from the environment variable that is named after its flag. Must follow `long`.
+    /// Also reads the setting from the environment variable that is named after its flag. Must
+    /// follow `long`.
     fn with_env(self) -> Self;
 
-    /// Puts the name of the setting's table in front of its flag, as in `--tls-ca`, and also reads the setting from
-    /// the environment. Must follow `long`.
+    /// Puts the name of the setting's table in front of its flag, as in `--tls-ca`, and also reads
+    /// the setting from the environment. Must follow `long`.
     fn in_table(self, table: &str) -> Self;
 
-    /// Accepts `--flag`, `--flag=true` and `--flag=false`. So a flag can switch off what the file switches on.
+    /// Accepts `--flag`, `--flag=true` and `--flag=false`, so that a flag can switch off what the
+    /// file switches on.
     fn optional_bool(self) -> Self;
 }
 
@@ -387,8 +389,8 @@ settings! {
     pub struct SsoConfigSection {
         /// While this server does not know of a leader, serve userinfo and introspection requests
         /// from its local state, which may be missing the latest changes [default: false]
-        // The default id is the field's name, which the table `ldap` has too.
-        // The id comes last, because `long` would take its name from it.
+        // clap's default id is the field's name, which would collide with `ldap.stale_reads`.
+        // `id` must follow `long`, which would otherwise name the flag after it.
         #[arg(long, in_table("sso"), id = "sso.stale_reads", optional_bool())]
         pub stale_reads: Option<bool>,
     }

@@ -6,6 +6,7 @@ use quorid_storage::Fault;
 
 use super::{Revocations, amend};
 
+/// Applies the revocations that the admin requested. Writes nothing if none of them applies.
 pub(super) fn revoke(state: &DirectoryStore, revocations: &Revocations) -> Result<(), Fault> {
     let view = state.read()?;
     let mut events = Vec::new();

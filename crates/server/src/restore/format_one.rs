@@ -111,6 +111,7 @@ pub(super) fn restore(
     let mut old = FormatV1DataDirectory::open(from, TABLES)?;
     let totals = check(old.rows()).map_err(|fault| old.unreadable(fault))?;
     let in_place = is_same_file(from, directory);
+    // Release the lock on the old directory, because the replacement locks the same one.
     if in_place {
         old.unlock();
     }
@@ -196,12 +197,12 @@ fn copy(
     rows.scan(&ACCOUNTS, None, |key, row| {
         let (object, verifier) = account(key, row)?;
         let id = object.id;
-        let names: Vec<_> = object
+        let unique_keys: Vec<_> = object
             .unique_keys(Schema::builtin())
             .map(|(key, _)| key)
             .collect();
         changes.record(&StateChangeEvent::ObjectStored(object))?;
-        for key in names {
+        for key in unique_keys {
             changes.record(&StateChangeEvent::UniqueValueAssigned { key, holder: id })?;
         }
         if let Some(verifier) = verifier {
@@ -211,6 +212,7 @@ fn copy(
     })?;
     let now = Time(rows.number(CLOCK)?);
     changes.record(&StateChangeEvent::ClockSet { now })?;
+    // The outcomes of old requests are not copied, so their retries must be rejected as expired.
     changes.record(&StateChangeEvent::TimedRequestsFloorRaised { floor: now })?;
     changes.begin_history(Revision(last.index));
     for setting in

@@ -18,7 +18,7 @@ const PAGE_ROWS: usize = 1024;
 pub struct LaterRevocations {
     /// The API tokens and client secrets, each with the name of its account.
     pub tokens: Vec<(TokenId, String)>,
-    /// The certificates.
+    /// The certificate revocations that are new, or that cover more than in the restored state.
     pub certificates: Vec<HolderRevocation>,
     /// Names of the accounts that were disabled or deleted. The restore may be meant to undo that,
     /// so an admin decides.
@@ -33,9 +33,11 @@ impl LaterRevocations {
         let mut revocations = Self::default();
         revocations.add_tokens(restored, later)?;
         revocations.add_accounts(restored, later, now)?;
-        let known = restored.revoked()?;
+        let already_revoked = restored.revoked()?;
         for (holder, issued_until) in later.revoked()? {
-            if known.get(&holder) < Some(&issued_until) {
+            // `None` is less than any time, so this also holds if the holder was not revoked
+            // before.
+            if already_revoked.get(&holder) < Some(&issued_until) {
                 revocations.certificates.push(HolderRevocation {
                     holder,
                     issued_until,
@@ -48,6 +50,7 @@ impl LaterRevocations {
     /// Collects the tokens that were revoked later. The tokens of a deleted service account are
     /// restored with it, unless they were revoked before the deletion.
     fn add_tokens(&mut self, restored: &ReadView, later: &ReadView) -> Result<(), Fault> {
+        // Find the tokens whose revocation is in the change history after the restored point.
         let mut revoked = BTreeSet::new();
         later.changes(restored.revision()?, |_, record| {
             let effects = record
@@ -64,6 +67,8 @@ impl LaterRevocations {
                 purposes.contains(&token.purpose)
             })?;
             for token in tokens {
+                // A token that is gone from the later state counts as revoked, unless it only
+                // vanished with its deleted service account.
                 if later.token(&token.id)?.is_none()
                     && let Some(account) = restored.object(&token.account)?
                     && (account.kind == ObjectKind::User
@@ -80,6 +85,8 @@ impl LaterRevocations {
         }
     }
 
+    /// Collects the accounts that can log in according to the restored state, but not the later
+    /// one.
     fn add_accounts(
         &mut self,
         restored: &ReadView,

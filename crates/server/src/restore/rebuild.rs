@@ -1,6 +1,10 @@
 //! Point-in-time recovery: loads a backup from an archive, and replays the log after it.
 //!
 //! **Invariant:** a rebuild reaches its target, or fails and names the last good point.
+//!
+//! An *archive* is a directory or a bucket with backups and log *segments*, which are files of
+//! consecutive Raft log entries. A *point* is a revision with its time. Times come from the
+//! servers' clocks, which may have been wrong, so `Dates` checks them if the target is a time.
 
 mod dates;
 
@@ -38,6 +42,8 @@ use crate::backup::{
 pub const FOLDER: &str = "rebuild";
 /// Size of the replayed commands after which the state is written to disk, which bounds memory.
 const CHECKPOINT_BYTES: usize = 16 << 20;
+/// The most by which a time in a file name is too early: it is truncated to whole seconds.
+const NAME_ROUNDING_MS: u64 = 999;
 
 /// The point to restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,6 +125,7 @@ pub struct RebuiltState {
     scratch: Scratch,
 }
 
+/// Guard for the folder [`FOLDER`] in `directory`, which it removes when it is dropped.
 struct Scratch {
     directory: PathBuf,
     /// Whether the data directory did not exist before.
@@ -129,7 +136,7 @@ struct Scratch {
 pub struct Rebuild<'a> {
     /// The source.
     pub archive: &'a Archive,
-    /// The cluster to restore.
+    /// The backups and segments of the cluster to restore.
     pub lineage: &'a Lineage,
     /// The backup keys.
     pub keys: &'a BackupDecryptionKeys,
@@ -146,9 +153,11 @@ struct Replay<'a> {
     state: &'a DirectoryStore,
     /// The head of the backup, with the latest cluster secret.
     head: BackupHead,
+    /// The point that the state has reached.
     point: Point,
     /// The last point at which the state's checksum matched the cluster's.
     verified: Point,
+    /// Size of the entries that were applied since the last checkpoint.
     unwritten_bytes: usize,
     /// If the target is a time: commands up to this revision are applied regardless of their time.
     floor: u64,
@@ -162,9 +171,8 @@ impl Rebuild<'_> {
     /// Rebuilds the state inside a data directory, whose other content stays as it is.
     pub fn run(&self, directory: &Path) -> Result<RebuiltState, RebuildError> {
         let end = self.lineage.end();
-        // The times in file names are truncated to whole seconds.
         let end_rounded_up = Point {
-            time: end.time.after(999),
+            time: end.time.after(NAME_ROUNDING_MS),
             ..end
         };
         if !self.until.is_reached(end_rounded_up, end) {
@@ -176,6 +184,8 @@ impl Rebuild<'_> {
         let dates = self.dates();
         replay.floor = dates.as_ref().map_or(0, |dates| dates.floor().revision);
         self.replay(&mut replay)?;
+        // If a wrong clock leaves it open which revisions precede the target, the admin must
+        // decide.
         if let Some(revisions) =
             dates.and_then(|dates| dates.ambiguous_revisions(&replay.applied, &replay.rest))
         {
@@ -183,6 +193,7 @@ impl Rebuild<'_> {
             return Err(RebuildError::Undated { until, revisions });
         }
         let summary = replay.finish()?;
+        // If the archive continues, find what it revokes later, so that this stays revoked.
         let mut revocations = LaterRevocations::default();
         if summary.head.revision < end.revision {
             revocations = self.later_revocations(&state, &directory.join(FOLDER))?;
@@ -195,8 +206,10 @@ impl Rebuild<'_> {
         })
     }
 
+    /// Returns the checker for the archive's dates; `None` unless the target is a time.
     fn dates(&self) -> Option<Dates> {
         match self.until {
+            // A deliberate bug that only the simulation switches on, to prove that it finds it.
             RebuildTarget::Time(_) if is_planted(PlantedBug::RestoreTrustsDates) => None,
             RebuildTarget::Time(time) => Some(Dates::new(self.lineage, time, self.now)),
             RebuildTarget::Latest | RebuildTarget::Revision(_) => None,
@@ -250,10 +263,14 @@ impl Rebuild<'_> {
         for backup in backups.filter(|backup| self.until.admits(backup.point())) {
             (self.progress)(Progress::Loading(backup));
             match self.load(backup, state) {
-                // A backup can include changes made shortly after the time in its name.
-                Ok((head, last)) if self.until.admits(last) || !is_credible(last.time) => {
+                // A backup can include changes made shortly after the time in its name, so check
+                // its last change too, unless that has an implausible date.
+                Ok((head, last_change))
+                    if self.until.admits(last_change) || !is_credible(last_change.time) =>
+                {
                     return Ok((backup, head));
                 }
+                // The backup is past the target after all, so try an earlier one.
                 Ok(_) => {}
                 Err(BackupFileError::Io(error)) if !is_missing(&error) => {
                     return Err(RebuildError::Unavailable(backup.name.clone(), error));
@@ -268,6 +285,8 @@ impl Rebuild<'_> {
         Err(first_error.unwrap_or(RebuildError::TooEarly(self.until, start)))
     }
 
+    /// Replaces `state` with the content of a backup. Returns the backup's head, and its revision
+    /// with the time of its last change.
     fn load(
         &self,
         backup: &Backup,
@@ -296,6 +315,7 @@ impl Rebuild<'_> {
         Ok((reader.head, Point { revision, time }))
     }
 
+    /// Applies one segment after the other, until the state has reached the target.
     fn replay(&self, replay: &mut Replay<'_>) -> Result<(), RebuildError> {
         let end = self.lineage.end();
         let mut upcoming = self.lineage.segments.iter().peekable();
@@ -319,10 +339,12 @@ impl Rebuild<'_> {
                 upcoming.next_if(|segment| segment.first <= revision + 1)
             }));
             candidates.retain(|segment| segment.last > revision);
+            // Prefer the segment that reaches furthest.
             candidates.sort_by_key(|segment| std::cmp::Reverse(segment.last));
             let gap = match self.read_any(&candidates, replay) {
                 Ok(Some(segment)) => {
-                    if replay.apply(&segment, self.until)? {
+                    let has_stopped_at_target = replay.apply(&segment, self.until)?;
+                    if has_stopped_at_target {
                         return Ok(());
                     }
                     continue;
@@ -339,25 +361,25 @@ impl Rebuild<'_> {
                 Err(unavailable) => return Err(unavailable),
             };
             // The replay cannot continue, which is fine if nothing before the target is missing.
-            if is_reached && self.is_final(replay.point) {
-                replay.stop_at(self.until);
+            if is_reached && self.can_stop_at(replay.point) {
+                replay.adopt_target_time(self.until);
                 return Ok(());
             }
             return Err(gap);
         }
     }
 
-    /// Whether all segments after `point`, which cannot be replayed, are also after the target. A
-    /// wrong clock can give them an earlier time.
-    fn is_final(&self, point: Point) -> bool {
-        let is_earlier = |segment: &SegmentName| {
+    /// Whether a replay that cannot get past `point` has missed nothing before the target: all
+    /// later segments must end after the target, and show no sign of a wrong clock.
+    fn can_stop_at(&self, point: Point) -> bool {
+        let ends_before_target = |segment: &SegmentName| {
             let end = Point {
-                time: segment.time.after(999),
+                time: segment.time.after(NAME_ROUNDING_MS),
                 ..segment.point()
             };
             segment.last > point.revision && self.until.admits(end)
         };
-        !self.lineage.segments.iter().any(is_earlier)
+        !self.lineage.segments.iter().any(ends_before_target)
             && self.dates().is_none_or(|dates| dates.is_final(point))
     }
 
@@ -429,7 +451,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Applies the new entries of a segment. Returns true if the target is inside it.
+    /// Applies the new entries of a segment, up to the target. Returns true if it stopped at the
+    /// target before the end of the segment.
     fn apply(&mut self, segment: &Segment, until: RebuildTarget) -> Result<bool, RebuildError> {
         let last = match until {
             RebuildTarget::Latest => u64::MAX,
@@ -472,6 +495,8 @@ impl<'a> Replay<'a> {
         let revision = entries
             .last()
             .map_or(self.point.revision, |(at, _)| at.index);
+        // The segment's checksum describes the state after its last entry, so it can be compared
+        // only if the segment was applied to its end.
         let is_complete = revision == segment.last();
         let has_checksum = is_complete && !segment.sum.is_empty();
         if has_checksum
@@ -490,6 +515,7 @@ impl<'a> Replay<'a> {
         } else {
             last_command_time(&entries)
         };
+        // A segment without a known time has the time 0. The previous time is kept then.
         self.point = Point {
             revision,
             time: time.filter(|time| time.0 > 0).unwrap_or(self.point.time),
@@ -498,13 +524,16 @@ impl<'a> Replay<'a> {
             self.verified = self.point;
         }
         if !is_complete {
-            self.stop_at(until);
+            self.adopt_target_time(until);
         }
         Ok(!is_complete)
     }
 
-    /// Returns the last revision of `segment` to apply. Finds the last command that is not dated
-    /// after `target`, and stops just before the next command.
+    /// Returns the last revision of `segment` to apply, or `u64::MAX` for all of it. Finds the last
+    /// command that is not dated after `target`, and stops just before the next command.
+    ///
+    /// Records the commands up to there in `applied` and the others in `rest`, for the later check
+    /// of the dates.
     fn last_revision_until(&mut self, target: Time, segment: &Segment) -> u64 {
         let last_certain = self.point.revision.max(self.floor);
         let mut commands: Vec<_> = segment
@@ -517,13 +546,15 @@ impl<'a> Replay<'a> {
                 })
             })
             .collect();
-        let count = if is_planted(PlantedBug::RestoreTrustsDates) {
+        // The first branch is a deliberate bug for the simulation: it stops at the first later
+        // date.
+        let count_to_apply = if is_planted(PlantedBug::RestoreTrustsDates) {
             commands.iter().take_while(|at| at.time <= target).count()
         } else {
             let last = commands.iter().rposition(|at| at.time <= target);
             last.map_or(0, |last| last + 1)
         };
-        self.rest = commands.split_off(count);
+        self.rest = commands.split_off(count_to_apply);
         self.applied.extend(commands);
         let Some(next) = self.rest.first().copied() else {
             return u64::MAX;
@@ -536,7 +567,7 @@ impl<'a> Replay<'a> {
     }
 
     /// If the target is a time, makes it the time of the restored point.
-    fn stop_at(&mut self, until: RebuildTarget) {
+    fn adopt_target_time(&mut self, until: RebuildTarget) {
         if let RebuildTarget::Time(time) = until {
             self.point.time = time;
         }
@@ -662,20 +693,22 @@ impl RebuiltState {
             .move_state_from(&scratch)
             .and_then(|()| fs::remove_dir_all(&scratch));
         moved.or_fault("moving the rebuilt state")?;
+        // The rows are already in place, so only the later revocations remain to be applied.
         let load = |state: &DirectoryStore| Ok(self.revocations.repeat(state)?);
         install(directory, replacement, server, options, &self.summary, load)
     }
 }
 
 impl Scratch {
+    /// Creates an empty state in [`FOLDER`]. Fails if `directory` belongs to a server.
     fn open(directory: &Path) -> Result<(Self, DirectoryStore), BackupRestoreError> {
         if let Some(identity) = read_identity(directory).or_fault(CHECKING_DIRECTORY)? {
             return Err(taken_error(directory, identity));
         }
         let is_new = !directory.exists();
         let path = directory.join(FOLDER);
-        // This fails while another rebuild runs. The leftovers of an interrupted rebuild are
-        // removed.
+        // Opening locks the folder, so this fails while another rebuild runs. Only after this check
+        // is it safe to create the guard and to remove the leftovers of an interrupted rebuild.
         drop(DataDirectory::open(&path)?);
         let scratch = Self {
             directory: directory.to_owned(),
