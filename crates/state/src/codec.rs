@@ -1,6 +1,9 @@
 //! Conversion between the types of the directory and the protobuf messages in which they are
 //! stored.
 //!
+//! The `stored_*!` macros name the Rust type first and its protobuf type second, as in
+//! `DirectoryObject as Object`. The protobuf names may differ from the Rust names.
+//!
 //! [`ProtobufFieldCodec`] converts in both directions. This file implements it for single values.
 //! The file of each table lists the fields of its messages once, with the macros of this file. They
 //! need the trait, `Fault` and `proto` in scope.

@@ -119,7 +119,7 @@ const TABLES: StateTableDefinitions = &[
 
 /// Memory limit of the search index, as a multiple of the cache size. The default fits a million
 /// users.
-const SEARCH_INDEX_CACHES: usize = 10;
+const SEARCH_INDEX_FACTOR: usize = 10;
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a
 /// snapshot is valid if `check_row` accepts each row.
@@ -156,9 +156,11 @@ pub struct DirectoryStore {
     /// and write batches.
     schema: RwLock<Schema>,
     rule_cache: rule_cache::RuleCache,
-    /// The cache that belongs to the view which was read last.
+    /// The view that was opened last, and its group cache. Readers of the same view share the
+    /// cache.
     group_cache: Mutex<(Weak<StateReadView>, Arc<GroupCache>)>,
     search_index: Arc<SearchIndex>,
+    /// The objects whose deprovisioning status may have changed recently.
     touched: Arc<Touched>,
     /// The list of revoked certificates that the TLS listeners use, if one was registered.
     revoked: OnceLock<RevocationList>,
@@ -172,7 +174,7 @@ impl DirectoryStore {
     /// state is that of the last checkpoint.
     pub fn open(disk: Arc<dyn Disk>, options: StateStoreOptions) -> Result<Self, Fault> {
         let search_index =
-            SearchIndex::new(options.cache_bytes.saturating_mul(SEARCH_INDEX_CACHES));
+            SearchIndex::new(options.cache_bytes.saturating_mul(SEARCH_INDEX_FACTOR));
         let store = StateStore::open(disk, TABLES, options)?;
         let view = store.view()?;
         let schema = RwLock::new(schema::read(&*view)?);
@@ -239,15 +241,19 @@ impl DirectoryStore {
         self.current_secret.subscribe()
     }
 
-    /// Whether the last restore was a drill. A new server learns this with its first snapshot.
+    /// Whether the last restore was a drill: a test of a backup, in which the cluster opens no
+    /// outgoing connections. A new server learns this with its first snapshot.
     #[must_use]
     pub fn is_drill(&self) -> watch::Receiver<bool> {
         self.is_drill.subscribe()
     }
 
     fn set_current_secret(&self, fingerprint: Option<[u8; 16]>) {
-        self.current_secret
-            .send_if_modified(|current| std::mem::replace(current, fingerprint) != fingerprint);
+        self.current_secret.send_if_modified(|current| {
+            let is_new = *current != fingerprint;
+            *current = fingerprint;
+            is_new
+        });
     }
 
     /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read
@@ -256,6 +262,8 @@ impl DirectoryStore {
         // Set the drill flag first, so that no reader sees the rows of a drill without it.
         self.is_drill
             .send_replace(is_drill(&self.store.view_of(&loaded)?)?);
+        // Both caches describe the old state, so no reader may use them during the switch.
+        // Afterwards they serve readers from the new revision on.
         self.search_index.reset(None);
         self.touched.reset(Revision(u64::MAX));
         let position = self.store.install(loaded)?;

@@ -1,5 +1,6 @@
-//! Encodes and decodes the commands that concern providers. Links are attributes and secrets are
-//! tokens, so there is no table.
+//! Encodes and decodes the commands that concern upstream identity providers. There is no table:
+//! the *link* between a user and their identity at a provider is an attribute, and the secret of a
+//! provider is a token.
 
 use quorid_directory::{
     FactorCredential, ProviderLogin,

@@ -1,5 +1,6 @@
-//! Tables of the provisioning targets, and of their copies: what is known about each object that
-//! was sent to a SCIM target.
+//! Tables of the provisioning targets (SCIM targets and webhooks), and of their copies. A *copy*
+//! records what is known about an item that was sent to a SCIM target. An *item* is a user, a group
+//! or a membership.
 //!
 //! The key of a copy names its target by the revision `ProvisioningTarget::added_revision`.
 
@@ -60,8 +61,12 @@ impl ReadView {
 
     /// Up to `limit` items that are due to be sent to a target again, the earliest first, each with
     /// its due time.
-    pub fn due_copies(&self, since: Revision, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
-        let prefix = since.0.to_be_bytes();
+    pub fn due_copies(
+        &self,
+        added_revision: Revision,
+        limit: usize,
+    ) -> Result<Vec<(Time, Item)>, Fault> {
+        let prefix = added_revision.0.to_be_bytes();
         first_with_prefix(self.rows(), &DUE, &prefix, None, limit, |key, _| {
             let item = decode_item(key, 16)?;
             let due = key[8..16].try_into().or_fault("reading a stored time")?;
@@ -69,30 +74,32 @@ impl ReadView {
         })
     }
 
-    /// The next ids after `after` of objects that have copies at a target. With `with_others`, also
-    /// the ids of all existing objects. Returns an empty list at the end.
+    /// The next ids after `after` of objects that have copies at a target, in ascending order. If
+    /// `with_all_objects` is set, also the ids of all existing objects. Returns an empty list at
+    /// the end.
     pub fn compared_objects(
         &self,
-        since: Revision,
-        with_others: bool,
+        added_revision: Revision,
+        with_all_objects: bool,
         after: Option<ObjectId>,
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
+        // The highest possible item of the object `after`, so that its memberships are skipped too.
         let last = after.map(|object| Item {
             object,
             group: Some(ObjectId::from_bytes([0xff; 16])),
         });
-        let copied = items(self.rows(), since, last, limit)?;
+        let copied = items(self.rows(), added_revision, last, limit)?;
         let mut ids: Vec<_> = copied.iter().map(|item| item.object).collect();
-        if with_others {
+        if with_all_objects {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
-            let others = first_rows(self.rows(), &object::TABLE.raw, after, limit, |key, _| {
+            let existing = first_rows(self.rows(), &object::TABLE.raw, after, limit, |key, _| {
                 object_id(key)
             })?;
             // A list that hit the limit may be incomplete, so stop where the first such list ends.
-            let ends = [ids.get(limit - 1), others.get(limit - 1)];
+            let ends = [ids.get(limit - 1), existing.get(limit - 1)];
             let end = ends.into_iter().flatten().min().copied();
-            ids.extend(others);
+            ids.extend(existing);
             ids.retain(|id| end.is_none_or(|end| *id <= end));
             ids.sort_unstable();
         }
@@ -107,58 +114,61 @@ fn target_key(id: &TargetId) -> Vec<u8> {
 
 pub(super) fn copies_of(
     rows: &impl StateTableReader,
-    since: Revision,
+    added_revision: Revision,
     object: &ObjectId,
 ) -> Result<BTreeMap<Item, RemoteCopy>, Fault> {
-    let prefix = [&since.0.to_be_bytes()[..], object.as_bytes()].concat();
+    let prefix = [&added_revision.0.to_be_bytes()[..], object.as_bytes()].concat();
     let copies = rows_with_prefix(rows, &COPIES, &prefix, |key, value| {
         Ok((decode_item(key, 8)?, decode_copy(value)?))
     })?;
     Ok(copies.into_iter().collect())
 }
 
+/// Up to `limit` items that have a copy at a target, after the item `after`.
 pub(super) fn items(
     rows: &impl StateTableReader,
-    since: Revision,
+    added_revision: Revision,
     after: Option<Item>,
     limit: usize,
 ) -> Result<Vec<Item>, Fault> {
-    let prefix = since.0.to_be_bytes();
-    let after = after.map(|item| copy_key(since, None, &item));
+    let prefix = added_revision.0.to_be_bytes();
+    let after = after.map(|item| copy_key(added_revision, None, &item));
     let item = |key: &[u8], _: &[u8]| decode_item(key, 8);
     first_with_prefix(rows, &COPIES, &prefix, after.as_deref(), limit, item)
 }
 
+/// Stores the copy of an item, or removes it with `None`, and updates its row in `DUE`.
 pub(super) fn set_copy(
     batch: &mut TableWriteBatch<'_>,
-    since: Revision,
+    added_revision: Revision,
     item: &Item,
     copy: Option<&RemoteCopy>,
 ) -> Result<(), Fault> {
-    let key = copy_key(since, None, item);
+    let key = copy_key(added_revision, None, item);
     let old = batch.get(&COPIES, &key, decode_copy)?;
     if let Some(due) = old.and_then(|copy| copy.retry_at) {
-        batch.remove(&DUE, &copy_key(since, Some(due), item))?;
+        batch.remove(&DUE, &copy_key(added_revision, Some(due), item))?;
     }
     let Some(copy) = copy else {
         return batch.remove(&COPIES, &key);
     };
     if copy.retry_at.is_some() {
-        batch.insert(&DUE, &copy_key(since, copy.retry_at, item), &[])?;
+        batch.insert(&DUE, &copy_key(added_revision, copy.retry_at, item), &[])?;
     }
     batch.insert(&COPIES, &key, &encode_as::<proto::RemoteCopy>(copy))
 }
 
 /// The key in `COPIES`, or in `DUE` if `due` is set.
-fn copy_key(since: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
-    let mut key = since.0.to_be_bytes().to_vec();
+fn copy_key(added_revision: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
+    let mut key = added_revision.0.to_be_bytes().to_vec();
     key.extend(due.into_iter().flat_map(|time| time.0.to_be_bytes()));
     key.extend(item.object.as_bytes());
     key.extend(item.group.map_or([0; 16], |group| *group.as_bytes()));
     key
 }
 
-/// Decodes the item with which a key ends, from the byte `start` on.
+/// Decodes the item with which a key ends, from the byte `start` on. That is 8 for a key of
+/// `COPIES`, and 16 for a key of `DUE`.
 fn decode_item(key: &[u8], start: usize) -> Result<Item, Fault> {
     let (object, group) = key
         .get(start..)
@@ -179,6 +189,7 @@ fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
 
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode_item(key, 16)?;
+    // Without its time (bytes 8 to 15), a key of `DUE` is the key of its copy.
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
     let due = copy.and_then(|copy| copy.retry_at);
     let is_valid = due.is_some_and(|due| due.0.to_be_bytes() == key[8..16]) && value.is_empty();
@@ -186,7 +197,8 @@ fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     ensure_valid(is_valid, why)
 }
 
-/// Checks that every copy with a time is listed. `check_due` has checked the other direction.
+/// Checks that every copy with a `retry_at` has a row in `DUE`. `check_due` has checked the other
+/// direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let indexed = view.count(&DUE)?;
     let mut due = 0;

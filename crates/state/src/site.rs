@@ -14,7 +14,7 @@ use crate::{
     proto, table,
 };
 
-/// It has at most one row. Key: `certificates`. Value: `Certificates`.
+/// The cluster's certificates, in at most one row. Key: `certificates`. Value: `Certificates`.
 pub(crate) const CERTIFICATES: StateTable = table(44, "certificates", |_, key, value| {
     if key != KEY {
         return Err(Fault::new(READING, "the table has an unknown row"));

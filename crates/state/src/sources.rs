@@ -1,4 +1,4 @@
-//! Table of the sources of users.
+//! Table of the sources: the HR files and LDAP servers from which users are synced.
 
 use prost::Message as _;
 use quorid_directory::{

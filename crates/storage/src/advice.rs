@@ -5,8 +5,9 @@ use std::io;
 
 use crate::damage::is_wrong_data;
 
-/// Advice for a damaged log or identity. Unless the server is known to be alone, it ends with a
-/// command to which the server's name can be added.
+/// Advice for a damaged log or identity file. `is_alone` means that this is known to be the
+/// cluster's only server. Otherwise the advice ends with a command to which the caller can append
+/// the server's name.
 #[must_use]
 pub fn damage_advice(is_alone: bool) -> &'static str {
     if is_alone {

@@ -1,4 +1,10 @@
 //! Batches of changes to the state. Either all changes of a batch are applied, or none.
+//!
+//! A new row does not always go straight into the B-tree of its table. A row after the table's last
+//! key waits in the table's *tail*, in memory, to be appended with others (`tail.rs`). In a
+//! *scattered* table, whose new keys have random places, a new row may be *deferred*: it waits in
+//! memory and in a journal until it is *merged* into the table (`deferred.rs`). A *filter* is a
+//! Bloom filter of the keys of a scattered table, which shows without a read that a key is new.
 
 use std::cell::OnceCell;
 
@@ -46,6 +52,7 @@ pub struct TableWriteBatch<'t> {
     tails: Tails,
     pub(super) filters: KeyFilters,
     applied: Option<RaftLogPosition>,
+    /// The checksum over all rows, with the changes of this batch so far.
     sum: StateRowHashSum,
     sum_before: StateRowHashSum,
     /// The checksum over all rows after each log entry that this batch applies, with the entry's
@@ -131,6 +138,7 @@ impl<'t> TableWriteBatch<'t> {
         Ok(self.tails[index].as_mut().expect("it was made just now"))
     }
 
+    /// The filter of a table. A missing or full one is replaced by a new, empty filter.
     fn filter_mut(&mut self, table: &StateTable) -> Result<&mut KeyFilter, Fault> {
         let index = table_index(self.tables, table);
         if self.filter(table).is_none_or(KeyFilter::is_full) {
@@ -188,6 +196,7 @@ impl<'t> TableWriteBatch<'t> {
 
     /// Removes the row with this key from the table, if it exists.
     pub fn remove(&mut self, table: &StateTable, key: &[u8]) -> Result<(), Fault> {
+        // A row is in one place only: among the deferred rows, in the tail, or in the B-tree.
         let removed = match self.remove_deferred(table, key)? {
             None if self.tail(table).is_some_and(|tail| tail.covers(key)) => {
                 self.tail_mut(table)?.remove(key)
@@ -199,7 +208,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(())
     }
 
-    /// Defers a row if its key is new and not at the table's end, and stores it otherwise.
+    /// Defers a row if its key is new and not at the table's end, and stores it otherwise. Returns
+    /// the value that it replaces.
     fn store_scattered(
         &mut self,
         table: &StateTable,
@@ -207,19 +217,22 @@ impl<'t> TableWriteBatch<'t> {
         value: &[u8],
     ) -> Result<Option<Vec<u8>>, Fault> {
         let filter = self.filter_mut(table)?;
-        let is_new = filter.excludes(key);
+        let is_surely_new = filter.excludes(key);
         filter.insert(key);
-        let was_deferred = if is_new {
+        let deferred_value = if is_surely_new {
             None
         } else {
             self.remove_deferred(table, key)?
         };
+        // A key must never be both deferred and in its table. Unless the filter has ruled that out,
+        // the table is read.
         let should_defer = self.may_defer
             && key.len() + value.len() <= ROW_BYTES_MAX
             && !self.tail_mut(table)?.covers(key)
-            && (is_new || !for_any!(self.opened(table)?, opened => contains(opened, table, key))?);
+            && (is_surely_new
+                || !for_any!(self.opened(table)?, opened => contains(opened, table, key))?);
         if !should_defer {
-            return Ok(self.store(table, key, value)?.or(was_deferred));
+            return Ok(self.store(table, key, value)?.or(deferred_value));
         }
         self.deferred.set((table.number, key), Some(value))?;
         for _ in 0..MERGES_PER_ROW_MAX {
@@ -227,7 +240,7 @@ impl<'t> TableWriteBatch<'t> {
                 self.merge_next()?;
             }
         }
-        Ok(was_deferred)
+        Ok(deferred_value)
     }
 
     /// Puts a row into its table or that table's tail, and returns the value that it replaces
@@ -266,7 +279,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(value)
     }
 
-    /// Moves the deferred rows that follow the cursor, up to a leaf of them, to their tables.
+    /// Moves the next deferred rows in key order to their tables, at most one leaf (`LEAF_BYTES`)
+    /// of them.
     fn merge_next(&mut self) -> Result<(), Fault> {
         for ((number, key), value) in self.deferred.take_next()?.iter() {
             let table = self.tables.iter().find(|table| table.number == number);
@@ -355,6 +369,7 @@ impl<'t> TableWriteBatch<'t> {
             self.set_value(SUM, &self.sum.to_bytes())?;
         }
         self.deferred.flush()?;
+        // Filters are built gradually: each batch adds some more of the stored keys to them.
         let mut filters = std::mem::take(&mut self.filters);
         for (table, filter) in self.tables.iter().zip(&mut filters) {
             if let Some(filter) = filter {

@@ -1,5 +1,8 @@
 //! A file of blocks with checksums, which every read of a block verifies.
 //!
+//! The *content* is the file as the database sees it, and the *head* is the first block of the
+//! content.
+//!
 //! A disk may return other bytes than were written. The `redb` database does not check its pages:
 //! with a flipped bit, it could miss existing accounts. So each block of 4 KiB has a checksum,
 //! which is stored apart from the block. Reading a block with a wrong checksum fails.
@@ -40,6 +43,7 @@ const SUM_BYTES: usize = size_of::<u32>();
 /// Number of copies of the first content block that a file with checksums stores: two of each of
 /// its last two versions.
 const HEADS: u64 = 4;
+/// Number of versions of the first block that are stored, each as a pair of copies.
 const PAIRS: usize = 2;
 /// Number of bytes that are stored of the first content block. The database uses 320 of them.
 const HEAD_BYTES: usize = 1024;
@@ -66,7 +70,9 @@ struct Head {
     committed: FirstBlock,
     /// Content that was written since that call.
     uncommitted: Option<[u8; HEAD_BYTES]>,
+    /// Whether `coalesce_syncs` is running, so that `sync_data` postpones its work.
     is_coalescing: bool,
+    /// Whether `sync_data` was called, and `finish_sync` has yet to sync the disk.
     is_sync_pending: bool,
 }
 
@@ -167,6 +173,8 @@ impl ChecksummedFile {
             return Ok(());
         }
         let has_new_blocks = self.write_checksums()?;
+        // The new first block refers to the new blocks, so they must be on disk before it is
+        // written. `is_planted` is true only if a simulation has switched on this deliberate bug.
         if has_new_blocks
             && head.committed.changed
             && !is_planted(PlantedStorageBug::HeadOvertakesBlocks)
@@ -309,6 +317,8 @@ impl RandomAccessStateFile for ChecksummedFile {
             sums.changed.extend((blocks > 1).then_some(last));
             drop(sums);
             self.write_checksums()?;
+            // The first block must state the new size on disk before the file is cut. Otherwise the
+            // file would look truncated after a power cut.
             self.write_head(head)?;
             self.file.sync_data()?;
             self.file.set_size(size_of_blocks(blocks))?;
@@ -342,7 +352,8 @@ impl RandomAccessStateFile for ChecksummedFile {
                 head.uncommitted = Some(content);
                 continue;
             }
-            // This write may reuse a block that only the pending sync frees.
+            // Finish a postponed sync first. This write may reuse a block that the commit on disk
+            // still needs, and that only the postponed commit frees.
             self.finish_sync(&mut head)?;
             if data.len().is_multiple_of(BLOCK) {
                 self.write_blocks(block, data)?;
@@ -554,10 +565,11 @@ fn size_of_blocks(blocks: u64) -> u64 {
 /// Number of content blocks in a file of this size; `None` if no file can have this size.
 fn blocks_of(size: u64) -> Option<u64> {
     let body_bytes = size.checked_sub(HEADS * BLOCK as u64)?;
-    let blocks = body_bytes
+    let body_blocks = body_bytes
         .is_multiple_of(BLOCK as u64)
         .then_some(body_bytes / BLOCK as u64)?;
-    let blocks = 1 + blocks - blocks.div_ceil(GROUP + 1);
+    // Add the first block, and subtract the block of checksums with which each group begins.
+    let blocks = 1 + body_blocks - body_blocks.div_ceil(GROUP + 1);
     (size_of_blocks(blocks) == size).then_some(blocks)
 }
 

@@ -1,5 +1,8 @@
 //! File format of the cluster secrets in the data directory: a header line, the secrets, and a
 //! checksum.
+//!
+//! A cluster secret is a key of 32 random bytes that wraps signing keys and TOTP seeds. It is on
+//! the disk of every server, and never in the log or the state.
 
 use std::{
     fs::{self, File},
@@ -104,7 +107,8 @@ pub fn secret_candidates(directory: &Path) -> Vec<[u8; SECRET_BYTES]> {
     all
 }
 
-/// The 32 bytes at every offset, and each stored secret with each of its bits flipped.
+/// Guesses at the secrets in a damaged file: the 32 bytes at every offset, in case the content has
+/// shifted, and each stored secret with one bit flipped, for every bit.
 fn candidates(content: &[u8]) -> impl Iterator<Item = [u8; SECRET_BYTES]> {
     let (stored, _) = content
         .get(HEADER.len()..)

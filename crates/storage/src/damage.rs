@@ -52,11 +52,15 @@ impl DamageReporter {
     /// Waits until damage is found in the current state file.
     pub(crate) async fn wait(&self) -> Fault {
         let mut receiver = self.description.subscribe();
-        let description = receiver.wait_for(Option::is_some).await;
-        let description = description.expect("`self` owns the sender");
-        let why = description.clone().unwrap_or_default();
-        let error = io::Error::new(io::ErrorKind::InvalidData, why);
-        Fault::new("reading the state", error)
+        // Check before awaiting anything. A caller may poll this future only once, and `wait_for`
+        // returns `Pending` when the task has spent its tokio budget, even if damage is known.
+        loop {
+            if let Some(why) = receiver.borrow_and_update().clone() {
+                let error = io::Error::new(io::ErrorKind::InvalidData, why);
+                return Fault::new("reading the state", error);
+            }
+            receiver.changed().await.expect("`self` owns the sender");
+        }
     }
 }
 

@@ -25,12 +25,14 @@ use super::{
 pub(super) struct StateDatabase {
     database: Database,
     checked: Arc<ChecksummedFile>,
-    /// The file below the checksums.
+    /// The file below the checksum layer. It can queue writes in memory: see
+    /// [`defer`](Self::defer).
     pub(super) file: WriteBehindFile,
-    /// The deferred rows of the last commit. Empty while a transaction has open batches, which own
-    /// them.
+    /// The new rows that wait in memory instead of in their tables, as of the last commit (see
+    /// `deferred.rs`). Empty while a transaction has open batches, which own them.
     pub(super) deferred: Mutex<DeferredRows>,
-    /// A batch takes the filters, and returns them if it succeeds.
+    /// Bloom filters of the keys of tables. A batch takes them, and puts them back only if it
+    /// succeeds, because a rollback may restore keys that they do not have.
     pub(super) filters: Mutex<KeyFilters>,
     disk_error: LastDiskError,
     pub(super) damage: DamageReporter,
@@ -101,7 +103,9 @@ impl StateDatabase {
         Ok(transaction)
     }
 
-    /// Runs a synced commit in memory. It is durable once [`file`](Self::file) is drained.
+    /// Runs a durable commit without waiting for the disk: its writes and syncs are queued in
+    /// [`file`](Self::file). The commit is durable only once that queue has been written out. This
+    /// is unrelated to the `deferred` rows.
     pub(super) fn defer<T>(&self, commit: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
         let queued = self.file.defer(|| self.checked.coalesce_syncs(commit));
         queued.or_fault("writing a checkpoint")?

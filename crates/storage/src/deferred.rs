@@ -1,9 +1,11 @@
-//! New rows of tables with scattered keys wait in memory, and reach their tables in the order of
-//! the keys.
+//! New rows of tables whose keys are scattered at random are *deferred*: they wait in memory, and
+//! reach their tables in the order of the keys.
 //!
 //! A row with a random key changes a page of its own, which the next checkpoint writes whole. So
 //! such a row is only appended to a journal at first. A cursor sweeps over the waiting rows, and
-//! merges neighbours into a page together.
+//! merges neighbours into a page together. To *merge* a row is to move it to its table, and a
+//! *sweep* is one pass of the cursor over all keys. Merges are not journaled: each record stores
+//! the cursor, from which [`Cursor::has_passed`] infers them.
 //!
 //! **Invariant:** a key is either deferred or in its table or that table's tail, never both. Only
 //! new keys are deferred, so a scan skips no removed rows.
@@ -45,7 +47,8 @@ pub(crate) struct DeferredRows {
     cursor: Cursor,
     /// Number of the journal's next record; 0 if there is no journal.
     next_record: u64,
-    /// Number of the first record that was written after the last checkpoint.
+    /// Number of the first record that was written after the last checkpoint. The next checkpoint
+    /// *joins* the records from this one on into a few large ones.
     first_unjoined: u64,
 }
 
@@ -94,6 +97,7 @@ impl Cursor {
     /// Whether this cursor has merged the row `key`, which was deferred when the cursor was at
     /// `deferred_at`.
     fn has_passed(&self, key: RowKey<'_>, deferred_at: &Self) -> bool {
+        // A key that the cursor had already passed must wait for the next sweep.
         let due_in_sweep = deferred_at.sweep + u64::from(key <= deferred_at.key());
         (due_in_sweep, key) <= (self.sweep, self.key())
     }
@@ -143,7 +147,7 @@ pub(crate) struct Writer<'t> {
     unwritten: Vec<Change>,
     unwritten_bytes: usize,
     /// Whether the cursor's position has yet to be written to the journal.
-    has_moved: bool,
+    must_write_cursor: bool,
 }
 
 impl<'t> Writer<'t> {
@@ -154,7 +158,7 @@ impl<'t> Writer<'t> {
             journal: None,
             unwritten: Vec::new(),
             unwritten_bytes: 0,
-            has_moved: false,
+            must_write_cursor: false,
         }
     }
 
@@ -172,6 +176,7 @@ impl<'t> Writer<'t> {
         self.append(change, RECORD_BYTES)
     }
 
+    /// Queues a change for the journal, and writes a record once the queue has `record_bytes`.
     fn append(&mut self, change: Change, record_bytes: usize) -> Result<(), Fault> {
         self.unwritten_bytes += change.encoded_len() + FRAMING_BYTES;
         self.unwritten.push(change);
@@ -184,19 +189,21 @@ impl<'t> Writer<'t> {
     /// Takes some rows that follow the cursor, at least one if any is deferred. The caller stores
     /// them in their tables.
     pub(crate) fn take_next(&mut self) -> Result<RowMap, Fault> {
+        // The changes must be recorded with the position that the cursor had when they were made.
         if !self.unwritten.is_empty() {
             self.write_record()?;
         }
         let DeferredRows { map, cursor, .. } = &mut self.rows;
         let mut taken = map.take_after(cursor.key());
         if taken.is_empty() {
-            // No table has the number 0, so all rows follow this key.
+            // The sweep has ended, so the next one begins. No table has the number 0, so all rows
+            // follow this key.
             taken = map.take_after((0, &[]));
             cursor.sweep += u64::from(!taken.is_empty());
         }
         if let Some(((table, key), _)) = taken.iter().last() {
             (cursor.table, cursor.key) = (table, key.to_vec());
-            self.has_moved = true;
+            self.must_write_cursor = true;
         }
         Ok(taken)
     }
@@ -212,14 +219,15 @@ impl<'t> Writer<'t> {
             }
             return Ok(());
         }
-        let now = self.rows.cursor.clone();
+        let current = self.rows.cursor.clone();
         let journal = self.journal()?;
         loop {
             let first = journal.first().or_fault(READING)?;
             let first = first.map(|(_, record)| decode(record.value()));
             match first.transpose()? {
-                // The row with the key of a record's cursor is the last one to be merged.
-                Some(Record { cursor, .. }) if now.has_passed(cursor.key(), &cursor) => {}
+                // Once the cursor has gone a full sweep beyond a record's cursor, all rows of that
+                // record are merged.
+                Some(Record { cursor, .. }) if current.has_passed(cursor.key(), &cursor) => {}
                 Some(_) | None => return Ok(()),
             }
             journal.pop_first().or_fault(WRITING)?;
@@ -235,7 +243,9 @@ impl<'t> Writer<'t> {
             let Some(record) = removed.map(|row| decode(row.value())).transpose()? else {
                 continue;
             };
-            self.has_moved = true;
+            // The removed record may have been the last, which has the current cursor. So `flush`
+            // must write a record even if no change remains.
+            self.must_write_cursor = true;
             for change in record.changes {
                 if !self.rows.cursor.has_passed(change.key(), &record.cursor) {
                     self.append(change, JOINED_BYTES)?;
@@ -249,7 +259,7 @@ impl<'t> Writer<'t> {
 
     /// Writes pending changes and the cursor to the journal. Called at the end of each batch.
     pub(crate) fn flush(&mut self) -> Result<(), Fault> {
-        if self.has_moved || !self.unwritten.is_empty() {
+        if self.must_write_cursor || !self.unwritten.is_empty() {
             self.write_record()?;
         }
         Ok(())
@@ -263,7 +273,7 @@ impl<'t> Writer<'t> {
         let number = self.rows.next_record;
         self.rows.next_record += 1;
         self.unwritten_bytes = 0;
-        self.has_moved = false;
+        self.must_write_cursor = false;
         let encoded = record.encode_to_vec();
         let inserted = self.journal()?.insert(number, encoded.as_slice());
         inserted.map(drop).or_fault(WRITING)

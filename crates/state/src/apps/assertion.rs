@@ -1,4 +1,5 @@
-//! Table of the client assertions that were used.
+//! Table of the client assertions that were used. An assertion is a JWT with which an OAuth client
+//! authenticates. Its id is stored until it expires, so that it cannot be replayed.
 
 use quorid_directory::{Assertion, Time, TokenId};
 use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};

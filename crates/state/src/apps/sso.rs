@@ -26,10 +26,10 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(19, "sso", check_configuration)
 };
 
-/// Pending back-channel logouts, which tell apps that a session has ended. Key:
-/// session (token id, 8 bytes) and app (16 bytes). Value: `LogoutNotice`.
+/// Pending back-channel logouts, called notices here, which tell apps that a session has ended.
+/// Key: session (token id, 8 bytes) and app (16 bytes). Value: `LogoutNotice`.
 pub(crate) const NOTICES: StateTable = table(20, "logout_notices", |_, key, value| {
-    notice(key, value).map(drop)
+    decode_notice(key, value).map(drop)
 });
 
 const KEY: &[u8] = b"configuration";
@@ -85,10 +85,10 @@ pub(crate) fn find_notice(
     app: &ObjectId,
 ) -> Result<Option<BackchannelLogout>, Fault> {
     let key = notice_key(session, app);
-    rows.get(&NOTICES, &key, |value| notice(&key, value))
+    rows.get(&NOTICES, &key, |value| decode_notice(&key, value))
 }
 
-fn notice(key: &[u8], value: &[u8]) -> Result<BackchannelLogout, Fault> {
+fn decode_notice(key: &[u8], value: &[u8]) -> Result<BackchannelLogout, Fault> {
     let (session, app) = session_and_app(key)?;
     let message = proto::LogoutNotice::decode(value).or_fault(READING)?;
     Ok(BackchannelLogout {
@@ -128,7 +128,7 @@ pub(crate) fn notices(
     limit: usize,
 ) -> Result<Vec<BackchannelLogout>, Fault> {
     let after = after.map(|(session, app)| notice_key(&session, &app));
-    first_rows(rows, &NOTICES, after.as_deref(), limit, notice)
+    first_rows(rows, &NOTICES, after.as_deref(), limit, decode_notice)
 }
 
 pub(crate) fn decode(value: &[u8]) -> Result<SsoConfiguration, Fault> {

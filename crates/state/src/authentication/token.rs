@@ -1,4 +1,7 @@
-//! Tables of API tokens: tokens by their ids, and an index of the tokens of each account.
+//! Tables of tokens: tokens by their ids, and an index of the tokens of each account.
+//!
+//! A token is any stored credential of an account other than its password: an API token, a session,
+//! an OAuth grant, a client secret or an MFA method, for example. `TokenPurpose` says which.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -20,10 +23,10 @@ use crate::{
     typed_table::{Table, row_bytes},
 };
 
-/// API tokens. Key: token id (8 bytes). Value: `Token`.
+/// tokens. Key: token id (8 bytes). Value: `Token`.
 pub(crate) const TABLE: Table<TokenId, AccountToken> = Table::new(17, "tokens", decode, check_row);
 
-/// Index of API tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.
+/// Index of tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.
 pub(crate) const OF_ACCOUNT: StateTable = StateTable {
     check_whole,
     ..table(18, "tokens_of", check_of_account)
@@ -31,12 +34,12 @@ pub(crate) const OF_ACCOUNT: StateTable = StateTable {
 
 const READING: &str = "reading a stored token";
 
-/// Checks that an API token belongs to an account. A snapshot loads the objects first.
+/// Checks that a token belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let token = decode(value)?;
     let account = object::find(batch, &token.account)?;
-    let is_of_account = account.is_some_and(|account| account.kind.is_account());
-    let is_valid = token.id == token_id(key)? && is_of_account;
+    let has_account = account.is_some_and(|account| account.kind.is_account());
+    let is_valid = token.id == token_id(key)? && has_account;
     let why = "a token belongs to no account, or is stored under another id";
     ensure_valid(is_valid, why)
 }
@@ -51,7 +54,7 @@ fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Re
     ensure_valid(is_valid, why)
 }
 
-/// Checks that every API token has a row in `tokens_of`. `check_of_account` has checked that every
+/// Checks that every token has a row in `tokens_of`. `check_of_account` has checked that every
 /// row of `tokens_of` has a token.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let tokens = view.count(&TABLE.raw)?;
@@ -64,7 +67,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-/// The API tokens of an account, in the order of their ids.
+/// The tokens of an account, in the order of their ids.
 pub(crate) fn of_account(
     rows: &impl StateTableReader,
     account: &ObjectId,
@@ -80,7 +83,7 @@ fn token_in_row(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken
     TABLE.get(rows, &id)?.ok_or_else(|| missing("token"))
 }
 
-/// Calls `row` for each API token after the position `after`, in the order of account id and token
+/// Calls `row` for each token after the position `after`, in the order of account id and token
 /// id, until `row` returns false.
 pub(crate) fn scan(
     rows: &impl StateTableReader,
@@ -93,6 +96,8 @@ pub(crate) fn scan(
     })
 }
 
+/// Stores a token and lists it for its account. The caller adds it to `tokens_by_app`, because that
+/// depends on the feature level.
 pub(crate) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Result<(), Fault> {
     TABLE.put(batch, &token.id, token)?;
     batch.insert(&OF_ACCOUNT, &key(&token.account, &token.id), &[])
@@ -127,10 +132,10 @@ fn decode(bytes: &[u8]) -> Result<AccountToken, Fault> {
 /// Checks the OAuth grant that is stored with an app's token. Tokens with another purpose have no
 /// grant.
 fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(), Fault> {
-    let is_of_app = purpose == TokenPurpose::Grant;
+    let is_grant = purpose == TokenPurpose::Grant;
     match grant {
-        None if is_of_app => Err(missing("token.grant")),
-        Some(grant) if !is_of_app || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
+        None if is_grant => Err(missing("token.grant")),
+        Some(grant) if !is_grant || grant.scopes.len() > OauthAppGrant::SCOPES_BYTES_MAX => {
             let why = "its grant does not match its purpose, or is too long";
             Err(Fault::new(READING, why))
         }

@@ -20,6 +20,7 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(40, "tokens_by_app", check_row)
 };
 
+/// The tokens of an account for `app`, or with `None` its tokens that are not OAuth grants.
 pub(crate) fn find(
     rows: &impl StateTableReader,
     account: &ObjectId,
@@ -28,7 +29,8 @@ pub(crate) fn find(
     let mut tokens = rows_with_prefix(rows, &TABLE, &prefix(account, app), |key, _| {
         token_in_row(rows, key)
     })?;
-    if tokens.is_empty() && !has_account(rows, account)? {
+    // An account that is not indexed yet may still have tokens.
+    if tokens.is_empty() && !is_indexed(rows, account)? {
         tokens = token::of_account(rows, account)?;
         tokens.retain(|token| token.app() == app);
     }
@@ -40,9 +42,10 @@ pub(crate) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Resu
     if contains(batch, token)? {
         return Ok(());
     }
-    if has_account(batch, &token.account)? {
+    if is_indexed(batch, &token.account)? {
         return batch.insert(&TABLE, &key(token), &[]);
     }
+    // This is the account's first row in the index, so its earlier tokens are added too.
     let all = token::of_account(batch, &token.account)?;
     all.iter()
         .try_for_each(|token| batch.insert(&TABLE, &key(token), &[]))
@@ -56,7 +59,8 @@ fn contains(rows: &impl StateTableReader, token: &AccountToken) -> Result<bool, 
     Ok(rows.get(&TABLE, &key(token), |_| Ok(()))?.is_some())
 }
 
-fn has_account(rows: &impl StateTableReader, account: &ObjectId) -> Result<bool, Fault> {
+/// Whether the tokens of this account are in the index.
+fn is_indexed(rows: &impl StateTableReader, account: &ObjectId) -> Result<bool, Fault> {
     let account = account.as_bytes();
     let next_row_matches = first_rows(rows, &TABLE, Some(account), 1, |key, _| {
         Ok(key.starts_with(account))
@@ -85,9 +89,10 @@ fn check_row(batch: &TableWriteBatch<'_>, stored: &[u8], value: &[u8]) -> Result
     ensure_valid(is_valid, "a token is listed for another account or app")
 }
 
+/// Checks that the index has either all tokens of an account, or none.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     token::scan(view, None, |token| {
-        if !contains(view, &token)? && has_account(view, &token.account)? {
+        if !contains(view, &token)? && is_indexed(view, &token.account)? {
             inconsistent(format!("the token {} is not listed for its app", token.id))?;
         }
         Ok(true)

@@ -1,5 +1,7 @@
 //! Table of password hashes, by account id. The hashes are not part of the objects, so that code
 //! that reads accounts never reads them.
+//!
+//! A *verifier* is a password hash.
 
 use quorid_directory::{ObjectId, StoredHash};
 use quorid_storage::{

@@ -19,14 +19,16 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     encode_command_for(command, FeatureLevel::BASE)
 }
 
-/// Encodes a command so that a directory below the level `floor` rejects it. The exception is the
-/// command that raises the level.
+/// Encodes a command with the feature level that a directory must have to execute it. That is the
+/// operation's `required_level` if it has one, and otherwise `floor`. The command that raises the
+/// level is valid at every level.
 pub fn encode_command_for(command: &Command, floor: FeatureLevel) -> Vec<u8> {
     let level = if matches!(command.operation, Operation::RaiseLevel { .. }) {
         FeatureLevel::BASE
     } else {
         command.operation.required_level().unwrap_or(floor)
     };
+    // A change of nothing but members has a message of its own, which is decoded as `Change`.
     let operation = match command.operation.as_members_only() {
         Some(change) => Some(proto::command::Operation::Members(proto::ChangeMembers {
             group: change.group.store(),

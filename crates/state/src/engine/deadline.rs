@@ -1,4 +1,8 @@
 //! Tables of deadlines and of membership expiry times.
+//!
+//! A *deadline* is a task that becomes due at a certain time, such as removing an expired session.
+//! The *end* of a membership is its expiry time. Each end is stored in both tables, so that it can
+//! be found by the membership and by the time.
 
 use quorid_directory::{
     Deadline, DueTask, EndChange, GroupMembership, ObjectId, Revision, RulePass, RulePassKind,
@@ -39,6 +43,7 @@ pub(crate) fn end(
     ENDS.get(rows, &(*group, *member))
 }
 
+/// Sets or clears the expiry time of a membership, together with its deadline.
 pub(crate) fn set_end(
     batch: &mut TableWriteBatch<'_>,
     membership: &GroupMembership,
@@ -57,6 +62,7 @@ pub(crate) fn set_end(
     Ok(())
 }
 
+/// The earliest deadlines, at most `limit`.
 pub(crate) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<Deadline>, Fault> {
     first_rows(rows, &TABLE.raw, None, limit, |key, _| decode(key))
 }
@@ -135,10 +141,18 @@ fn number(bytes: &[u8]) -> Result<u64, Fault> {
 /// times first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let Deadline { time, task } = decode(key)?;
-    let matches = if let DueTask::EndMembership(membership) = task {
-        end(batch, &membership.group, &membership.member)? == Some(time)
-    } else {
-        true
+    let matches = match task {
+        DueTask::EndMembership(membership) => {
+            end(batch, &membership.group, &membership.member)? == Some(time)
+        }
+        DueTask::PassValidity(_)
+        | DueTask::ScheduleAccounts(_)
+        | DueTask::ForgetCopies(_)
+        | DueTask::ExpireRequest(_)
+        | DueTask::RemindOwners(_)
+        | DueTask::ApplyRule(_)
+        | DueTask::EndSession(_)
+        | DueTask::ScheduleSessions(_) => true,
     };
     let why = "a deadline does not match its membership's expiry time";
     ensure_valid(matches && value.is_empty(), why)
@@ -149,7 +163,8 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let ends = view.count(&ENDS.raw)?;
     let mut deadlines = 0;
     view.scan(&TABLE.raw, None, |key, _| {
-        deadlines += u64::from(decode(key)?.task.group().is_some());
+        let ends_membership = decode(key)?.task.group().is_some();
+        deadlines += u64::from(ends_membership);
         Ok(true)
     })?;
     if deadlines != ends {

@@ -1,5 +1,7 @@
 //! Comparison of the stored state with the in-memory model of `quorid_directory`, for tests and
 //! simulations.
+//!
+//! Lookups in the model cannot fail, so their results are unpacked with a plain `let Ok(..)`.
 
 use quorid_directory::{
     DirectoryHistoryReader as _, DirectorySetting, MemoryState, ObjectView as _, StateView as _,
@@ -48,6 +50,8 @@ impl ReadView {
     }
 
     fn compare(&self, model: &MemoryState) -> Result<(), Mismatch> {
+        // The numbers of rows come first. The later checks mostly look up what the model has, and
+        // would not notice additional stored rows.
         let (accounts, groups) = self.count_accounts_and_groups()?;
         let matches = accounts + groups == model.objects().len() as u64;
         ensure(matches, "the number of objects differs")?;
@@ -209,9 +213,10 @@ impl ReadView {
         let difference = "the revision up to which changes were deleted differs";
         ensure(matches, difference)?;
         for (revision, record) in model.changes() {
-            let Ok(shown) = model.recorded(*revision);
+            // `recorded` applies deferred redactions, so the stored record is compared as well.
+            let Ok(redacted) = model.recorded(*revision);
             let stored = change::TABLE.get(self.rows(), revision)?;
-            let matches = self.recorded(*revision)? == shown && stored.as_ref() == Some(record);
+            let matches = self.recorded(*revision)? == redacted && stored.as_ref() == Some(record);
             ensure(matches, "a change differs")?;
         }
         for (id, revision) in model.all_mentions() {

@@ -36,12 +36,12 @@ impl StateView for ReadView {
     uncached_lookups!();
 
     fn rules(&self) -> Result<RuleSet, Fault> {
-        let sum = self.rows().row_sum()?;
-        if let Some(rules) = self.rule_cache.get(sum) {
+        let row_sum = self.rows().row_sum()?;
+        if let Some(rules) = self.rule_cache.get(row_sum) {
             return Ok(rules);
         }
         let rules = RuleSet::read(self)?;
-        self.rule_cache.set(sum, rules.clone());
+        self.rule_cache.set(row_sum, rules.clone());
         Ok(rules)
     }
 

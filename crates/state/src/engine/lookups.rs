@@ -28,8 +28,8 @@ macro_rules! table_lookups {
 }
 pub(crate) use table_lookups;
 
-/// Implements the readers for a type that has a field `schema` and the methods `rows`, `level` and
-/// `direct_groups`.
+/// Implements `ObjectView` and `DirectoryHistoryReader` for a type that has a field `schema` and
+/// the methods `rows`, `level` and `direct_groups`.
 macro_rules! implement_readers {
     ($Type:ty) => {
         impl ObjectView for $Type {
@@ -105,6 +105,8 @@ impl StateWriteBatch<'_, '_> {
         member::groups_of(self.rows(), member)
     }
 
+    /// The values of each of the [`CLAIMED_ATTRIBUTES`], the attributes of a group that can appear
+    /// in token claims. All are empty if the group does not exist.
     pub(super) fn group_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Fault> {
         let texts = object::texts_of(self.rows(), group, CLAIMED_ATTRIBUTES)?;
         Ok(texts.unwrap_or_default())

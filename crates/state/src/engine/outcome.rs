@@ -34,14 +34,16 @@ pub(crate) fn oldest(rows: &impl StateTableReader, limit: usize) -> Result<Vec<R
     first_rows(rows, &TABLE.raw, None, limit, |key, _| request_id(key))
 }
 
-/// Ids of the oldest requests that have a stored outcome and an id of UUID version 7, at most
-/// `limit`.
+/// Ids of the oldest timed requests that have a stored outcome, at most `limit`. A timed request
+/// has a UUID of version 7, which begins with a time; clients of version 0.1 send these. They sort
+/// after all other request ids, which begin with a revision.
 pub(crate) fn oldest_timed(
     rows: &impl StateTableReader,
     limit: usize,
 ) -> Result<Vec<RequestId>, Fault> {
-    let first = u128::from(RequestId::EARLIEST.0) << 80;
-    let after = first.to_be_bytes();
+    // The time is in the first 48 of the 128 bits.
+    let lowest_timed_id = u128::from(RequestId::EARLIEST.0) << 80;
+    let after = lowest_timed_id.to_be_bytes();
     first_rows(rows, &TABLE.raw, Some(&after), limit, |key, _| {
         request_id(key)
     })

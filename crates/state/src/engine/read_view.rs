@@ -52,7 +52,9 @@ pub struct ReadView {
 /// Position in the list of all API tokens: the account and the id of a token.
 pub type ApiTokenCursor = (ObjectId, TokenId);
 
-/// Position in the history of an account or group, from which the next page begins.
+/// Position in the history of an account or group, from which the next page begins. The history
+/// merges two lists: the object's own changes, and its *mentions*, which are changes of other
+/// objects that concern it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ObjectHistoryCursor {
     /// Revision of the next change of the object itself that the history page will list; none if
@@ -81,7 +83,8 @@ impl ReadView {
         Ok(Revision(self.rows.applied()?.map_or(0, |at| at.index)))
     }
 
-    /// The length of read leases; `None` if the directory has never had any.
+    /// The duration of read leases, during which a server may answer reads without asking the
+    /// leader. `None` if the setting has never been stored.
     pub fn read_lease(&self) -> Result<Option<Duration>, Fault> {
         single_values::read_lease(self.rows())
     }
@@ -164,6 +167,9 @@ impl ReadView {
         let mut changes = Vec::new();
         let mut bytes = 0;
         let mut is_truncated = false;
+        // Each round takes the newer of the cursor's two revisions, and advances every list that
+        // has it. A record links to the object's previous change, so a deleted record ends that
+        // list.
         while changes.len() < limit
             && bytes <= bytes_max
             && let Some(revision) = cursor.own.max(cursor.mention)
@@ -270,6 +276,9 @@ impl ReadView {
         limits: SearchPageLimits,
         matches: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
     ) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
+        // The search index proposes candidates for one range of ids. If the page has room for all
+        // of them, the next page begins after that range. If the index cannot serve this view,
+        // `object::list` scans all objects.
         if let SearchCandidateSource::Prefiltered(prefilter) = source
             && let Some(step) =
                 self.search_index
@@ -283,8 +292,8 @@ impl ReadView {
     }
 
     /// Objects that have a value with this prefix, at most `limit`. The attribute must be unique or
-    /// indexed, and the case of ASCII letters is ignored. An object may occur twice, or may have
-    /// had a unique value only earlier.
+    /// indexed, and the case of ASCII letters is ignored. An object may occur twice. For a unique
+    /// attribute, the result may include deleted objects and former owners of a value.
     pub fn holders_with_prefix(
         &self,
         attribute: AttributeNumber,
@@ -360,7 +369,8 @@ impl ReadView {
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
         let mut ids = Vec::new();
         let mut nested = BTreeSet::new();
-        // A deleted group may have suspended memberships.
+        // A deleted group may still have membership rows, so the walk begins only if the group
+        // exists.
         let mut groups = self
             .object(group)?
             .map_or_else(Vec::new, |group| vec![group.id]);
@@ -409,10 +419,13 @@ impl ReadView {
     /// If the revision is in a range that was skipped when the directory was restored from a copy,
     /// returns the first revision after that range.
     pub fn first_after_skipped(&self, revision: Revision) -> Result<Option<Revision>, Fault> {
-        let all = single_values::skipped_revisions(&*self.rows)?;
-        let within =
+        let skipped = single_values::skipped_revisions(&*self.rows)?;
+        let contains_revision =
             |(after, before): &&(Revision, Revision)| (*after < revision) && (revision < *before);
-        Ok(all.iter().find(within).map(|(_, before)| *before))
+        Ok(skipped
+            .iter()
+            .find(contains_revision)
+            .map(|(_, before)| *before))
     }
 
     /// The restores from a backup, the oldest first.

@@ -34,7 +34,8 @@ pub(crate) const NEXT_NUMBER: &str = "next_number";
 pub(crate) const TIMED_REQUESTS_FLOOR: &str = "timed_requests_floor";
 /// Revision at which an admin last replaced the keys of single sign-on.
 pub(crate) const LOGIN_EPOCH: &str = "login_epoch";
-/// Progress of the search for stale logins: a `SweepCursor`.
+/// Progress of the *sweep*, in which the leader visits accounts to find logins that a change has
+/// made stale: a `SweepCursor`.
 const SWEEP_CURSOR: &str = "sweep_cursor";
 /// The feature level of the directory. The first cluster membership in the log sets it.
 pub(crate) const LEVEL: &str = "level";
@@ -103,6 +104,7 @@ pub(crate) fn level(rows: &impl StateTableReader) -> Result<FeatureLevel, Fault>
 }
 
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
+    // The results are discarded: reading a value checks that it is well-formed.
     for name in [
         CLOCK,
         NEXT_NUMBER,
@@ -140,8 +142,8 @@ pub(crate) fn setting(
     Ok(stored.checked_sub(1))
 }
 
-/// The length of read leases; `None` if the directory has never had any. Resetting a setting does
-/// not remove its row.
+/// The duration of read leases; `None` if the setting has never been stored. Resetting a setting
+/// does not remove its row, so the result is then the default.
 pub(crate) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration>, Fault> {
     let lease = DirectorySetting::ReadLease;
     if rows.value(lease.stored_name(), |_| Ok(()))?.is_none() {

@@ -60,11 +60,12 @@ pub struct StateWriteBatch<'b, 't> {
     level: FeatureLevel,
     /// True if this write batch has raised the feature level of the directory.
     level_changed: bool,
+    /// The duration of read leases; `None` if the setting has never been stored.
     read_lease: Option<Duration>,
     /// Number of groups that this write batch has added, less those that it has removed.
     added_groups: i64,
     /// The oldest request ids that have a stored outcome, read ahead as a cache.
-    oldest: VecDeque<RequestId>,
+    oldest_requests: VecDeque<RequestId>,
     /// Number of outcomes that the next prefetch reads. The first one is small, because many
     /// batches have one command.
     outcomes_to_prefetch: usize,
@@ -75,8 +76,9 @@ pub struct StateWriteBatch<'b, 't> {
     next_expiry: Option<Option<Expiry>>,
     rules: LazyRules,
     rule_cache: RuleCache,
-    /// The objects that this write batch has stored or removed, and its last revision.
+    /// The objects that this write batch has stored or removed, for the search index.
     changed: Vec<ObjectId>,
+    /// The revision of the last log entry that this write batch has applied.
     revision: Option<Revision>,
     /// The objects whose deprovisioning status this write batch may have changed.
     touched: Vec<ObjectId>,
@@ -85,6 +87,7 @@ pub struct StateWriteBatch<'b, 't> {
 /// The size and the start of the change history, as a write batch has changed them.
 struct HistoryExtent {
     bytes: u64,
+    /// The revision up to which all records of changes were deleted.
     floor: Revision,
     /// True if the write batch has changed the total size of the history, or the revision up to
     /// which the history was deleted.
@@ -98,9 +101,9 @@ struct HistoryExtent {
 
 /// Maximum number of rows that a write batch prefetches from the oldest outcomes, and from the
 /// oldest history records.
-const OLDEST_AHEAD: usize = 64;
+const PREFETCH_MAX: usize = 64;
 /// Number of cached request ids below which a write batch reads ahead again.
-const OUTCOMES_AHEAD_MIN: usize = 8;
+const CACHED_OUTCOMES_MIN: usize = 8;
 
 /// Values that a write batch has changed and that must be copied to the caches of the directory's
 /// state.
@@ -132,8 +135,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             level_changed: false,
             read_lease: single_values::read_lease(batch)?,
             added_groups: 0,
-            oldest: VecDeque::new(),
-            outcomes_to_prefetch: OUTCOMES_AHEAD_MIN,
+            oldest_requests: VecDeque::new(),
+            outcomes_to_prefetch: CACHED_OUTCOMES_MIN,
             next_expiry: None,
             rules: LazyRules::new(rule_cache.get(batch.sum())),
             rule_cache,
@@ -179,15 +182,16 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         Ok(self.command_with_impact(at, command)?.0)
     }
 
-    /// Like [`command`](Self::command). Also returns the command's impact, which is always
-    /// `Impact::Change` if the directory has never had read leases.
+    /// Like [`command`](Self::command). Also returns the command's impact: whether it may change
+    /// what other servers answer under a read lease. That is always `Impact::Change` if the
+    /// directory has never had read leases.
     pub fn command_with_impact(
         &mut self,
         at: RaftLogPosition,
         command: &[u8],
     ) -> Result<(CommandReply, Impact), Fault> {
         self.batch.command_bytes(command.len() as u64);
-        self.read_ahead()?;
+        self.prefetch()?;
         let command = PartlyDecodedLogCommand::read(command)?;
         let revision = Revision(at.index);
         let mut impact = Impact::Change;
@@ -232,6 +236,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         level: FeatureLevel,
     ) -> Result<(), Fault> {
         self.batch.membership(membership)?;
+        // The stored level is 0 until the first membership. `finish` stores it, so `level_changed`
+        // covers an earlier membership in this batch.
         if self.batch.number(LEVEL)? == 0 && !self.level_changed {
             self.level = level;
             self.level_changed = true;
@@ -476,17 +482,21 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 self.outcome_count += 1;
                 // The new request id is older than the last cached one, so the cache of the oldest
                 // request ids is cleared and read again.
-                if self.oldest.back().is_some_and(|last| request < last) {
-                    self.oldest.clear();
+                if self
+                    .oldest_requests
+                    .back()
+                    .is_some_and(|last| request < last)
+                {
+                    self.oldest_requests.clear();
                 }
                 Ok(())
             }
             StateChangeEvent::OutcomeForgotten { request } => {
                 outcome::TABLE.remove(self.batch, request)?;
                 self.outcome_count -= 1;
-                match self.oldest.front() {
-                    Some(first) if first == request => drop(self.oldest.pop_front()),
-                    Some(_) | None => self.oldest.clear(),
+                match self.oldest_requests.front() {
+                    Some(first) if first == request => drop(self.oldest_requests.pop_front()),
+                    Some(_) | None => self.oldest_requests.clear(),
                 }
                 Ok(())
             }
@@ -501,11 +511,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     }
 
     /// Fills the caches of the oldest outcomes and changes, so that deleting them needs no search.
-    fn read_ahead(&mut self) -> Result<(), Fault> {
-        if self.oldest.len() < OUTCOMES_AHEAD_MIN && self.oldest.len() as u64 != self.outcome_count
+    fn prefetch(&mut self) -> Result<(), Fault> {
+        if self.oldest_requests.len() < CACHED_OUTCOMES_MIN
+            && self.oldest_requests.len() as u64 != self.outcome_count
         {
-            self.oldest = outcome::oldest(self.batch, self.outcomes_to_prefetch)?.into();
-            self.outcomes_to_prefetch = OLDEST_AHEAD;
+            self.oldest_requests = outcome::oldest(self.batch, self.outcomes_to_prefetch)?.into();
+            self.outcomes_to_prefetch = PREFETCH_MAX;
         }
         if self.next_expiry.is_none() {
             self.next_expiry = Some(expirations::first(self.batch, 1)?.pop());
@@ -515,7 +526,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             // deleted. After the first deletion, more deletions are likely, so more records are
             // read ahead.
             let ahead = if self.history.has_deleted {
-                OLDEST_AHEAD
+                PREFETCH_MAX
             } else {
                 1
             };
@@ -543,7 +554,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     ) -> Result<StateCacheUpdates, Fault> {
         self.changed.sort_unstable();
         self.changed.dedup();
-        // Without a revision, no reader can tell whether it sees these changes.
+        // If no log position was recorded, no reader can tell whether its view has these changes.
+        // The highest revision makes them count as newer than every view.
         let revision = self.revision.unwrap_or(Revision(u64::MAX));
         search_index.update(revision, &self.changed);
         touched.add(revision, &self.touched);
@@ -595,8 +607,10 @@ impl StateView for StateWriteBatch<'_, '_> {
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
-        if self.oldest.len() >= limit || self.oldest.len() as u64 == self.outcome_count {
-            return Ok(self.oldest.iter().copied().take(limit).collect());
+        if self.oldest_requests.len() >= limit
+            || self.oldest_requests.len() as u64 == self.outcome_count
+        {
+            return Ok(self.oldest_requests.iter().copied().take(limit).collect());
         }
         outcome::oldest(self.batch, limit)
     }

@@ -1,4 +1,7 @@
 //! Tables of the requests for membership, and of the emails about delegated groups.
+//!
+//! A *delegated* group has owners, who manage its members and decide on requests to join it. A
+//! *notice* is a queued email about such a group.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -43,6 +46,7 @@ impl ReadView {
     }
 }
 
+/// All requests of the user `id`, or the open requests to join the group `id`.
 pub(crate) fn requests(rows: &impl StateTableReader, id: &ObjectId) -> Result<Vec<Request>, Fault> {
     rows_with_prefix(rows, &REQUESTS, id.as_bytes(), |_, value| decode(value))
 }
@@ -60,10 +64,12 @@ pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, key: &RequestKey) -> Resul
     batch.remove(&REQUESTS, &by_account(key))
 }
 
+/// The row key that begins with the user. Every request has a row with this key.
 pub(crate) fn by_account(key: &RequestKey) -> Vec<u8> {
     [*key.account.as_bytes(), *key.group.as_bytes()].concat()
 }
 
+/// The row key that begins with the group. Only open requests have a row with this key.
 fn by_group(key: &RequestKey) -> Vec<u8> {
     [*key.group.as_bytes(), *key.account.as_bytes()].concat()
 }

@@ -13,7 +13,8 @@ use crate::{ReadView, model::object};
 /// Size above which nothing more is cached. That is enough for about 8,000 groups.
 const BYTES_MAX: usize = 2 << 20;
 
-/// The values of [`CLAIMED_ATTRIBUTES`]. The first is the name.
+/// The values of each of the [`CLAIMED_ATTRIBUTES`], the attributes of a group that can appear in
+/// token claims. The first attribute is the name.
 type Texts = [Vec<String>; 4];
 
 #[derive(Debug, Default)]
@@ -33,7 +34,8 @@ struct Group {
 }
 
 impl Groups {
-    /// Stores a part of a known group, if there is room for it.
+    /// Calls `fill` on the entry of a group, and adds `bytes` to the size of the cache. Does
+    /// nothing if the id has no entry or the cache is full. `direct_groups` creates the entries.
     fn fill(&mut self, id: &ObjectId, bytes: usize, fill: impl FnOnce(&mut Group)) {
         if self.bytes < BYTES_MAX
             && let Some(group) = self.by_id.get_mut(id)
@@ -55,6 +57,8 @@ impl ReadView {
         Ok(groups)
     }
 
+    /// The groups that have the object as a direct member. The result is cached only if the object
+    /// is itself a group.
     pub(crate) fn direct_groups(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
         if let Some(group) = self.group_cache.0.lock().by_id.get(member)
             && let Some(parents) = &group.parents

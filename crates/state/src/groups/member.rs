@@ -1,6 +1,10 @@
 //! Memberships of groups. Each membership has two rows, so that it can be found both from the group
 //! and from the member.
 //!
+//! A change of very many members is *staged*: several commands store its members apart
+//! (`staged.rs`), and one command commits it. Later commands move the members to these tables. A
+//! *step* is one page of the members of a group.
+//!
 //! **Invariant:** a large group that was deleted keeps its membership rows. `groups_of` leaves it
 //! out, and every reader of a group's members checks first that the group exists.
 //!
@@ -62,6 +66,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let membership = membership(key)?;
     let kind_of =
         |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|object| object.kind)) };
+    // If the group is missing, the membership can only be a suspended one, whose member is always
+    // an account.
     let may_be_suspended = membership.kind.is_account();
     let is_group_valid =
         kind_of(&membership.group)?.map_or(may_be_suspended, |kind| kind == ObjectKind::Group);
@@ -79,7 +85,10 @@ fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
         kind: object.kind,
         member,
     });
-    let exists = membership.map_or(Ok(false), |row| TABLE.contains(batch, &row))?;
+    let exists = match membership {
+        Some(membership) => TABLE.contains(batch, &membership)?,
+        None => false,
+    };
     let why = "a membership is stored for the member but not for the group";
     ensure_valid(exists && value.is_empty(), why)
 }
@@ -104,15 +113,16 @@ fn check_suspended(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Res
     ensure_valid(is_valid, why)
 }
 
-/// Checks that every membership is suspended or has a group that exists, and the number of groups.
+/// Checks the stored number of groups, and that the group of every membership exists or is listed
+/// in [`SUSPENDED`].
 fn check_groups(view: &StateReadView) -> Result<(), Fault> {
     crate::model::counts::check(view)?;
     let suspended = suspended_groups(view)?;
-    let mut checked = None;
+    let mut previous_group = None;
     view.scan(&TABLE.raw, None, |key, _| {
         let group = membership(key)?.group;
-        let is_new = checked.replace(group) != Some(group);
-        if is_new && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
+        let is_next_group = previous_group.replace(group) != Some(group);
+        if is_next_group && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
             inconsistent(format!("the group {group} has members, but does not exist"))?;
         }
         Ok(true)
@@ -157,6 +167,7 @@ pub(crate) fn groups_of(
         groups.retain(|group| suspended.binary_search(group).is_err());
     }
     for change in staged::committed(rows)? {
+        // The key of a staged member includes its kind, which is unknown here, so each is tried.
         for &kind in ObjectKind::ACCOUNTS {
             let added = staged::member(rows, change.id, kind, member)?.map(|staged| staged.added);
             match (added, groups.binary_search(&change.group)) {

@@ -1,4 +1,6 @@
-//! Table of the origins of memberships.
+//! Table of the origins of memberships. An *origin* is a reason why a member is in a group: a
+//! manual change, the rule of the group, an identity provider or a source. A membership may have
+//! several.
 
 use quorid_directory::{GroupMembership, ObjectId, Origin, SourceMembers};
 use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};

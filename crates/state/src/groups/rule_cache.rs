@@ -1,4 +1,6 @@
 //! The parsed rules of groups, shared by write batches and read views.
+//!
+//! A *rule* is a filter that makes the matching users members of a group.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! Completion of staged changes in a copy of the state, which has no leader to do it.
+//!
+//! A staged change is a change of very many members that takes several commands. In a running
+//! cluster, the leader proposes `FinishStaged` until a committed change is complete.
 
 use quorid_directory::{
     Command, Operation, Principal, RequestId, Revision, StagedChangePhase, StateView as _,

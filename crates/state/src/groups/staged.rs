@@ -1,5 +1,9 @@
 //! Staged changes of groups, and their members. `member.rs` combines them with the stored
 //! memberships.
+//!
+//! A change of very many members is too large for one command. So several commands *stage* the
+//! members here, where they have no effect. Once a command commits the change, they override the
+//! stored memberships, until later commands have moved them there.
 
 use prost::Message as _;
 use quorid_directory::{

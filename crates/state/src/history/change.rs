@@ -81,7 +81,8 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         ));
     }
     let mut unrecorded = None;
-    let mut has_record = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
+    // Sets `unrecorded` if the record is missing, and returns whether the scan should continue.
+    let mut check_recorded = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
         if revision > floor {
             let record = object_record(view, revision)?;
             if !record.is_some_and(|record| record.changed(&id)) {
@@ -92,10 +93,10 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     };
     view.scan(&object::TABLE.raw, None, |_, object| {
         let object = object::decode(object)?;
-        has_record(object.id, object.version)
+        check_recorded(object.id, object.version)
     })?;
     tombstone::scan(view, None, |tombstone, _| {
-        has_record(tombstone.object.id, tombstone.revision)
+        check_recorded(tombstone.object.id, tombstone.revision)
     })?;
     match unrecorded {
         Some(id) => inconsistent(format!("the last change of {id} is missing")),
@@ -131,7 +132,8 @@ pub(crate) fn last_until(
     rows: &impl StateTableReader,
     until: Revision,
 ) -> Result<Option<Revision>, Fault> {
-    // Tables are read forwards only, so a binary search finds the last row.
+    // Tables are read forwards only, so a binary search finds the last row. `last` is the highest
+    // revision found so far (0 for none), and there is no change after `upper` up to `until`.
     let mut last = 0;
     let mut upper = until.0;
     while last < upper {
@@ -145,25 +147,26 @@ pub(crate) fn last_until(
     Ok((last > 0).then_some(Revision(last)))
 }
 
-/// The revision of the last change in `own`, if the history of `other` covers that revision but
-/// does not contain this change.
+/// The revision of the last change in `local`, if the history of `other` covers that revision but
+/// does not contain this change. The two histories have then diverged.
 pub(crate) fn last_missing_in(
-    own: &StateReadView,
+    local: &StateReadView,
     other: &StateReadView,
 ) -> Result<Option<Revision>, Fault> {
     let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
-    let last = last_until(own, Revision(applied(own)?))?.map_or(0, |until| until.0);
+    let last = last_until(local, Revision(applied(local)?))?.map_or(0, |until| until.0);
     if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
         return Ok(None);
     }
-    // A purge removes names and values from a record, but keeps its time and its object.
+    // Only the time and the object are compared, because a purge on one side may have removed the
+    // names and values from the record.
     let identity = |view| {
         let record = TABLE.get(view, &Revision(last))?;
         Ok::<_, Fault>(
             record.map(|record| (record.stamp().time, record.object().map(|object| object.id))),
         )
     };
-    Ok((identity(own)? != identity(other)?).then_some(Revision(last)))
+    Ok((identity(local)? != identity(other)?).then_some(Revision(last)))
 }
 
 /// Calls `row` for each record of a change after the revision `after`, in the order of revisions,
@@ -232,8 +235,9 @@ pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Res
     Ok(record.bytes())
 }
 
-/// Removes all names and values of an object from the record of a change. Returns by how many bytes
-/// the record shrinks.
+/// Removes all names and values of an object from the record of a change. With `keeps_permissions`,
+/// a group's record keeps what the group gave access to. Returns by how many bytes the record
+/// shrinks.
 pub(crate) fn redact(
     batch: &mut TableWriteBatch<'_>,
     revision: Revision,

@@ -1,5 +1,8 @@
 //! Reserved usernames, and the index that finds tombstones and reserved names by their expiry
 //! time.
+//!
+//! A *tombstone* keeps a deleted object while it can be restored. A former username stays
+//! *reserved* for its last owner for a while, so that no other account can take it.
 
 use quorid_directory::{ExpiringItem, Expiry, ObjectId, Time, UniqueValueKey, UsernameReservation};
 use quorid_storage::{

@@ -1,5 +1,9 @@
 //! Purged objects whose history records are not all rewritten yet. Readers get these records in
 //! redacted form.
+//!
+//! A *purge* erases a deleted object for good, and *redacts* its history: it removes the object's
+//! names and values from the records. One command rewrites only a limited number of records, and
+//! defers the rest to later commands.
 
 use quorid_directory::{HistoryRecord, ObjectId, Revision};
 use quorid_storage::{Fault, StateTableReader, TableWriteBatch};
@@ -38,7 +42,8 @@ pub(crate) fn apply_deferred(
     if let Some(record) = stored.object()
         && TABLE.contains(rows, &record.id)?
     {
-        return Ok(HistoryRecord::Object(record.redacted(true)));
+        let keeps_permissions = true;
+        return Ok(HistoryRecord::Object(record.redacted(keeps_permissions)));
     }
     Ok(stored)
 }

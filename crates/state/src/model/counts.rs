@@ -9,8 +9,8 @@ use quorid_storage::{Fault, StateReadView, StateTableReader, TableWriteBatch};
 use super::{object, unique};
 use crate::{engine::single_values, field::inconsistent};
 
-/// Name of the single value: the number of groups plus 1, or 0 if it is not stored. The digest
-/// covers the groups themselves.
+/// Name of the row in the table of single values that has the number of groups plus 1, or 0 if that
+/// is not stored. The digest omits this row, because it covers the groups themselves.
 const GROUPS: &str = "groups";
 
 pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, u64), Fault> {
@@ -46,6 +46,7 @@ fn stored_count(rows: &impl StateTableReader) -> Result<Option<u64>, Fault> {
     Ok(rows.number(GROUPS)?.checked_sub(1))
 }
 
+/// Counts the groups by the index of their names, which also lists deleted groups.
 fn count_groups(rows: &impl StateTableReader) -> Result<u64, Fault> {
     let mut groups = 0;
     unique::scan(rows, GROUP_NAME, None, |id| {

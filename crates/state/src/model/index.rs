@@ -26,8 +26,10 @@ pub(crate) const TABLE: StateTable = StateTable {
 /// objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     const MISMATCH: &str = "an index row does not match its object";
-    let id = key.last_chunk().copied().map(ObjectId::from_bytes);
-    let Some(object) = id.map_or(Ok(None), |id| object::find(batch, &id))? else {
+    let Some(id) = key.last_chunk().copied().map(ObjectId::from_bytes) else {
+        return invalid_row(MISMATCH);
+    };
+    let Some(object) = object::find(batch, &id)? else {
         return invalid_row(MISMATCH);
     };
     let keys = object.index_keys(&schema::for_object(batch, &object)?);
@@ -116,6 +118,8 @@ pub(crate) fn holders_with_prefix(
                 holders.extend(key.last_chunk().copied().map(ObjectId::from_bytes));
                 return Ok(true);
             }
+            // This row is beyond the range. Continue with its length or the next one, whichever is
+            // greater. If the row belongs to another attribute, the search ends.
             let next_row_length = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
             next_length = next_row_length
                 .and_then(|bytes| Some(u16::from_be_bytes(*bytes).max(length.checked_add(1)?)));

@@ -247,8 +247,8 @@ impl SearchPageBuilder {
         self.has_more
     }
 
-    /// Adds the object to the page if it matches. Returns false, and ends the page before this
-    /// object, if adding it would exceed the size limit.
+    /// Adds the object to the page if it matches, and returns whether the search may continue. If
+    /// adding it would exceed the size limit, the page ends before this object.
     fn offer(
         &mut self,
         object: DirectoryObject,
@@ -280,7 +280,9 @@ pub(crate) fn encode(object: &DirectoryObject) -> Vec<u8> {
     encode_as::<proto::Object>(object)
 }
 
-/// The part of an encoded object that starts at its `attributes` field.
+/// The part of an encoded object that starts at its `attributes` field. `prost` encodes fields in
+/// the order of their numbers, so this omits the version and the stamps, which every change
+/// updates.
 fn attributes_suffix(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
     const ATTRIBUTES_FIELD: u32 = 7;
     while !encoded.is_empty() {

@@ -1,5 +1,5 @@
 //! Table of the attributes that admins have added to the schema. Attributes are never removed,
-//! so their number shows whether a cached schema is current.
+//! so their count shows whether a cached schema is current.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -62,7 +62,7 @@ pub(crate) fn for_object(
     rows: &impl StateTableReader,
     object: &DirectoryObject,
 ) -> Result<Schema, Fault> {
-    // A rule names attributes that its group does not have.
+    // A group's membership rule may name any attribute, so checking it needs the whole schema.
     if object.attributes.contains_key(&MEMBER_RULE) {
         return read(rows);
     }

@@ -1,5 +1,10 @@
 //! Index in memory for searches by parts of names, and for changes since a time or revision.
 //!
+//! The index has a *row* for each object, with its names and the time of its last change. Up to 64
+//! rows form a *block*, and a *span* is a run of blocks that are checked at once. A *signature* is
+//! a Bloom filter of the texts of a row. *Variants* are values that LDAP considers equal to a text
+//! with another key in the stored indexes. A search reads the index in *steps* of bounded work.
+//!
 //! The index is derived from the objects, and is not part of the storage format or the digest. The
 //! first search that needs it builds it instead of scanning, so it costs nothing at startup or on
 //! servers without searches. Writes only record the changed ids, and the next search reads those
@@ -33,13 +38,17 @@ use crate::engine::read_view::ReadView;
 
 /// Number of changed objects that are remembered for older readers.
 const RECENT_MAX: usize = 4_096;
-/// Number of spans and of texts that one step of a search compares. That takes about 0.2 ms.
+/// Work after which a step ends. Each condition that is checked for a span counts as 1, and so does
+/// each row whose texts are compared. That takes about 0.2 ms.
 const WORK_MAX: usize = 4_096;
 /// Number of candidates after which a step ends.
 const CANDIDATES_MAX: usize = 256;
-/// Number of pending changes that a search applies before it waits for its turn.
+/// Maximum number of pending changes that are applied while a search is planned. If there are more,
+/// the planning does without the index.
 const FEW_CHANGES: usize = 16;
+/// An id that sorts before those of all objects.
 const BEFORE_ALL: ObjectId = ObjectId::from_bytes([0; 16]);
+/// A `floor` that no reader reaches, which disables the index.
 const NEVER: Revision = Revision(u64::MAX);
 
 #[derive(Debug)]
@@ -60,9 +69,9 @@ struct Content {
     extent: Extent,
     /// The last changed objects, each with the last revision of its batch, the oldest first.
     recent: VecDeque<(Revision, ObjectId)>,
-    /// Like `recent`, with all changes that the blocks do not have yet.
+    /// The changes that are not applied to the blocks yet, in the same form as `recent`.
     pending: VecDeque<(Revision, ObjectId)>,
-    /// The oldest revision that a reader may have.
+    /// The oldest revision whose readers may use the index. For older ones, `recent` is incomplete.
     floor: Revision,
 }
 
@@ -135,6 +144,7 @@ impl SearchIndex {
     ) -> Result<Option<Step>, Fault> {
         let revision = view.revision()?;
         let after = after.unwrap_or(BEFORE_ALL);
+        // If changes are still pending, return an empty step, so that the next page applies more.
         if !self.catch_up(view, revision, reads_max)? {
             return Ok(Some(Step {
                 ids: Vec::new(),
@@ -164,8 +174,8 @@ impl SearchIndex {
             .map(|step| step.ids))
     }
 
-    /// Returns the candidates that the stored indexes miss for these terms, in no order, if the
-    /// index is complete.
+    /// Returns the candidates that the stored indexes miss for these terms, in no order. `None` if
+    /// the index is incomplete, or not usable for this view.
     pub(crate) fn variant_holders(
         &self,
         view: &ReadView,
@@ -228,6 +238,7 @@ impl SearchIndex {
             .is_none_or(|(changed, _)| *changed > revision))
     }
 
+    /// Extends the index by the next `limit` objects of the view, in the order of their ids.
     fn fill(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<(), Fault> {
         let mut content = self.content.write();
         if revision < content.floor {
@@ -247,9 +258,12 @@ impl SearchIndex {
             .collect();
 
         let mut content = self.content.write();
+        // While the lock was released, the index may have been reset or filled by another search.
         if revision < content.floor || content.extent != Extent::Until(from) {
             return Ok(());
         }
+        // An object that has changed after this view gets its row from `catch_up`. The row read
+        // here is outdated, and must not overwrite that one.
         let newer: Vec<_> = content.changed_since(revision).collect();
         content.extent = match objects.last() {
             Some(last) if objects.len() == limit => Extent::Until(last.id),
@@ -316,6 +330,7 @@ impl Content {
             block.remove(position);
             self.block_bytes += block.bytes();
             self.signatures.remove(at, position);
+            // An empty block is kept if the new row is about to be inserted into it.
             if row.is_none() && block.ids().is_empty() {
                 self.blocks.remove(at);
                 self.signatures.remove_block(at);
@@ -359,6 +374,7 @@ impl Content {
         newer.map_while(move |(changed, id)| (*changed > revision).then_some(*id))
     }
 
+    /// Computes one step: the ids after `after` that may match for a reader at `revision`.
     fn candidates(&self, prefilter: &Prefilter, after: ObjectId, revision: Revision) -> Step {
         let mut until = match self.extent {
             Extent::Until(end) => Some(end),
@@ -366,10 +382,10 @@ impl Content {
         };
         let mut ids = Vec::new();
         let mut work = 0;
-        let first = self
+        let first_block = self
             .blocks
             .partition_point(|block| block.last_id() <= after);
-        'spans: for first in (first..self.blocks.len()).step_by(SPAN_BLOCKS) {
+        'spans: for first in (first_block..self.blocks.len()).step_by(SPAN_BLOCKS) {
             let span = Span {
                 first,
                 blocks: &self.blocks[first..self.blocks.len().min(first + SPAN_BLOCKS)],
@@ -388,6 +404,8 @@ impl Content {
                 }
             }
         }
+        // The blocks cannot rule out objects with a matching variant, nor objects whose rows may be
+        // newer than the reader.
         ids.extend(self.variants.holders(&prefilter.key_terms));
         ids.extend(self.changed_since(revision));
         ids.retain(|id| *id > after && until.is_none_or(|end| *id <= end));

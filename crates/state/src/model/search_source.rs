@@ -1,4 +1,10 @@
 //! Selects the objects that a search has to read, by the indexes.
+//!
+//! There are two kinds of index. The *stored indexes* are tables of unique values, indexed values
+//! and memberships. The *search index* is in memory, and finds parts of names and recent changes.
+//! Both only propose *candidates*, on which the caller evaluates the filter. A `budget` is the
+//! number of ids that a search may still collect, and a *holder* is an object that has a certain
+//! value.
 
 use quorid_directory::{
     AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, Schema, SearchFilter,
@@ -59,18 +65,18 @@ impl ReadView {
         if let SearchCandidateSource::Ids(ids) = &source
             && ids.len() > FEW_MEMBERS
         {
-            self.list_members(filter, &mut LISTED_MAX.min(ids.len() * 2))?;
+            self.inline_members(filter, &mut LISTED_MAX.min(ids.len() * 2))?;
         }
         Ok(source)
     }
 
     /// Replaces conditions on membership by the ids of the members, which saves reading each
     /// candidate's groups.
-    fn list_members(&self, filter: &mut SearchFilter, budget: &mut usize) -> Result<(), Fault> {
+    fn inline_members(&self, filter: &mut SearchFilter, budget: &mut usize) -> Result<(), Fault> {
         if let SearchFilter::And(filters) | SearchFilter::Or(filters) = filter {
             return filters
                 .iter_mut()
-                .try_for_each(|filter| self.list_members(filter, budget));
+                .try_for_each(|filter| self.inline_members(filter, budget));
         }
         if let SearchFilter::MemberOf {
             group,
@@ -85,6 +91,8 @@ impl ReadView {
         Ok(())
     }
 
+    /// Chooses the candidates for a filter. A condition that names its objects directly is
+    /// preferred to all others.
     fn search_source(
         &self,
         filter: &SearchFilter,
@@ -95,9 +103,10 @@ impl ReadView {
             return self.with_variants(source, filter, is_visible);
         };
         let mut id_budget = IDS_MAX;
-        let source = self.source_within(lookup, is_visible, &mut id_budget)?;
+        let source = self.stored_source(lookup, is_visible, &mut id_budget)?;
         let is_unique = || visible_unique_key(lookup, self.schema(), is_visible).is_some();
-        // Logins take this path, and must not wait for the search index to be filled.
+        // Variants are not added to the lookup of a unique value: logins take this path, and must
+        // not wait for the search index to be filled.
         if lookup.key_terms(self.schema()).is_empty() || is_unique() {
             return Ok(source);
         }
@@ -130,6 +139,8 @@ impl ReadView {
             SearchCandidateSource::Indexed(key) => self.indexed(&key)?,
             SearchCandidateSource::Ids(ids) => ids,
         };
+        // The search index cannot list the variants yet, so each page of the search asks it for
+        // them.
         let Some(holders) = holders else {
             let prefilter = Prefilter::from_ids(ids).or_variants(terms);
             return Ok(SearchCandidateSource::Prefiltered(prefilter));
@@ -146,15 +157,15 @@ impl ReadView {
     ) -> Result<SearchCandidateSource, Fault> {
         let mut id_budget = IDS_MAX;
         let mut lookup =
-            |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut id_budget);
+            |filter: &SearchFilter| self.stored_ids(filter, is_visible, &mut id_budget);
         let Some(prefilter) = Prefilter::new(filter, is_visible, &mut lookup)? else {
-            return self.source_within(filter, is_visible, &mut id_budget);
+            return self.stored_source(filter, is_visible, &mut id_budget);
         };
         // This comes before the stored indexes, which may have to list a large group.
         if let Some(ids) = self.search_index.all_if_few(self, &prefilter)? {
             return Ok(SearchCandidateSource::Ids(ids));
         }
-        let source = self.source_within(filter, is_visible, &mut id_budget)?;
+        let source = self.stored_source(filter, is_visible, &mut id_budget)?;
         Ok(match source {
             SearchCandidateSource::Ids(ids) if ids.len() > FEW_IDS => {
                 SearchCandidateSource::Prefiltered(prefilter.among(ids))
@@ -167,13 +178,13 @@ impl ReadView {
     }
 
     /// The sorted candidates of a filter in the stored indexes; `None` if it needs a scan.
-    fn ids_within(
+    fn stored_ids(
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
         budget: &mut usize,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
-        Ok(match self.source_within(filter, is_visible, budget)? {
+        Ok(match self.stored_source(filter, is_visible, budget)? {
             SearchCandidateSource::Indexed(key) if *budget > 0 => {
                 Some(charge_budget(self.indexed(&key)?, budget))
             }
@@ -184,7 +195,9 @@ impl ReadView {
         })
     }
 
-    fn source_within(
+    /// Chooses the candidates for a filter from the stored indexes alone. Returns `All` if none
+    /// applies, or if the ids would exceed the budget.
+    fn stored_source(
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
@@ -221,7 +234,7 @@ impl ReadView {
         Ok(match filter {
             SearchFilter::And(filters) => {
                 for filter in filters {
-                    let source = self.source_within(filter, is_visible, budget)?;
+                    let source = self.stored_source(filter, is_visible, budget)?;
                     if source != SearchCandidateSource::All {
                         return Ok(source);
                     }
@@ -231,7 +244,7 @@ impl ReadView {
             SearchFilter::Or(filters) => {
                 let mut all = Vec::new();
                 for filter in filters {
-                    match self.ids_within(filter, is_visible, budget)? {
+                    match self.stored_ids(filter, is_visible, budget)? {
                         Some(mut ids) => all.append(&mut ids),
                         None => return Ok(SearchCandidateSource::All),
                     }
@@ -295,17 +308,17 @@ fn required_lookup<'f>(
     schema: &Schema,
     is_visible: &dyn Fn(AttributeNumber) -> bool,
 ) -> Option<&'f SearchFilter> {
-    let within = |filter| required_lookup(filter, schema, is_visible);
+    let lookup_in = |filter| required_lookup(filter, schema, is_visible);
     let is_unique = || visible_unique_key(filter, schema, is_visible).is_some();
     if let SearchFilter::And(filters) = filter {
         // A unique value names one object, but a set of ids may be large.
         if is_unique() {
             return Some(filter);
         }
-        return filters.iter().find_map(within);
+        return filters.iter().find_map(lookup_in);
     }
     let is_lookup = if let SearchFilter::Or(filters) = filter {
-        filters.iter().all(|filter| within(filter).is_some())
+        filters.iter().all(|filter| lookup_in(filter).is_some())
     } else {
         matches!(filter, SearchFilter::Ids(_) | SearchFilter::Undefined) || is_unique()
     };

@@ -1,5 +1,7 @@
 //! Index of objects by their unique values, such as usernames.
 //!
+//! The *holder* of a value is the object that its row points to.
+//!
 //! **Invariant:** one index maps each unique value to its object. A deleted object keeps its rows
 //! there while it can be restored, and so does the last owner of a reserved username. So a row may
 //! point to an object that does not have the value, and readers must check that. See
@@ -37,7 +39,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         |key: UniqueValueKey| key.is_never_reused(Schema::builtin()) && number_of(&key).is_some();
     let is_permanent = unique_key(key).is_some_and(is_permanent_number);
     let Some(holder) = object::find(batch, &id)? else {
-        // The object may be deleted.
+        // The object may be deleted. Tombstones are loaded later, so this cannot be checked yet.
         return Ok(());
     };
     let schema = schema::for_object(batch, &holder)?;

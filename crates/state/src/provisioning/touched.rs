@@ -1,4 +1,5 @@
-//! The objects whose deprovisioning status may have changed in the latest revisions.
+//! The *touched* objects: those whose deprovisioning status may have changed in the latest
+//! revisions.
 //!
 //! The history has no record of a checklist or of a SCIM target's answer, so this list is in
 //! memory.
@@ -18,7 +19,7 @@ pub(crate) struct Touched(Mutex<Entries>);
 
 #[derive(Debug, Default)]
 struct Entries {
-    /// The entries up to this revision are incomplete.
+    /// Entries of this revision and earlier ones may have been dropped.
     floor: Revision,
     objects: VecDeque<(Revision, ObjectId)>,
 }

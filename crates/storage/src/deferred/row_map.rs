@@ -7,12 +7,12 @@ use std::{ops::Range, sync::Arc};
 
 /// Memory of one leaf, in bytes.
 pub(crate) const LEAF_BYTES: usize = 4096;
-/// Number of rows in a full leaf. They have 43 bytes on average then.
+/// Maximum number of rows in a leaf. So many fit if they have at most 43 bytes on average.
 const LEAF_ROWS: usize = 80;
 /// Size of the keys and values in a full leaf, in bytes.
 const CONTENT_BYTES: usize = LEAF_BYTES - LEAF_ROWS * size_of::<Slot>();
-/// Maximum size of a row's key and value, in bytes. Each half of a leaf has room for one more such
-/// row.
+/// Maximum size of a row's key and value, in bytes. It is small enough that after a leaf is split,
+/// either half has room for another row.
 pub(crate) const ROW_BYTES_MAX: usize = CONTENT_BYTES / 4;
 
 /// Number of a table, and a key in it.
@@ -148,6 +148,8 @@ impl RowMap {
         before.saturating_sub(1)
     }
 
+    /// Edits a leaf, after copying it if a clone of the map shares it. Removes it if it becomes
+    /// empty.
     fn change(&mut self, index: usize, change: impl FnOnce(&mut Leaf)) {
         let leaves = Arc::make_mut(&mut self.leaves);
         let entry = &mut leaves[index];
@@ -159,6 +161,7 @@ impl RowMap {
         }
     }
 
+    /// Replaces the leaves at the indexes `old` by those of `new` that are not empty.
     fn replace(&mut self, old: Range<usize>, new: impl IntoIterator<Item = Leaf>) {
         let new = new.into_iter().filter(|leaf| !leaf.slots.is_empty());
         let entries = new.map(|leaf| Entry {
@@ -238,6 +241,7 @@ impl Leaf {
         ]
     }
 
+    /// Adds a row's bytes to `content`. The caller inserts the returned slot into `slots`.
     fn append(&mut self, ((table, key), value): Row<'_>) -> Slot {
         let offset = |content: &[u8]| u16::try_from(content.len()).expect("a leaf is small");
         let key_at = offset(&self.content);

@@ -1,4 +1,7 @@
 //! The names and change stamps of up to 64 objects, packed for a fast scan.
+//!
+//! A *row* is the entry of one object, and its *stamp* is the time and revision of the object's
+//! last change.
 
 use quorid_directory::{
     AttributeNumber, DESCRIPTION, DirectoryObject, FAMILY_NAME, GIVEN_NAME, GROUP_NAME, LOGIN_NAME,
@@ -7,7 +10,8 @@ use quorid_directory::{
 
 use super::{signatures::Signature, variants::Variant};
 
-/// The attributes whose texts are in the index. Those that often contain the others come first.
+/// The attributes whose texts are in the index. Those that often contain the others come first,
+/// because `pack` stores a text only if it is not a part of the earlier ones.
 pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
     MAIL,
     REAL_NAME,
@@ -25,8 +29,8 @@ pub(super) const SERVICE_MARK: (u8, &str) = (ATTRIBUTES.len() as u8, "\0svc");
 /// A set of rows in a block, with one bit for each.
 pub(super) type Rows = u64;
 pub(super) const ROWS_MAX: usize = Rows::BITS as usize;
-/// Flag in a row's number of values. The starts and lengths of its values take two bytes each,
-/// instead of one.
+/// Flag in the first byte of a packed row, whose other bits are the number of values. If it is set,
+/// the starts and lengths of the values take two bytes each, instead of one.
 const WIDE: u8 = 0x80;
 
 /// The positions of these rows, in ascending order.
@@ -79,6 +83,8 @@ impl Row {
     }
 }
 
+/// Encodes pairs of attribute position and text in the layout of `Row::packed`. `None` if they do
+/// not fit.
 fn pack(values: &[(u8, String)]) -> Option<Vec<u8>> {
     let count = u8::try_from(values.len())
         .ok()
@@ -156,26 +162,28 @@ impl Block {
     }
 
     /// Whether a value of a row passes a test, which gets the position of its attribute in
-    /// [`ATTRIBUTES`].
+    /// [`ATTRIBUTES`]. A row whose values could not be packed always passes, so that no match is
+    /// missed.
     pub(super) fn any_value(&self, row: usize, passes: impl Fn(u8, &[u8]) -> bool) -> bool {
         let Some((count, rest)) = self.packed[self.start(row)..self.start(row + 1)].split_first()
         else {
             return true;
         };
         let width = if count & WIDE == 0 { 1 } else { 2 };
-        let number = |bytes: &[u8]| {
+        let little_endian = |bytes: &[u8]| {
             bytes
                 .iter()
                 .rfold(0, |all, byte| all << 8 | usize::from(*byte))
         };
         let (entries, texts) = rest.split_at(usize::from(count & !WIDE) * (1 + 2 * width));
         entries.chunks_exact(1 + 2 * width).any(|entry| {
-            let start = number(&entry[1..=width]);
-            let length = number(&entry[1 + width..]);
+            let start = little_endian(&entry[1..=width]);
+            let length = little_endian(&entry[1 + width..]);
             passes(entry[0], &texts[start..start + length])
         })
     }
 
+    /// The offset of a row in `packed`.
     fn start(&self, row: usize) -> usize {
         row.checked_sub(1)
             .map_or(0, |before| self.ends[before] as usize)

@@ -1,4 +1,8 @@
 //! The part of a search filter that the search index can check. Every match passes it.
+//!
+//! The index has a *row* for each object, in blocks of up to 64. A set of rows is a bit mask, from
+//! which each condition removes the rows that fail it. A *signature* is a Bloom filter of the texts
+//! of a row.
 
 use std::{array, cmp::Reverse};
 
@@ -36,7 +40,9 @@ type SpanRows = [Rows; SPAN_BLOCKS];
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefilter {
     condition: Condition,
-    /// Objects with a variant for one of these terms pass without meeting the condition.
+    /// Values and prefixes that LDAP conditions look up in the stored indexes. These indexes miss
+    /// *variants*, other spellings that LDAP considers equal. So an object with a variant of one of
+    /// these terms passes without meeting `condition`.
     pub(super) key_terms: Vec<KeyTerm>,
 }
 
@@ -56,6 +62,7 @@ enum Condition {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Text {
     needle: Vec<u8>,
+    /// Positions of the signature bits that every row which contains `needle` has.
     bits: Vec<u8>,
     contained_in: u8,
     prefix_of: u8,
@@ -127,6 +134,8 @@ impl Condition {
     ) -> Result<Option<Self>, Fault> {
         Ok(match filter {
             SearchFilter::And(filters) => {
+                // Omitting a part of a conjunction only adds candidates, so parts that cannot be
+                // checked are skipped. Omitting an alternative of `Or` would lose matches.
                 let mut all = Vec::new();
                 for filter in filters {
                     all.extend(Self::new(filter, is_visible, lookup)?);
@@ -203,8 +212,9 @@ impl Condition {
         attribute: u8,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Self {
-        // A signature mixes all attributes. The duration of a search and its page boundaries would
-        // reveal hidden attributes.
+        // A signature mixes all attributes. If one of them is hidden from the caller, no signature
+        // bits are checked: the duration of the search and its page boundaries would reveal its
+        // values.
         let bits_max = if ATTRIBUTES.into_iter().all(is_visible) {
             BITS_MAX
         } else {
@@ -226,6 +236,8 @@ impl Condition {
         })
     }
 
+    /// The conjunction of the conditions, without those that are not worth checking. `None` if
+    /// there are no conditions.
     fn all(mut conditions: Vec<Self>) -> Option<Self> {
         // Long texts exclude the most rows. A single byte excludes too few to be worth checking.
         let length = |condition: &Self| {
@@ -269,6 +281,7 @@ impl Condition {
         any.push(self);
     }
 
+    /// Whether the condition uses the search index. A mere list of ids can be read without it.
     fn needs_index(&self) -> bool {
         match self {
             Self::All(conditions) | Self::Any(conditions) => {

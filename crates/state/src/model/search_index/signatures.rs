@@ -1,5 +1,8 @@
 //! A Bloom filter of each row's texts. It excludes most rows without reading their texts.
 //!
+//! A *row* is the entry of one object in the search index, and its *signature* is this filter. Rows
+//! are grouped in blocks of up to 64, so that one `Rows` word has a bit for each row of a block.
+//!
 //! The filters are stored by bit, not by row, so a search reads only the few columns that its text
 //! sets.
 
@@ -7,10 +10,13 @@ use super::block::Rows;
 
 const BITS: usize = 1 << u8::BITS;
 
-/// The bits of a text: one for each run of three, two and one bytes. The most selective are first.
+/// The positions of the signature bits that a text sets: an 8-bit hash of each run of three, two
+/// and one bytes. The most selective are first.
 pub(super) fn bits(text: &[u8]) -> impl Iterator<Item = u8> {
     let runs = [3, 2, 1].into_iter().flat_map(|size| text.windows(size));
     runs.map(|run| {
+        // The leading 1 distinguishes runs of different lengths. The hash is the top byte of a
+        // product with 2^32 divided by the golden ratio (Fibonacci hashing).
         let number = run.iter().fold(1, |all, byte| all << 8 | u32::from(*byte));
         number.wrapping_mul(0x9E37_79B1).to_be_bytes()[0]
     })
@@ -46,12 +52,12 @@ impl Signatures {
     /// starting at block `first`.
     pub(super) fn narrow(&self, bits: &[u8], first: usize, rows: &mut [Rows]) {
         for bit in bits {
-            let mut left = 0;
+            let mut remaining = 0;
             for (rows, set) in rows.iter_mut().zip(&self.0[usize::from(*bit)][first..]) {
                 *rows &= set;
-                left |= *rows;
+                remaining |= *rows;
             }
-            if left == 0 {
+            if remaining == 0 {
                 return;
             }
         }
@@ -59,18 +65,19 @@ impl Signatures {
 
     /// Inserts a row into a block that is not full.
     pub(super) fn insert(&mut self, block: usize, row: usize, signature: &Signature) {
-        let before = (1 << row) - 1;
+        let earlier_rows = (1 << row) - 1;
         for (column, is_set) in self.0.iter_mut().zip(signature.0) {
             let rows = column[block];
-            column[block] = (rows & before) | (Rows::from(is_set) << row) | ((rows & !before) << 1);
+            column[block] =
+                (rows & earlier_rows) | (Rows::from(is_set) << row) | ((rows & !earlier_rows) << 1);
         }
     }
 
     pub(super) fn remove(&mut self, block: usize, row: usize) {
-        let before = (1 << row) - 1;
+        let earlier_rows = (1 << row) - 1;
         for column in &mut self.0 {
             let rows = column[block];
-            column[block] = (rows & before) | ((rows >> 1) & !before);
+            column[block] = (rows & earlier_rows) | ((rows >> 1) & !earlier_rows);
         }
     }
 
