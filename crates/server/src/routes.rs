@@ -39,7 +39,9 @@ const PATHS: &str =
 /// Creates the routes of the client port. The path of a request decides which interface answers.
 pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter();
-    let probes = probes.fold(Router::new(), |all, (path, answer)| all.route(path, answer));
+    let probes = probes.fold(Router::new(), |router, (path, handler)| {
+        router.route(path, handler)
+    });
     quorid_grpc::router(frontend)
         .fallback(not_found)
         .merge(probes.with_state(Arc::clone(web)))
@@ -51,7 +53,9 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
 /// metrics.
 pub(crate) fn public_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter().filter(|(path, _)| *path != "/metrics");
-    let probes = probes.fold(Router::new(), |all, (path, answer)| all.route(path, answer));
+    let probes = probes.fold(Router::new(), |router, (path, handler)| {
+        router.route(path, handler)
+    });
     probes
         .with_state(Arc::clone(web))
         .merge(quorid_scim::router(frontend))
@@ -67,18 +71,20 @@ pub(crate) fn redirect_router(frontend: &Arc<Frontend>) -> Router {
 
 async fn challenge_or_redirect(State(frontend): State<Arc<Frontend>>, uri: Uri) -> Response {
     if let Some(token) = uri.path().strip_prefix("/.well-known/acme-challenge/") {
+        // The answer to the pending challenge has the form `TOKEN.THUMBPRINT` (RFC 8555, section
+        // 8.1).
         let answer = frontend.service.certificates().challenge().await;
         let answer = answer.map(|(_, answer)| answer);
         let answer = answer.filter(|answer| answer.split('.').next() == Some(token));
         return answer.ok_or(StatusCode::NOT_FOUND).into_response();
     }
-    let Some(current) = frontend.issuer() else {
+    let Some(issuer) = frontend.issuer() else {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();
     };
     // The target's host never comes from the request.
     let path = uri.path_and_query().map(|path| path.as_str());
     let path = path.filter(|path| path.starts_with('/')).unwrap_or("/");
-    let location = [(header::LOCATION, current.url.url(path).into_bytes())];
+    let location = [(header::LOCATION, issuer.url.url(path).into_bytes())];
     (StatusCode::PERMANENT_REDIRECT, location).into_response()
 }
 
@@ -166,7 +172,10 @@ async fn ready(State(web): State<Arc<Web>>, request: Request) -> Response {
 }
 
 /// Handles `/readyz` for a client with this server's own key: keepalived's check, or the command
-/// that waits for it. Joining servers copy the floating IP, so nobody else may report it.
+/// that waits for it. If ACME is on, the server must also serve HTTPS to be ready.
+///
+/// The query may report the *floating IP*, the address that keepalived moves between servers.
+/// Joining servers copy that address, so no other client may report it.
 fn ready_for_browsers(web: &Web, uri: &Uri) -> Response {
     let reported = uri
         .query()
@@ -232,8 +241,10 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         let text = "your IP address is not in the metrics_from setting\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
-    let in_flight = remote.map(Remote::begin);
-    if let Some(None) = in_flight {
+    // The request counts against the limit of its IP address until the response is sent. `begin`
+    // returns `None` if that limit is reached.
+    let permit = remote.map(Remote::begin);
+    if let Some(None) = permit {
         let text = "too many requests from your IP address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     }
@@ -248,7 +259,7 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         "text/plain; version=0.0.4; charset=utf-8",
     )];
     let response = (content_type, text).into_response();
-    response.map(|body| hold_until_sent(body, in_flight))
+    response.map(|body| hold_until_sent(body, permit))
 }
 
 /// Updates the metrics that are read from the state, and formats all metrics for Prometheus.

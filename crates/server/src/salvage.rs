@@ -59,6 +59,9 @@ impl DirectoryCopy {
             committed = committed.max(tail.summary.committed);
         }
         let committed = Revision(committed.map_or(0, |at| at.index));
+        // `settle_committed_changes` finishes large changes of group members in memory, which can
+        // advance the revision. So compare first: if every change was committed, the new revision
+        // counts as committed too.
         let is_all_committed = committed >= state.read()?.revision()?;
         settle_committed_changes(&state)?;
         let view = state.read()?;

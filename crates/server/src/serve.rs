@@ -150,6 +150,8 @@ pub fn allow_open_files() -> u64 {
 /// descriptors remain for the log and the state. The port for reverse proxies may have as many
 /// connections as all other ports for clients.
 fn limit_connections(config: &mut ValidatedServerConfig, open_files: u64) {
+    // Each allowed connection counts twice to leave that half free, and twice again if the port for
+    // reverse proxies (`config.http`) is open.
     let files_per_connection: u64 = if config.http.is_some() { 4 } else { 2 };
     let requested = config.connections_max;
     let affordable = (open_files / files_per_connection).max(1);
@@ -234,14 +236,14 @@ async fn serve(
     };
     tokio::spawn(certificates.clone().follow(hangup));
     // A server that is starting never counts as stalled.
-    let starting = tokio::spawn(service_manager::keep_alive(|| false));
-    let own_revoked = || RevokedError {
+    let startup_keep_alive = tokio::spawn(service_manager::keep_alive(|| false));
+    let revoked_error = || RevokedError {
         remedy: tls.remedy(&certificates.own),
     };
     let threads = Arc::clone(&seams.threads);
-    let saved = logins::LoginFile::read(&data_dir);
+    let saved_logins = logins::LoginFile::read(&data_dir);
     let mut server = tokio::select! {
-        () = certificates.until_revoked() => return Err(own_revoked().into()),
+        () = certificates.until_revoked() => return Err(revoked_error().into()),
         started = RunningServer::start(config, &tls, seams, service_manager::listening) => {
             started.map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?
         }
@@ -250,10 +252,11 @@ async fn serve(
             return Ok(());
         }
     };
+    // From here on, this thread runs consensus and must not wait for the disk.
     quorid_storage::forbid_blocking();
-    starting.abort();
+    startup_keep_alive.abort();
     let service = Arc::clone(server.service());
-    let logins = logins::LoginFile::new(&data_dir, saved, Arc::clone(&service), threads);
+    let logins = logins::LoginFile::new(&data_dir, saved_logins, Arc::clone(&service), threads);
     let saving = tokio::spawn(Arc::clone(&logins).save_regularly());
     tokio::spawn(service_manager::keep_alive(move || {
         service.cluster().is_stalled()
@@ -263,15 +266,16 @@ async fn serve(
         Arc::clone(server.service()),
     ));
     tokio::spawn(service_manager::follow(server.cluster()));
+    // Serve until there is a reason to stop. After a fault, there is no orderly shutdown.
     let result = tokio::select! {
         signal = signals.next() => {
             info!(event = "stopping", "{signal}: shutting down");
             Ok(())
         }
         () = certificates.until_revoked() => {
-            let own_revoked = own_revoked();
-            error!(event = "certificate_revoked", "{own_revoked}; shutting down");
-            Err(own_revoked.into())
+            let revoked_error = revoked_error();
+            error!(event = "certificate_revoked", "{revoked_error}; shutting down");
+            Err(revoked_error.into())
         }
         error = server.failed() => {
             let error = DiskFullError::explained(error, &*disk, &data_dir);

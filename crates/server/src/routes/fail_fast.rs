@@ -1,8 +1,8 @@
 //! Responds with 503 immediately if this server is cut off from the cluster and the client can fail
 //! over to another server.
 //!
-//! Otherwise a request waits for a leader. Meanwhile keepalived would remove the address, and the
-//! browser would get neither a response nor a reset.
+//! Otherwise a request waits for a leader. Meanwhile keepalived would move the floating IP to
+//! another server, and the browser would get neither a response nor a TCP reset.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,16 +28,23 @@ const TEXT: &str = "This server is cut off from the others. Reload the page in a
 /// Adds the middleware to `routes`. It applies on the HTTPS port, if the server has a floating IP,
 /// or if the request asks for it with [`HEADER`].
 pub(super) fn wrap(routes: Router, frontend: &Arc<Frontend>) -> Router {
-    routes.layer(middleware::from_fn_with_state(Arc::clone(frontend), answer))
+    routes.layer(middleware::from_fn_with_state(
+        Arc::clone(frontend),
+        reject_if_cut_off,
+    ))
 }
 
-async fn answer(State(frontend): State<Arc<Frontend>>, request: Request, next: Next) -> Response {
+async fn reject_if_cut_off(
+    State(frontend): State<Arc<Frontend>>,
+    request: Request,
+    next: Next,
+) -> Response {
     let headers = request.headers();
     let remote = request.extensions().get::<Remote>();
-    let applies = remote.is_some_and(|remote| remote.port == "https")
+    let can_fail_over = remote.is_some_and(|remote| remote.port == "https")
         || headers.get(HEADER).is_some_and(|value| value == "refuse")
         || !frontend.entrance.floating_ip().is_empty();
-    if !applies {
+    if !can_fail_over {
         return next.run(request).await;
     }
     let accept = headers
@@ -46,7 +53,8 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request, next: N
     let is_page = accept.is_some_and(|accept| accept.contains("text/html"));
     let should_reload = is_page && request.method() == Method::GET;
     let cut_off = async {
-        // A login page from stale state would have a challenge that other servers reject.
+        // Pages get no grace period, because a login page from stale state would have a challenge
+        // that other servers reject.
         if !is_page {
             sleep(GRACE).await;
         }

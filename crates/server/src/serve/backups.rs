@@ -3,6 +3,10 @@
 //!
 //! The directory and the bucket are each called a *place*. Two tasks serve a place: one makes full
 //! backups, and the archiver copies the log.
+//!
+//! The log is archived in *segments*, files with consecutive log entries. A *timeline* numbers the
+//! files of one history: if the cluster's data is rolled back, for example to a VM snapshot, the
+//! next timeline begins. A *survey* lists a place and compares it with this server's history.
 
 mod archiver;
 mod bucket;
@@ -100,7 +104,8 @@ struct PlaceState {
     wakeups: AtomicU64,
     /// Number of backups that this process has made.
     backup_count: AtomicU64,
-    /// The lowest timeline still in use. Earlier ones are abandoned, even if it has no file yet.
+    /// The timeline that this process has begun, or 0. Earlier timelines are abandoned, even if
+    /// this one has no file yet.
     timeline: AtomicU32,
     /// How far the place is known to hold this server's history.
     own_history: Mutex<OwnHistory>,
@@ -115,9 +120,11 @@ struct Job {
     bucket: Option<Bucket>,
     every_minutes: u32,
     keep: u32,
+    /// The public keys to which the files are encrypted; empty for unencrypted backups.
     recipients: Vec<BackupPublicKey>,
     /// A backup of an earlier revision is outdated.
     due_revision: u64,
+    /// Whether single sign-on is set up, so that there is a cluster secret to back up.
     has_sso: bool,
     /// Whether the log is archived beside the backups.
     is_archiving: bool,
@@ -127,13 +134,16 @@ struct Job {
 #[derive(Default)]
 struct Progress {
     survey: Survey,
-    /// Monotonic, like the other times here, so that a wrong clock cannot delay a backup.
+    /// When the last backup was made. Like the other times here, it is monotonic, so that a wrong
+    /// clock cannot delay a backup.
     made_at: Option<Instant>,
     failed_at: Option<Instant>,
     next_check: Option<Instant>,
+    /// Whether the place is the bucket or a network share.
     is_remote: bool,
     /// Whether the last backup lacks the cluster secret, although there is one.
     lacks_secret: bool,
+    /// Why the last attempt failed or was postponed; empty if it succeeded.
     error: String,
 }
 
@@ -229,18 +239,18 @@ impl PlaceState {
 impl ScheduledBackupTask {
     /// Runs backups and archiving concurrently, because a full backup can take minutes.
     async fn run(self: Arc<Self>) {
-        let serve = |state| join(self.follow(state), self.archive(state));
+        let serve = |state| join(self.make_backups(state), self.archive(state));
         join_all(self.places.iter().map(serve)).await;
     }
 
     /// Makes the full backups of one place when they are due, until the server stops.
-    async fn follow(&self, state: &PlaceState) {
+    async fn make_backups(&self, state: &PlaceState) {
         let kind = state.kind;
         let folder = self.folder(state);
         if kind == PlaceKind::Bucket {
             bucket::clear_spool(&folder).await;
         }
-        let current_job = |frontend: &Frontend| {
+        let read_job = |frontend: &Frontend| {
             let job = self.job(kind, frontend)?;
             let due_revision = job
                 .due_revision
@@ -250,12 +260,12 @@ impl ScheduledBackupTask {
                 ..job
             })
         };
-        let mut current = None;
+        let mut active_job = None;
         let mut known_wakeups = 0;
         let mut progress = Progress::default();
         while let Some(frontend) = self.frontend.upgrade() {
-            let mut job = current_job(&frontend);
-            if let (Some(job), None) = (&job, &current) {
+            let mut job = read_job(&frontend);
+            if let (Some(job), None) = (&job, &active_job) {
                 // The first check can take a long time, and `quorid backup now` must already know
                 // about the place.
                 let pending = BackupPlace {
@@ -264,6 +274,8 @@ impl ScheduledBackupTask {
                 };
                 frontend.note_backups(kind, Some(pending));
             }
+            // A new wakeup from the archiver cancels both the retry delay and the wait for the next
+            // check.
             let wakeups = state.wakeups.load(Ordering::Relaxed);
             if std::mem::replace(&mut known_wakeups, wakeups) != wakeups {
                 progress.failed_at = None;
@@ -274,16 +286,16 @@ impl ScheduledBackupTask {
                 .is_none_or(|next| next <= Instant::now());
             // The result of the read barrier; `None` if no check is due.
             let mut barrier = None;
-            if job.is_some() && (is_check_due || job != current) {
+            if job.is_some() && (is_check_due || job != active_job) {
                 // A backup must be as recent as its date, and so must the keys that encrypt it.
                 barrier = Some(read_barrier(&self.node).await);
-                job = current_job(&frontend);
+                job = read_job(&frontend);
             }
-            if job != current {
+            if job != active_job {
                 progress = Progress::default();
-                current = job;
+                active_job = job;
             }
-            match (&current, barrier) {
+            match (&active_job, barrier) {
                 (Some(job), Some(barrier)) => {
                     let place = self.place(&frontend, &folder, job, state);
                     let is_created =
@@ -332,7 +344,8 @@ impl ScheduledBackupTask {
 
     /// Combines the configuration file with the site's settings. `None` if there is no such place.
     fn settings(&self, kind: PlaceKind, frontend: &Frontend) -> Option<Job> {
-        // The directory may be a share that production uses too.
+        // A restore drill, which tests a backup on a separate cluster, makes no backups: its
+        // directory may be a share that production uses too.
         if frontend.service.cluster().is_drill() {
             return None;
         }
@@ -360,12 +373,14 @@ impl ScheduledBackupTask {
             is_archiving: self.node.archive_epoch().ok()?.is_some(),
         };
         if kind == PlaceKind::Bucket {
+            // Only encrypted backups go to the bucket.
             if job.recipients.is_empty() {
                 return None;
             }
             job.bucket = Some(schedule.bucket?);
             return Some(job);
         }
+        // For the directory, the configuration file overrides the site's settings.
         let file = self.file_settings.as_ref()?;
         job.every_minutes = file.every_minutes.unwrap_or(job.every_minutes);
         job.keep = file.keep.unwrap_or(job.keep);
@@ -374,6 +389,7 @@ impl ScheduledBackupTask {
         } else if job.recipients.is_empty() {
             job.recipients.clone_from(&file.fallback_recipients);
         }
+        // Segments are always encrypted.
         job.is_archiving &= !job.recipients.is_empty();
         Some(job)
     }
@@ -411,30 +427,32 @@ impl Place<'_> {
         progress: &mut Progress,
         barrier_error: Option<ServerUnavailable>,
     ) -> bool {
+        // `blocker` is the first error that rules out a backup now. It counts only if one is due.
         let mut blocker = barrier_error.map(ScheduledBackupFailure::Stale);
         match self.survey().await {
             Ok(survey) => progress.survey = survey,
             Err(error) => {
-                // An unresponsive place still has its backups, so keep the last survey. Otherwise a
-                // backup would become due early.
+                // Only an I/O error of the directory discards the last survey. An unresponsive
+                // place still has its backups, and forgetting them would make a backup due early.
                 if matches!(error, ScheduledBackupFailure::Directory { .. }) {
                     progress.survey = Survey::default();
                 }
                 blocker.get_or_insert(error);
             }
         }
-        let retry_delay = RETRY_INTERVAL.min(self.every());
+        let retry_delay = RETRY_INTERVAL.min(self.interval());
         let may_try = progress
             .failed_at
             .is_none_or(|at| at.elapsed() >= retry_delay);
         let mut is_created = false;
         let is_due = self.is_due(progress);
         if !is_due && blocker.is_none() {
-            // The place was only unreachable, and has a recent backup.
+            // The place is reachable and has a recent backup, so an earlier error is obsolete.
             progress.failed_at = None;
             progress.error.clear();
         }
         if is_due && may_try {
+            // A stale server postpones the backup. That is not a failure, so no retry delay starts.
             let result = match blocker {
                 Some(error @ ScheduledBackupFailure::Stale(_)) => {
                     if progress.error.is_empty() {
@@ -452,7 +470,7 @@ impl Place<'_> {
             is_created = self.record(result, progress).await;
         }
         progress.is_remote = self.job.bucket.is_some() || self.folder.is_share().await;
-        if let Some(last) = self.last(&progress.survey) {
+        if let Some(last) = self.latest_backup(&progress.survey) {
             progress.lacks_secret = self.lacks_secret(last).await;
         }
         let pause = if self.job.bucket.is_some() {
@@ -460,26 +478,28 @@ impl Place<'_> {
         } else {
             DUE_CHECK_INTERVAL
         };
-        progress.next_check = Some(Instant::now() + pause.min(self.every()));
+        progress.next_check = Some(Instant::now() + pause.min(self.interval()));
         is_created
     }
 
+    /// Whether there is no backup, or the latest is too old or before `due_revision`. Its age is
+    /// also measured with a monotonic timer, because the wall clock may have been set back.
     fn is_due(&self, progress: &Progress) -> bool {
-        let Some(last) = self.last(&progress.survey) else {
+        let Some(last) = self.latest_backup(&progress.survey) else {
             return true;
         };
         let now = self.frontend.clock.now();
-        let by_date = Duration::from_millis(now.0.saturating_sub(last.time.0));
-        let by_timer = match progress.made_at {
+        let age_by_date = Duration::from_millis(now.0.saturating_sub(last.time.0));
+        let age_by_timer = match progress.made_at {
             Some(made_at) if !is_planted(PlantedBug::ScheduleTrustsDates) => made_at.elapsed(),
             Some(_) | None => Duration::ZERO,
         };
-        by_date.max(by_timer) >= self.every() || last.revision < self.job.due_revision
+        age_by_date.max(age_by_timer) >= self.interval() || last.revision < self.job.due_revision
     }
 
     /// The newest backup of the current timeline, ignoring those dated in the future by a wrong
     /// clock.
-    fn last<'s>(&self, survey: &'s Survey) -> Option<&'s Backup> {
+    fn latest_backup<'s>(&self, survey: &'s Survey) -> Option<&'s Backup> {
         // Without archiving, backups may be unencrypted and then have no history checksum, so a
         // possible divergence only counts while archiving.
         if survey.may_have_diverged && self.job.is_archiving {
@@ -539,7 +559,7 @@ impl Place<'_> {
         let name_prefix = self.name_prefix(timeline);
         let bucket = self.bucket()?;
         if let Some(bucket) = &bucket {
-            bucket.clean_up(&self.prefix()).await?;
+            bucket.clean_up(&self.cluster_prefix()).await?;
         }
         let recipients = self.job.recipients.clone();
         if self.job.is_archiving {
@@ -570,7 +590,7 @@ impl Place<'_> {
     /// Lists the cluster's backups. Also removes partial files left by a killed process.
     async fn list(&self) -> Result<Listing> {
         let files = if let Some(bucket) = self.bucket()? {
-            bucket.list(&self.prefix()).await?
+            bucket.list(&self.cluster_prefix()).await?
         } else {
             let names = self.folder.names().await?;
             let is_own = |name: &str| {
@@ -585,7 +605,8 @@ impl Place<'_> {
             .filter_map(|(name, bytes)| Backup::from_name(name, *bytes))
             .filter(|(origin, _)| origin.cluster == cluster)
             .collect();
-        // Of two backups of one revision, the one with a future date must not displace the other.
+        // Of two backups of one revision, the one with a future date sorts first, so that the other
+        // counts as the newer one.
         all.sort_by_key(|(_, backup)| {
             let is_plausible = self.is_plausible(backup.time);
             (backup.timeline, backup.revision, is_plausible, backup.time)
@@ -615,8 +636,11 @@ impl Place<'_> {
 
     /// Prunes old backups and returns the remaining ones.
     async fn remove_old(&self) -> Result<Vec<Backup>> {
-        let old =
-            names::backups_to_prune(self.list().await?.own, self.job.keep as usize, self.every());
+        let old = names::backups_to_prune(
+            self.list().await?.own,
+            self.job.keep as usize,
+            self.interval(),
+        );
         let names = old.into_iter().map(|backup| backup.name).collect();
         match self.bucket()? {
             Some(bucket) => bucket.remove(names).await?,
@@ -653,7 +677,7 @@ impl Place<'_> {
     }
 
     fn report(&self, progress: &Progress) -> BackupPlace {
-        let last = self.last(&progress.survey);
+        let last = self.latest_backup(&progress.survey);
         let all = &progress.survey.backups;
         let newest = &all[all.len().saturating_sub(REPORTED_MAX)..];
         let backups = newest.iter().map(|backup| StoredBackup {
@@ -684,15 +708,17 @@ impl Place<'_> {
         }
     }
 
+    /// Whether a backup omits the cluster secret, which only encrypted backups contain. An
+    /// encrypted file begins with `AGE`, and those in the bucket are always encrypted.
     async fn lacks_secret(&self, backup: &Backup) -> bool {
         if !self.job.has_sso || self.job.bucket.is_some() {
             return false;
         }
-        let first = self.folder.read(&backup.name, 0, AGE.len()).await;
-        first.is_ok_and(|first| first != AGE)
+        let magic = self.folder.read(&backup.name, 0, AGE.len()).await;
+        magic.is_ok_and(|magic| magic != AGE)
     }
 
-    fn every(&self) -> Duration {
+    fn interval(&self) -> Duration {
         Duration::from_secs(u64::from(self.job.every_minutes) * 60)
     }
 
@@ -712,7 +738,7 @@ impl Place<'_> {
     }
 
     /// The name prefix of all backups of this cluster.
-    fn prefix(&self) -> String {
+    fn cluster_prefix(&self) -> String {
         format!("{PREFIX}{}", self.cluster())
     }
 

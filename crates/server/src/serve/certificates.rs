@@ -45,13 +45,13 @@ impl CertificateReloader {
                 Some(()) = hangup.recv() => true,
                 () = sleep(RELOAD_INTERVAL) => false,
             };
-            let Ok(read) = self.read().await else {
+            let Ok(reloaded) = self.reload().await else {
                 return;
             };
-            if matches!(read, Ok(true)) {
+            if matches!(reloaded, Ok(true)) {
                 warned_at = None;
             }
-            last_error = self.log_reload(read, is_sighup, last_error);
+            last_error = self.log_reload(reloaded, is_sighup, last_error);
         }
     }
 
@@ -60,7 +60,7 @@ impl CertificateReloader {
     pub(super) async fn until_revoked(&self) {
         loop {
             self.tls.until_revoked().await;
-            if matches!(self.read().await, Ok(Ok(true))) {
+            if matches!(self.reload().await, Ok(Ok(true))) {
                 self.log_renewed();
             }
             if self.tls.is_revoked() {
@@ -70,8 +70,8 @@ impl CertificateReloader {
     }
 
     /// Reads the server's certificate files. Returns true if they had new certificates, which are
-    /// in use now.
-    async fn read(&self) -> Result<Result<bool, TlsSetupError>, Fault> {
+    /// in use now. The outer error comes from the thread pool, the inner one from the files.
+    async fn reload(&self) -> Result<Result<bool, TlsSetupError>, Fault> {
         let tls = Arc::clone(&self.tls);
         let own = self.own.clone();
         self.threads.run_in_pool(move || tls.renew(&own)).await
@@ -84,11 +84,11 @@ impl CertificateReloader {
     /// replaces the files, the new certificate and the old key do not match for a moment.
     fn log_reload(
         &self,
-        read: Result<bool, TlsSetupError>,
+        reloaded: Result<bool, TlsSetupError>,
         is_sighup: bool,
         last_error: Option<String>,
     ) -> Option<String> {
-        match read {
+        match reloaded {
             Ok(true) => self.log_renewed(),
             Ok(false) if is_sighup => info!(
                 event = "certificates_unchanged",

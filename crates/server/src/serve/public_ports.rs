@@ -1,5 +1,9 @@
 //! Follows the replicated certificates on every server: installs them, and opens the ports for
 //! ACME.
+//!
+//! The *public ports* are HTTPS for browsers, and port 80 for HTTP-01 challenges and redirects.
+//! They are open only while ACME is on. *Renewals* are the future certificates of a server, which
+//! an admin has signed in advance.
 
 use std::{
     path::PathBuf,
@@ -81,6 +85,8 @@ impl PublicPortTask {
         }
     }
 
+    /// Puts the ACME certificate and this server's renewals into use, and saves the certificate
+    /// files. Whatever fails is tried again at the next tick.
     async fn install(&self, frontend: &Frontend, stored: &Certificates, installed: &mut Installed) {
         let certificate = stored
             .acme
@@ -102,7 +108,8 @@ impl PublicPortTask {
         if stored.version == installed.version {
             return;
         }
-        // A server that is catching up may already use a renewal that its state does not have yet.
+        // If the state has no renewals for this server, keep the present ones: a server that is
+        // catching up may already use a renewal that its state does not have yet.
         if let Some(renewals) = stored.renewals_of(&frontend.name) {
             self.replicated.set_renewals(renewals.certificates.clone());
         }
@@ -117,6 +124,8 @@ impl PublicPortTask {
         }
     }
 
+    /// Opens and closes the public ports to match the settings. The HTTPS port is that of the
+    /// issuer URL, and needs no listener of its own if it is the client port.
     async fn open_ports(
         &self,
         frontend: &Arc<Frontend>,
@@ -126,10 +135,10 @@ impl PublicPortTask {
         let mut https_port = None;
         if is_acme_enabled {
             // The issuer is unavailable until its new keys arrive.
-            let Some(current) = frontend.issuer() else {
+            let Some(issuer) = frontend.issuer() else {
                 return;
             };
-            https_port = Some(current.url.port());
+            https_port = Some(issuer.url.port());
         }
         let uses_client_port =
             self.settings.https_listen.is_none() && https_port == Some(self.client_port);
@@ -170,18 +179,20 @@ impl PublicPortTask {
     async fn open(
         &self,
         name: &'static str,
-        setting: &Option<String>,
+        listen_address: &Option<String>,
         number: u16,
         protocol: PortProtocolConfig,
     ) -> anyhow::Result<OpenPort> {
-        let key = if name == "https" {
+        let setting = if name == "https" {
             "acme.https_listen"
         } else {
             "acme.http_listen"
         };
         let network = &*self.opener.network;
-        let address = setting.clone().unwrap_or_else(|| format!("[::]:{number}"));
-        let (listener, address) = bind(network, key, &address).await?;
+        let address = listen_address
+            .clone()
+            .unwrap_or_else(|| format!("[::]:{number}"));
+        let (listener, address) = bind(network, setting, &address).await?;
         info!(event = "listening", port = name, %address, "listening for browsers on {address}");
         let (phase, phase_receiver) = watch::channel(ShutdownPhase::Serving);
         let opener = ClientPortOpener {

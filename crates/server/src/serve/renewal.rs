@@ -1,4 +1,6 @@
 //! The leader's certificate work: ACME orders, the renewals of former members, and expiry warnings.
+//!
+//! *Renewals* are the future certificates of a server, which an admin has signed in advance.
 
 use std::{
     collections::BTreeSet,
@@ -53,12 +55,14 @@ async fn retire_renewals(
 ) {
     let cluster = Arc::clone(&frontend.service.cluster().watch().borrow());
     let mut retired = Vec::new();
-    let mut answered_ids = Vec::new();
+    let mut newly_compared_ids = Vec::new();
     for renewals in &stored.renewals {
         let Some(member) = cluster.member_named(renewals.server.as_str()) else {
             retired.push(renewals);
             continue;
         };
+        // Ask each member once for the certificate that it uses. If it does not answer, the next
+        // tick asks again.
         if !compared_ids.contains(&member.id)
             && let Ok(all) = frontend.all_servers().await
             && let Some(server) = all
@@ -68,7 +72,7 @@ async fn retire_renewals(
             && let Ok(report) = &server.status_report
             && let Some(current) = report.site.certificates.first()
         {
-            answered_ids.push(member.id);
+            newly_compared_ids.push(member.id);
             let issued_at = |der: &Vec<u8>| {
                 issuance_of(&der.as_slice().into()).map(|issuance| issuance.issued_at)
             };
@@ -81,14 +85,15 @@ async fn retire_renewals(
     let retire =
         |all: &mut Certificates| all.renewals.retain(|renewals| !retired.contains(&renewals));
     let certificates = frontend.service.certificates();
-    // After a failure, the next tick or the next leader retries.
+    // The members count as compared only once the result is stored. After a failure, the next tick
+    // or the next leader retries.
     if retired.is_empty()
         || certificates
             .update(IfNotLeader::Refuse, retire)
             .await
             .is_ok()
     {
-        compared_ids.extend(answered_ids);
+        compared_ids.extend(newly_compared_ids);
     }
 }
 

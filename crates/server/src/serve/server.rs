@@ -159,6 +159,8 @@ impl RunningServer {
             Arc::clone(&entropy),
         );
         let mailer = Arc::new(mailer.context("cannot send email")?);
+        // Serve the peer port and the client port before the node starts: it needs the peer port to
+        // join, and clients are told that the server is starting.
         let (phase, phase_receiver) = watch::channel(ShutdownPhase::Serving);
         let client_router = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;
@@ -183,7 +185,7 @@ impl RunningServer {
         let challenge_service = Arc::new(OnceLock::new());
         let challenges = challenge_lookup(Arc::clone(&challenge_service));
         let ports = ClientPortOpener {
-            // CAs connect only to this port.
+            // CAs send TLS-ALPN-01 challenges only to port 443.
             challenges: (client_port.port() == 443).then(|| Arc::clone(&challenges)),
             network: Arc::clone(&network),
             threads: Arc::clone(&threads),
@@ -210,6 +212,7 @@ impl RunningServer {
         );
         on_listening();
 
+        // Join or form the cluster, and build the service on top of the node.
         let passwords = HashPool::new(
             config.password.clone(),
             Arc::clone(&entropy),
@@ -243,6 +246,7 @@ impl RunningServer {
             migrated = service.cluster().wait_migrated() => migrated?,
             fault = node.fatal() => return Err(fault.into()),
         }
+        // Start the background jobs, and then the interfaces.
         challenge_service.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
         service.logins().answer_peers();
@@ -256,11 +260,11 @@ impl RunningServer {
             repeat_after: config.delivery_repeat,
         };
         let provisioning = threads.spawn(dispatcher.run());
-        let notices = BackchannelLogoutSender {
+        let logout_sender = BackchannelLogoutSender {
             service: Arc::downgrade(&service),
             client: apps.clone(),
         };
-        threads.spawn(notices.run());
+        threads.spawn(logout_sender.run());
         let frontend = Arc::new(Frontend {
             name: config.own.name.clone(),
             shared: config.shared(),
@@ -433,21 +437,22 @@ impl RunningServer {
         self.sources.abort();
         self.node.resign().await;
         self.phase.send_replace(ShutdownPhase::Closing);
-        let mut ended = pin!(async {
+        let mut ports_closed = pin!(async {
             for port in self.other_ports.iter_mut().chain([&mut self.clients]) {
                 // An error means that the task of a port has failed. That port has no open
                 // connections either.
                 drop(port.await);
             }
         });
-        let has_ended = timeout(CLOSING_TIMEOUT, &mut ended).await.is_ok();
+        let closed_in_time = timeout(CLOSING_TIMEOUT, &mut ports_closed).await.is_ok();
+        // Archive after the clients' last changes, and before the node shuts down.
         archive_rest.await;
         let stopped = self.node.shutdown().await;
         self.peer_phase.send_replace(ShutdownPhase::Closing);
         self.peers.abort();
         // The port for other servers is free once its task has ended.
         drop((&mut self.peers).await);
-        if !has_ended && timeout(FAILING_TIMEOUT, ended).await.is_err() {
+        if !closed_in_time && timeout(FAILING_TIMEOUT, ports_closed).await.is_err() {
             info!(
                 event = "stopping",
                 "some connections are still open; closing them"
@@ -469,8 +474,8 @@ fn challenge_lookup(service: Arc<OnceLock<Weak<DirectoryService>>>) -> Challenge
     Arc::new(move |host| {
         let service = service.get().and_then(Weak::upgrade);
         Box::pin(async move {
-            let (pending, answer) = service?.certificates().challenge().await?;
-            (pending == host).then_some(answer)
+            let (pending_host, answer) = service?.certificates().challenge().await?;
+            (pending_host == host).then_some(answer)
         })
     })
 }

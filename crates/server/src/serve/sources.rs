@@ -1,5 +1,7 @@
 //! The leader's syncs of LDAP sources: on their schedules, and when an admin asks. Each source has
 //! a task of its own, so that a slow one delays no other.
+//!
+//! A *source* is an LDAP server from which users and groups are imported.
 
 use std::{
     collections::HashMap,
@@ -62,8 +64,9 @@ fn due_sources(frontend: &Frontend) -> Vec<SyncSource> {
     sources
 }
 
-/// Returns false if there is a result that was not stored. If this server stops leading, the sync
-/// is aborted, and the next leader repeats it.
+/// Syncs one source and stores the result. Returns false if the sync ended without a stored result,
+/// so that the caller pauses before the retry. An abort without a result returns true: if this
+/// server stops leading, the next leader repeats the sync.
 async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> bool {
     let settings = source.settings.clone();
     let request = source.request.clone();
@@ -71,7 +74,7 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
     caller.admin = Some(settings.author());
     caller.if_not_leader = IfNotLeader::Refuse;
     // Dropping the sender ends the sync, also if this task is aborted.
-    let (running, cancelled) = oneshot::channel::<()>();
+    let (cancel_on_drop, cancelled) = oneshot::channel::<()>();
     let work = read_and_apply(Arc::clone(frontend), client.clone(), caller.clone(), source);
     // Converting and comparing the entries is CPU-bound and can take seconds.
     let runtime = Handle::current();
@@ -93,7 +96,7 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         },
         _ = async { cluster.wait_for(|cluster| !cluster.leads()).await.map(drop) } => return true,
     };
-    drop(running);
+    drop(cancel_on_drop);
     let Some(run) = run else {
         return false;
     };
@@ -151,7 +154,8 @@ async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<
     }
 }
 
-/// The sync as a closure, because its future need not be `Send`.
+/// Returns the sync as a closure. The closure can move to the blocking thread, and creates its
+/// future there, so the future need not be `Send`.
 fn read_and_apply(
     frontend: Arc<Frontend>,
     client: Client,

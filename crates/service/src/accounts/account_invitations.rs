@@ -89,7 +89,8 @@ impl DirectoryService {
 
 impl AccountInvitations<'_> {
     /// Queues invitations for up to [`AccountInvitation::BATCH_MAX`] accounts. Returns an outcome
-    /// for each, in their order.
+    /// for each, in their order. With `resend`, accounts that were sent an email before are invited
+    /// again.
     pub async fn request(
         self,
         caller: &Caller,
@@ -107,7 +108,9 @@ impl AccountInvitations<'_> {
         let accepted = proposed.await?;
         let view = service.node.read()?;
         let now = service.time();
-        // Comparing revisions also lets a retry see which invitations its first attempt queued.
+        // The reply does not say which accounts were invited. An invitation is from this command if
+        // it has the command's revision, which also works for a retry. For the other accounts, look
+        // for the reason now.
         let outcomes = outcomes(&view, accounts, |account| {
             let obstacle = || invitation_obstacle(&view, now, &principal, account, resend);
             if caller.dry_run {
@@ -132,6 +135,7 @@ impl AccountInvitations<'_> {
     ) -> Result<AtRevision<Vec<InvitationOutcome>>, ServiceError> {
         let service = self.service;
         let principal = self.inviter(caller).await?;
+        // Find the outcomes before proposing, while the invitations are not cancelled yet.
         let outcomes = {
             let view = service.node.read()?;
             let now = service.time();

@@ -3,6 +3,9 @@
 //! `quorid sso reinvite` removes their password, resets their passkeys and invites them. They get
 //! one email that explains the move instead of three. That intent is not stored, so it is inferred
 //! from the history. If in doubt, the usual emails are sent.
+//!
+//! Passkeys are bound to the host of the issuer URL, so they stop working when it changes. That
+//! change is called the *move*.
 
 use std::sync::Arc;
 
@@ -75,8 +78,8 @@ pub(super) fn has_lost_passkeys(
     Ok(changes.is_some_and(|changes| changes.iter().any(|change| !change.created)))
 }
 
-/// The changes of an account's passkeys since the move. `None` if it may have added a passkey at
-/// the current host.
+/// The changes of an account's passkeys since the move. `None` if it has added a passkey at the
+/// current host, or if the history that can be read is too short to rule that out.
 fn former_passkey_changes(
     view: &ReadView,
     issuer: &Issuer,
@@ -106,6 +109,7 @@ fn former_passkey_changes(
     Ok(page.next.is_none().then_some(changes))
 }
 
+/// Whether the history reaches back to `moved_at`. Its floor is 0 if it was never pruned.
 fn has_history_since(view: &ReadView, moved_at: Time) -> Result<bool, Fault> {
     let floor = view.changes_floor()?;
     if floor.0 == 0 {

@@ -1,4 +1,7 @@
 //! Finds inactive accounts: for a report, and for the leader, which warns and disables them.
+//!
+//! A user is inactive after the time in the setting `dormant_after` without a login; 0 turns the
+//! feature off. The setting `dormant_limit` guards against disabling too many users at once.
 
 use futures_util::future::join_all;
 use quorid_directory::{
@@ -170,6 +173,7 @@ impl Accounts<'_> {
                 }
             }
         }
+        // Above the limit, nobody is warned or disabled, but obsolete warnings are still cleared.
         if report.is_held() {
             report.to_update.clear();
         }

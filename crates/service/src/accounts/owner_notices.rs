@@ -83,22 +83,23 @@ fn notices_of(
     revision: Revision,
     record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
+    // Users are not notified of the credential with which they accept their own invitation.
     let mut change = match login_change(record) {
         Some(_) if accepts_invitation(view, revision, record)? => None,
         change => change,
     };
     // The first address of an account replaces none, so there is nobody to warn.
-    let email = record
+    let email_change = record
         .attributes
         .get(&MAIL)
         .filter(|diff| !diff.before.is_empty());
-    let is_warning = record
+    let is_inactivity_warning = record
         .attributes
         .get(&DORMANCY_DEADLINE)
         .is_some_and(|deadline| !deadline.after.is_empty());
     let should_notify = (record.kind, record.change_kind)
         == (ObjectKind::User, ObjectChangeKind::Changed)
-        && (change.is_some() || email.is_some() || is_warning);
+        && (change.is_some() || email_change.is_some() || is_inactivity_warning);
     if !should_notify {
         return Ok(Vec::new());
     }
@@ -106,15 +107,17 @@ fn notices_of(
         return Ok(Vec::new());
     };
     let account = object_at_version(view, current.clone(), revision)?.unwrap_or(current);
-    // The password was of no use without a working second factor, and the invitation that follows
-    // explains the move.
+    // Do not report a removed password to a user whom a change of domain has locked out. It was of
+    // no use without a working passkey, and the invitation that follows explains why.
     if change == Some(CredentialChange::PasswordRemoved)
         && let Some(issuer) = issuer
         && is_locked_out(view, issuer, &account)?
     {
         change = None;
     }
-    let old_addresses = email.map_or(&[][..], |diff| &diff.before);
+    // Notify each removed address, and the first address before and after the change, so that the
+    // owner also learns of a change by someone who has taken over the account.
+    let old_addresses = email_change.map_or(&[][..], |diff| &diff.before);
     let removed = old_addresses
         .iter()
         .filter(|address| !account.has_address(address));
@@ -125,7 +128,7 @@ fn notices_of(
         .collect();
     addresses.sort_by_key(|address| address.to_ascii_lowercase());
     addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
-    let deadline = if is_warning {
+    let deadline = if is_inactivity_warning {
         account.inactivity_deadline()
     } else {
         None
@@ -133,7 +136,7 @@ fn notices_of(
     let changes = change
         .into_iter()
         .chain(deadline.map(CredentialChange::Inactive))
-        .chain(email.map(|_| CredentialChange::Address));
+        .chain(email_change.map(|_| CredentialChange::Address));
     let owner = &Recipient::new(&account);
     let notices = changes.flat_map(|change| {
         addresses.iter().map(move |address| OwnerNotice {

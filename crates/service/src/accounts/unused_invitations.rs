@@ -16,11 +16,14 @@ impl Accounts<'_> {
         for (account, username) in self.unused_invitations()? {
             let operation = Operation::DeleteUnusedInvitation { account };
             let command = self.service.own_command(operation);
-            let line = self.service.audit().command_line(&command);
+            let audit_line = self.service.audit().command_line(&command);
             let delete = async { Ok(self.service.node.propose(command).await?) };
-            let reply = self.service.audit().execute(line, delete, |reply, line| {
-                line.revision = reply.outcome.revision.0
-            });
+            let reply = self
+                .service
+                .audit()
+                .execute(audit_line, delete, |reply, line| {
+                    line.revision = reply.outcome.revision.0
+                });
             if reply.await?.object.is_some() {
                 info!(event = "invitation_expired", %account, "deleted the account {username}: \
                     its invitation was never accepted");

@@ -40,6 +40,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(8);
 const EFFECTS_MAX: usize = 1_000;
 /// Number of changes whose authors are searched for admin certificates.
 const CERTIFICATE_CHANGES_MAX: u64 = 200_000;
+/// Describes the action in authorization errors.
 const WHAT: &str = "reading access";
 
 /// Reason why there is no report.
@@ -159,6 +160,7 @@ impl DirectoryService {
 pub(crate) struct State {
     /// For reports about the present access of one account.
     short: FairSemaphore,
+    /// For all other reports.
     long: FairSemaphore,
 }
 
@@ -242,6 +244,8 @@ impl Reports<'_> {
         Ok(self.threads.run_in_pool(read).await??)
     }
 
+    /// Authorizes the caller and computes one page. `since` begins the period of a report about
+    /// changes, and `rows` computes the rows of one account.
     async fn page<T: pages::Row>(
         self,
         caller: &Caller,
@@ -300,6 +304,7 @@ impl Reports<'_> {
         self.run(caller, &service.reports.long, move |view, setup, now| {
             let started = Instant::now();
             let revision = view.revision()?;
+            // Apply the commands to a draft, which stores nothing, and then compare the access.
             let mut draft = Draft::new(view);
             for command in &commands {
                 if started.elapsed() > TIME_LIMIT {
@@ -326,6 +331,7 @@ impl Reports<'_> {
         .await
     }
 
+    /// Converts a planned change to an operation, without its password and expected version.
     fn operation(self, step: Step) -> Operation {
         match step {
             Step::Create(new) => Operation::Create {

@@ -2,6 +2,9 @@
 //!
 //! The dates come from the servers' clocks. A wrong clock can be detected only after it is
 //! corrected, when dates appear out of order.
+//!
+//! A *point* is a revision with its date. The name of each backup and log segment has one. A
+//! *lineage* is the backups and segments of one history, and the *target* is the time to restore.
 
 use std::ops::RangeInclusive;
 
@@ -61,14 +64,15 @@ impl Dates {
     }
 
     /// The revisions that may lie on either side of the target, for a replay that has stopped.
+    /// `None` if the dates leave no doubt.
     ///
-    /// `applied` holds the points of the replay's backup and of the commands after the floor.
-    /// `rest` holds the following commands that were read, or else a date that proves that none
-    /// followed.
+    /// `applied` holds the points of the replay's backup and of the commands that it applied after
+    /// [`Self::floor`]. `unapplied` holds the following commands that were read, or else a date
+    /// that proves that none followed.
     pub(super) fn ambiguous_revisions(
         &self,
         applied: &[Point],
-        rest: &[Point],
+        unapplied: &[Point],
     ) -> Option<RangeInclusive<u64>> {
         let floor = self.floor();
         let last = floor.max(*applied.last()?);
@@ -91,37 +95,43 @@ impl Dates {
             None => last.revision + 1,
         };
         let end = self
-            .revision_before_clock_reset(rest)
+            .revision_before_clock_reset(unapplied)
             .unwrap_or(last.revision);
         (first <= end).then_some(first..=end)
     }
 
     /// Returns the last revision before the clock was set back, if it was. The clock may have been
-    /// ahead for a long time, so the first point in `rest` may really be older than the target.
-    fn revision_before_clock_reset(&self, rest: &[Point]) -> Option<u64> {
-        let next = *rest.first()?;
-        let read_until = rest.last()?.revision;
+    /// ahead for a long time, so the first point in `unapplied` may really be older than the
+    /// target.
+    fn revision_before_clock_reset(&self, unapplied: &[Point]) -> Option<u64> {
+        let next = *unapplied.first()?;
+        let read_until = unapplied.last()?.revision;
         let named_later = self
             .named_points
             .iter()
             .filter(|point| point.revision > read_until);
-        let mut later: Vec<_> = rest.iter().chain(named_later).copied().collect();
+        let mut later: Vec<_> = unapplied.iter().chain(named_later).copied().collect();
         later.retain(|point| point.time >= *self.credible.start());
-        let mut pauses = Vec::new();
+        let mut forward_steps = Vec::new();
         let mut previous = next;
         for point in &later {
             // A later revision with a date before that of `next` shows that the clock was set back.
             if point.time.after(TOLERANCE_MS) < next.time {
                 return Some(previous.revision);
             }
-            pauses.push(point.time.0.saturating_sub(previous.time.0));
+            forward_steps.push(point.time.0.saturating_sub(previous.time.0));
             let step_back = previous.time.0.saturating_sub(point.time.0);
-            // A jump forward after `next` explains a step back of the same size.
-            let explains = |pause: &u64| pause.abs_diff(step_back) <= step_back / 20 + TOLERANCE_MS;
-            // Otherwise, all dates up to this one may belong before the target.
-            let latest = self.target.after(step_back + TOLERANCE_MS);
-            if step_back > TOLERANCE_MS && next.time <= latest && !pauses.iter().any(explains) {
-                let first_safe = later.iter().find(|point| point.time > latest);
+            // If the clock jumped forward after `next` by about as much (within 5%), this step back
+            // only corrects that jump, and the date of `next` is not affected.
+            let matches_step_back =
+                |step: &u64| step.abs_diff(step_back) <= step_back / 20 + TOLERANCE_MS;
+            // Otherwise the clock may have been ahead by `step_back` at `next` already. Then any
+            // date up to `doubtful_until` may really be before the target.
+            let doubtful_until = self.target.after(step_back + TOLERANCE_MS);
+            let is_unexplained_reset =
+                step_back > TOLERANCE_MS && !forward_steps.iter().any(matches_step_back);
+            if is_unexplained_reset && next.time <= doubtful_until {
+                let first_safe = later.iter().find(|point| point.time > doubtful_until);
                 let first_safe = first_safe.unwrap_or(&previous);
                 return Some(first_safe.revision.min(previous.revision));
             }

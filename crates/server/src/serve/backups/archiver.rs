@@ -5,6 +5,9 @@
 //!
 //! **Invariant:** the reported time advances only while the segments continue a backup of this
 //! server's history without a gap.
+//!
+//! A *place* is the backup directory or the bucket. A *segment* is a file with consecutive log
+//! entries. A *timeline* numbers the files of one history; a rollback begins the next one.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -39,7 +42,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 const SCAN_EVERY: Duration = Duration::from_secs(30);
 /// Time for which a stopping server tries to archive the rest of its log.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-const BRIDGING: &str =
+const GAP_ERROR: &str =
     "it is waiting for a full backup, because the log was truncated before it was archived";
 
 /// The progress of archiving, since the destination or the keys last changed.
@@ -87,7 +90,7 @@ impl ScheduledBackupTask {
             archiver.take_if(|archiver| {
                 current_job
                     .as_ref()
-                    .is_none_or(|(job, _)| !job.has_destination_of(&archiver.job))
+                    .is_none_or(|(job, _)| !job.has_same_destination(&archiver.job))
             });
             let mut pause = TICK;
             if let Some((job, _)) = current_job {
@@ -97,7 +100,7 @@ impl ScheduledBackupTask {
                 // Entries that follow a change of keys must not be encrypted to the old ones.
                 let is_current = || {
                     self.archive_job(kind, &frontend)
-                        .is_some_and(|(latest, _)| latest.has_destination_of(&job))
+                        .is_some_and(|(latest, _)| latest.has_same_destination(&job))
                 };
                 frontend.note_archive(kind, Some(archiver.status()));
                 let result = Box::pin(archiver.step(&place, is_current)).await;
@@ -124,7 +127,7 @@ impl ScheduledBackupTask {
         };
         let is_current = || {
             self.settings(state.kind, frontend)
-                .is_some_and(|latest| latest.has_destination_of(&job))
+                .is_some_and(|latest| latest.has_same_destination(&job))
         };
         let written = self.node.written().0;
         let archived = async {
@@ -141,6 +144,8 @@ impl ScheduledBackupTask {
         warn!(event = "archive_failed", %location, %error, "the last changes may be missing in {location}: {error}");
     }
 
+    /// Returns the job and the current epoch, if this server archives to the place now. The epoch
+    /// changes with the feature level and the cluster secret.
     fn archive_job(&self, kind: PlaceKind, frontend: &Frontend) -> Option<(Job, Epoch)> {
         let job = self.job(kind, frontend).filter(|job| job.is_archiving)?;
         Some((job, self.node.archive_epoch().ok()??))
@@ -148,7 +153,8 @@ impl ScheduledBackupTask {
 }
 
 impl Job {
-    fn has_destination_of(&self, other: &Self) -> bool {
+    /// Whether both jobs write to the same place and encrypt to the same keys.
+    fn has_same_destination(&self, other: &Self) -> bool {
         self.bucket == other.bucket && self.recipients == other.recipients
     }
 }
@@ -172,7 +178,8 @@ impl Archiver {
         }
     }
 
-    /// Uploads at most one segment. Returns whether more entries are waiting.
+    /// Uploads at most one segment. Returns true if the next step should follow without a pause.
+    /// `is_current` says whether the place and the keys of the job are still in effect.
     async fn step(&mut self, place: &Place<'_>, is_current: impl Fn() -> bool) -> Result<bool> {
         let backup_count = place.state.backup_count.load(Ordering::Relaxed);
         if self.next_scan <= Instant::now() || backup_count != self.backups_at_scan {
@@ -184,6 +191,8 @@ impl Archiver {
         };
         let mut now = place.frontend.clock.now();
         let pending_entries = place.node.written().0.saturating_sub(end.revision);
+        // Everything is archived. While the server is ready, the recoverable time advances without
+        // an upload.
         if pending_entries == 0 {
             if place.node.check_ready().is_ok() {
                 self.advance(end.revision, now);
@@ -202,11 +211,14 @@ impl Archiver {
             return Ok(true);
         }
         now = place.frontend.clock.now();
+        // `now` is read before the barrier. If the barrier succeeds, this server has applied every
+        // change that was acknowledged before `now`.
         let is_confirmed = !self.is_stopping && read_barrier(place.node).await.is_ok();
         let applied = place
             .node
             .applied_entries(Revision(end.revision), ENTRY_BYTES)
             .await?;
+        // `None` means that the log was truncated after `end`, which leaves a gap.
         let Some(applied) = applied else {
             self.skip_gap(place);
             return Ok(false);
@@ -219,6 +231,7 @@ impl Archiver {
         let cluster_id = place.node.cluster().borrow().cluster_id.clone();
         let confirmed_at = (is_confirmed && is_complete).then_some(now);
         let mut segment = Segment::new(cluster_id, applied, confirmed_at);
+        // A segment's date is never in the future, and otherwise not before that of the last one.
         segment.time_ms = segment.time_ms.max(end.time.0).min(now.0);
         self.upload(place, segment, history).await?;
         if is_complete {
@@ -246,6 +259,7 @@ impl Archiver {
         } else {
             survey.current().split_last()
         };
+        // `base` is the newest backup. Without one that can be continued, wait for a full backup.
         let Some((base, earlier)) = backups else {
             // The full backup task detects an empty place by itself.
             let must_wake = !survey.backups.is_empty();
@@ -263,16 +277,18 @@ impl Archiver {
             .into_iter()
             .find(|time| place.is_plausible(*time));
         reached.time = plausible.unwrap_or_default();
-        // The segments may end before the backup. Continuing them keeps earlier backups replayable.
+        // If no segment reaches `base`, resume where the earlier segments end, so that earlier
+        // backups can be replayed without a gap.
         let mut end = reached;
         if survey.segments.is_empty() {
-            if let Some(own) = self.end {
-                end = end.min(own);
+            if let Some(known_end) = self.end {
+                end = end.min(known_end);
             } else if let Some(earlier) = earlier.last() {
                 end = end.min(self.own_log_end(place, earlier).await?.unwrap_or(end));
             }
         }
         self.recoverable = reached;
+        // A gap closes once a backup reaches it. Until then, uploads continue after the gap.
         self.gap.take_if(|gap| *gap <= reached.revision);
         if self.gap.is_none() || self.end.is_none() {
             self.end = Some(end);
@@ -357,11 +373,13 @@ impl Archiver {
 
     /// Logs a change of the error. Returns the pause before the next step.
     fn record(&mut self, result: Result<bool>, place: &Place<'_>) -> Duration {
+        // The place works again, but archiving needs a full backup. Wake the task that makes them,
+        // which may be waiting to retry.
         if (self.gap.is_some() || self.end.is_none()) && result.is_ok() && self.has_failed {
             place.state.wakeups.fetch_add(1, Ordering::Relaxed);
         }
         self.has_failed = result.is_err();
-        let gap_error = self.gap.map_or("", |_| BRIDGING).to_owned();
+        let gap_error = self.gap.map_or("", |_| GAP_ERROR).to_owned();
         let (error, pause) = match result {
             Ok(true) => (gap_error, Duration::ZERO),
             Ok(false) => (gap_error, TICK),

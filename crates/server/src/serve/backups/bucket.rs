@@ -1,7 +1,8 @@
 //! Scheduled backups in an S3 bucket.
 //!
-//! A backup is written to a local file first, so that a slow bucket does not keep a view of the
-//! state open. It only counts once it has a *marker*, an empty object written after verification.
+//! A backup is written to a local directory first, the *spool*, so that a slow bucket does not keep
+//! a view of the state open. It only counts once it has a *marker*, an empty object written after
+//! verification.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -148,8 +149,9 @@ impl<'a> BucketStore<'a> {
             if self.client.delete(&backup.name).await? {
                 continue;
             }
-            // This read is a probe. Its failure cancels the upload, so that copies which can be
-            // neither verified nor deleted do not pile up.
+            // The access key may not delete. If this unverified backup is newer than all verified
+            // ones, check that the key can at least read it. An error cancels the next upload, so
+            // that backups that can be neither verified nor deleted do not pile up.
             if verified.last() < Some(backup) {
                 self.client.range(&backup.name, 0).await?;
             }
@@ -162,6 +164,8 @@ impl<'a> BucketStore<'a> {
     pub(super) async fn remove(&self, names: Vec<String>) -> Result<()> {
         for name in names {
             let marker = format!("{name}{VERIFIED_SUFFIX}");
+            // The marker goes first, so that none outlives its backup. `delete` returns false if
+            // the access key may not delete.
             if !self.client.delete(&marker).await? {
                 break;
             }

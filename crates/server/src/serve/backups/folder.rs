@@ -140,7 +140,8 @@ impl Folder {
         let unfinished = names.iter().filter_map(|name| name.strip_suffix(PARTIAL));
         let own = unfinished.filter(|name| is_own(name)).map(str::to_owned);
         for name in own.collect::<Vec<_>>() {
-            // A writer fails if the partial file is locked, and otherwise removes it when dropped.
+            // Opening and dropping a writer removes the partial file. Opening fails if another
+            // writer has locked the file, so a file that is being written stays.
             let remove = move |path: &Path| {
                 drop(AtomicFileWriter::create(&path.join(name), REPLACE));
                 Ok(())
@@ -204,6 +205,7 @@ impl Folder {
             };
             file = self.step(append).await?;
         }
+        // The file gets its final name only after it was read back and verified.
         let finish = move || {
             let mut file = file.take().finish()?;
             let content = file.read_back()?;
@@ -215,6 +217,7 @@ impl Folder {
         self.run(CHECK_TIMEOUT, finish).await
     }
 
+    /// Runs `work` on the directory's path, within [`STEP_TIMEOUT`].
     async fn step<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
@@ -229,6 +232,7 @@ impl Folder {
         .await
     }
 
+    /// Runs `work` in the thread pool. Fails at once if earlier work still uses the directory.
     async fn run<T: Send + 'static>(
         &self,
         limit: Duration,

@@ -1,4 +1,7 @@
 //! The log segments of one server or cluster, in a folder beside its backups.
+//!
+//! A *segment* is a file with consecutive log entries, whose name has their revisions. The folder
+//! is in a *place*: the backup directory or the bucket.
 
 use std::time::Duration;
 
@@ -98,6 +101,7 @@ impl SegmentStore {
         match &self.backend {
             Backend::Bucket(client) => {
                 for name in names {
+                    // `delete` returns false if the access key may not delete.
                     if !client.delete(&self.path(&name)).await? {
                         break;
                     }

@@ -2,6 +2,10 @@
 //!
 //! **Invariant:** a timeline gets another file only if its last one is part of this server's
 //! history, or if the new file is a full backup of a later revision.
+//!
+//! A *place* is the backup directory or the bucket. A *timeline* numbers the files of one history.
+//! After a rollback of the cluster's data, the same revisions stand for other changes, so the next
+//! timeline begins. A checksum in each file's header tells the histories apart.
 
 use std::sync::atomic::Ordering;
 
@@ -67,6 +71,8 @@ impl Place<'_> {
             backups: own,
             ..Survey::default()
         };
+        // Find the timeline's last file and the revision at which it ends. Unless that revision is
+        // already known to be this server's own, compare the file with the log.
         let (revision, path) = if let Some(base) = survey.current().last().cloned() {
             let store = SegmentStore::new(self, timeline)?;
             survey.segments = store.list(base.revision).await?;
@@ -96,6 +102,8 @@ impl Place<'_> {
 
     /// Compares a file that ends at this revision with this server's log.
     pub(super) async fn ancestry(&self, revision: u64, path: &str) -> Result<Ancestry> {
+        // The file is ahead of this server. If it still is after a read barrier, the server was not
+        // just lagging: the cluster has lost those revisions.
         if revision > self.node.written().0 {
             let barrier = read_barrier(self.node).await;
             barrier.map_err(ScheduledBackupFailure::Stale)?;

@@ -92,6 +92,8 @@ impl AccountInvitations<'_> {
     }
 }
 
+/// Returns the email for a link; `None` if the state machine has not stored that link, or if the
+/// invitation or the account is gone. `issuer` is `None` unless its domain has changed.
 fn email(
     view: &ReadView,
     issuer: Option<&Issuer>,

@@ -54,6 +54,7 @@ pub(super) fn read(
             audiences.push((audience, accounts.take(EXAMINED_MAX + 1).collect()));
         }
         let (_, candidates) = &audiences[cached_index.unwrap_or(audiences.len() - 1)];
+        // Each remaining service gets an equal share of the remaining budget.
         let examined = candidates.len().min(budget / (services.len() - index));
         budget -= examined;
         counts[index].is_partial = examined < candidates.len();

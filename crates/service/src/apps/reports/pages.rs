@@ -41,16 +41,16 @@ impl Row for Entry {
             .decision
             .iter()
             .flat_map(|admission| admission.roles.iter().chain(&admission.scopes));
-        let refusal = self.decision.as_ref().map_or(100, |_| 0);
+        let refusal_bytes = self.decision.as_ref().map_or(100, |_| 0);
         let texts = self.paths.iter().flatten().chain(permissions);
         let texts = texts.chain(&self.clients).chain([&self.resource.name]);
-        refusal + bytes(&self.holder, texts)
+        refusal_bytes + row_bytes(&self.holder, texts)
     }
 }
 
 impl Row for Change {
     fn bytes(&self) -> usize {
-        let cause = match &self.cause {
+        let cause_bytes = match &self.cause {
             Some(Cause::Record {
                 author_name,
                 reason,
@@ -59,18 +59,20 @@ impl Row for Change {
             Some(Cause::Time(_)) | None => 40,
         };
         let texts = self.paths.iter().flatten().chain([&self.resource.name]);
-        cause + bytes(&self.holder, texts.chain(&self.gained).chain(&self.lost))
+        cause_bytes + row_bytes(&self.holder, texts.chain(&self.gained).chain(&self.lost))
     }
 }
 
 /// Approximate size of a row with these texts.
-fn bytes<'a>(holder: &'a Holder, texts: impl Iterator<Item = &'a String>) -> usize {
+fn row_bytes<'a>(holder: &'a Holder, texts: impl Iterator<Item = &'a String>) -> usize {
     120 + texts
         .chain([&holder.login_name, &holder.real_name])
         .map(|text| text.len() + 3)
         .sum::<usize>()
 }
 
+/// Computes one page. With `since`, the report covers a period; otherwise its start and end are the
+/// same point. `rows` computes the rows of one account.
 pub(super) fn read<T: Row>(
     view: &ReadView,
     setup: Setup,
@@ -79,9 +81,14 @@ pub(super) fn read<T: Row>(
     since: Option<Time>,
     rows: fn(&Report<'_, ReadView>, &ObjectId) -> Result<Vec<T>, Fault>,
 ) -> Result<Page<T>, Error> {
-    let end = end(view, &request, now)?;
-    let start = since.map_or(Ok(end), |since| start(view, since, end))?;
-    let timeline = Timeline::new(view, setup, start.revision, index(view, start.revision)?)?;
+    let end = end_point(view, &request, now)?;
+    let start = since.map_or(Ok(end), |since| start_point(view, since, end))?;
+    let timeline = Timeline::new(
+        view,
+        setup,
+        start.revision,
+        index_changes(view, start.revision)?,
+    )?;
     let query = Query {
         is_present: request.time.is_none(),
         ..request.query
@@ -97,6 +104,7 @@ pub(super) fn read<T: Row>(
     let is_about_past = request.time.or(since).is_some();
     let mut restores = view.restores()?;
     restores.retain(|restore| is_about_past && restore.overlaps(start.time, end.time));
+    // Only the first page lists purged accounts and restores.
     if request.cursor.is_some() {
         candidates.purged.clear();
         restores.clear();
@@ -135,7 +143,7 @@ pub(super) fn read<T: Row>(
 }
 
 /// Returns the point of a report, or the end of its period.
-fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
+fn end_point(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
     match (request.cursor, request.time, request.revision) {
         (Some(cursor), _, _) => Ok(cursor.point),
         (None, None, None) => Ok(Point {
@@ -161,7 +169,7 @@ fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
 
 /// Returns the point just before the period that begins at `since`. If the history was never
 /// pruned, the period may begin before the directory was created.
-fn start(view: &ReadView, since: Time, end: Point) -> Result<Point, Error> {
+fn start_point(view: &ReadView, since: Time, end: Point) -> Result<Point, Error> {
     if since > end.time {
         return Err(Error::Invalid(format!(
             "the period begins at {since}, after its end at {}",
@@ -192,7 +200,8 @@ fn before_history_error(view: &ReadView, time: Time) -> Result<Error, Fault> {
     }))
 }
 
-fn index(view: &ReadView, after: Revision) -> Result<Index, Error> {
+/// Indexes the changes after a revision, from which past states are reconstructed.
+fn index_changes(view: &ReadView, after: Revision) -> Result<Index, Error> {
     check_since(view, after, view.changes_floor()?)?;
     let mut index = Index::default();
     view.changes(after, |revision, record| {

@@ -1,5 +1,10 @@
 //! The access that a token gives: decided before the token is signed, and again whenever it is
 //! presented.
+//!
+//! A token's *origin* is the grant of a user's login, or the credential of a machine-to-machine
+//! (M2M) application. An API can exchange a token that it has received for a token to another API
+//! (RFC 8693), and is then an *actor* of the new token. Each step from the app to an API, or from
+//! one API to the next, is a *hop*.
 
 use std::sync::Arc;
 
@@ -38,8 +43,9 @@ pub(super) struct Access {
     /// The flow by which the app got its token.
     pub(super) flow: Flow,
     /// The earliest known expiry of the login or credential, and of the tokens that were exchanged
-    /// for this one.
+    /// for this one. `api` has an expiry of its own; `earliest_expiry` combines both.
     pub(super) until: Time,
+    /// The account's roles at the app. Those at the API are in `api`.
     pub(super) roles: Vec<String>,
     pub(super) session: Option<String>,
     /// The claims about the login, for a new token.
@@ -49,7 +55,9 @@ pub(super) struct Access {
     pub(super) scopes: OauthScopeSet,
     /// All requested scopes. They select among the client's optional scopes.
     pub(super) requested_scopes: Vec<String>,
+    /// The API that the token is for, with the granted scopes; `None` if it is for no API.
     pub(super) api: Option<ScopedApi>,
+    /// The claim `act`: the API that made the last exchange, with the earlier ones nested in it.
     pub(super) actor: Option<Actor>,
     /// The accounts of all actors, the earliest first.
     pub(super) actors: Vec<DirectoryObject>,
@@ -105,14 +113,14 @@ impl Access {
 
     /// The token's audience: the API, or else the app. Its settings apply to the token.
     pub(super) fn audience(&self) -> &DirectoryObject {
-        self.api.as_ref().map_or(&*self.app, |call| &call.api)
+        self.api.as_ref().map_or(&*self.app, |scoped| &scoped.api)
     }
 
-    /// The earliest known expiry of anything that the access relies on.
+    /// The earlier of `until` and the expiry of the access to the API. No token may outlive it.
     pub(super) fn end(&self) -> Time {
         self.api
             .as_ref()
-            .map_or(self.until, |api| api.until.min(self.until))
+            .map_or(self.until, |scoped| scoped.until.min(self.until))
     }
 
     /// The call by which the app requests its first token for an API.
@@ -149,7 +157,7 @@ impl Access {
             && self
                 .api
                 .as_ref()
-                .is_some_and(|call| call.api.id == client.app.id)
+                .is_some_and(|scoped| scoped.api.id == client.app.id)
     }
 
     /// The account's data as the app gets it.
@@ -159,7 +167,7 @@ impl Access {
     }
 
     /// The account's data as the token's audience gets it.
-    fn user(&self) -> OidcUserClaims {
+    fn user_data_for_audience(&self) -> OidcUserClaims {
         match &self.api {
             Some(scoped) => {
                 let readers = self.actors.iter().chain([&*self.app]);
@@ -169,22 +177,23 @@ impl Access {
         }
     }
 
-    /// The account's claims for the token's audience.
+    /// The account's claims for the token's audience, as userinfo and introspection return them.
     pub(super) fn account_claims(&self) -> Map<String, Value> {
-        self.user().claims(&self.scopes)
+        self.user_data_for_audience().claims(&self.scopes)
     }
 
     /// The claims that APIs get for a token in Keycloak's format. The app's roles are omitted,
     /// because an API would mistake them for its own.
     pub(super) fn claims_for_apis(&self) -> Map<String, Value> {
-        let mut user = self.user();
+        let mut user = self.user_data_for_audience();
+        // `chosen` holds the custom claims that an admin has configured.
         user.chosen.remove("roles");
         // Hundreds of groups would not fit into a header.
         user.claims(&without(self.scopes, OauthScope::Groups))
     }
 
-    /// The account's claims inside the token, and the earliest expiry of a membership in the groups
-    /// that they name.
+    /// The account's claims that are embedded in the access token, and the earliest expiry of a
+    /// membership in the groups that they name.
     pub(super) fn token_payload(&self) -> (Map<String, Value>, Time) {
         if self.is_keycloak() {
             return (self.claims_for_apis(), self.profile.applicant.first_end());
@@ -192,7 +201,7 @@ impl Access {
         if self.api.is_none() && self.roles.is_empty() && self.app.values(MAPPED_CLAIM).is_empty() {
             return (Map::new(), Time::NEVER);
         }
-        let mut user = self.user();
+        let mut user = self.user_data_for_audience();
         let mut scopes = self.scopes;
         match &self.api {
             // A token for the userinfo endpoint carries only the claims that apps use for
@@ -211,7 +220,8 @@ impl Access {
         (user.claims(&scopes), claimed_until)
     }
 
-    /// The claims of a token for this client. The caller must set the id and the timestamps.
+    /// The protocol's claims of a token for this client, such as its subject, audience and scopes.
+    /// The caller must set the id and the timestamps.
     pub(super) fn token_claims(
         &self,
         view: &ReadView,
@@ -224,9 +234,9 @@ impl Access {
             scopes: self.scopes,
             session_id: self.session.clone(),
             origin: self.origin.clone(),
-            api: self.api.as_ref().map(|call| ApiClaims {
-                audience: call.api.text(API_ADDRESS).to_owned(),
-                scopes: call.scopes.clone(),
+            api: self.api.as_ref().map(|scoped| ApiClaims {
+                audience: scoped.api.text(API_ADDRESS).to_owned(),
+                scopes: scoped.scopes.clone(),
                 revision: client.revision.0,
                 actor: self.actor.clone(),
             }),
@@ -251,50 +261,78 @@ impl Sso<'_> {
         let Some(mut access) = self.access_by_origin(claims).await? else {
             return Ok(None);
         };
-        let Some(signed) = &claims.api else {
+        let Some(api_claims) = &claims.api else {
             return Ok(Some(access));
         };
         let view = &self.service.node.read()?;
-        for actor in signed.actor.iter().flat_map(Actor::chain) {
+        // The claim lists the latest actor first, and `actors` the earliest.
+        for actor in api_claims.actor.iter().flat_map(Actor::chain) {
             let Some(actor) = find_account(view, &actor.sub)? else {
                 return Ok(None);
             };
             access.actors.insert(0, actor);
         }
-        let Some(api) = view.holder_of(API_ADDRESS, &signed.audience)? else {
+        let Some(api) = view.holder_of(API_ADDRESS, &api_claims.audience)? else {
             return Ok(None);
         };
+        // An API can choose the username or the email address as its `sub`. If that value or that
+        // choice has changed since the token was signed, its `sub` no longer names this account.
         if access.profile.subject(&api) != claims.subject {
             return Ok(None);
         }
-        // Each actor was the audience of an earlier token. Check each step of the chain again, so
-        // that no token outlives the one it was exchanged for.
-        let mut previous_api: Option<ScopedApi> = None;
-        let earlier = access.actors.iter().map(|actor| (actor.clone(), None));
-        for (api, scope_limit) in earlier.chain([(api, Some(&signed.scopes))]) {
-            let mut call = access.first_call();
-            let mut requested = ScopedApi::new(api, Vec::new());
-            if let Some(previous) = &previous_api {
-                call = access.exchange_by(&previous.api);
-                requested.scopes =
-                    exchangeable_scopes(&previous.api, &previous.scopes, &requested.api);
-            } else {
-                requested = requested.or_all_scopes();
-            }
-            if let Some(limit) = scope_limit {
-                requested.scopes.retain(|scope| limit.contains(scope));
-            }
-            let Ok(granted) = self.grant_scopes(view, call, requested)? else {
+        // Each actor was the audience of an earlier token. Check each hop again, so that no token
+        // outlives the one it was exchanged for.
+        let mut previous: Option<ScopedApi> = None;
+        for actor in &access.actors {
+            let decision = self.check_hop(view, &access, previous.as_ref(), actor.clone(), None)?;
+            let Ok(granted) = decision else {
                 return Ok(None);
             };
             access.until = access.until.min(granted.until);
-            previous_api = Some(granted);
+            previous = Some(granted);
         }
+        // The last hop leads to the token's own API, and grants at most the token's scopes.
+        let scope_limit = Some(api_claims.scopes.as_slice());
+        let Ok(granted) = self.check_hop(view, &access, previous.as_ref(), api, scope_limit)?
+        else {
+            return Ok(None);
+        };
         Ok(Some(Access {
-            api: previous_api,
-            actor: signed.actor.clone(),
+            until: access.until.min(granted.until),
+            api: Some(granted),
+            actor: api_claims.actor.clone(),
             ..access
         }))
+    }
+
+    /// Decides the scopes that a token for `api` would get now. Without `previous`, the app asks
+    /// for all scopes of `api`. Otherwise the API `previous` exchanges its token, and asks for the
+    /// scopes that this token allows. Scopes outside `scope_limit` are not asked for.
+    fn check_hop(
+        self,
+        view: &ReadView,
+        access: &Access,
+        previous: Option<&ScopedApi>,
+        api: DirectoryObject,
+        scope_limit: Option<&[String]>,
+    ) -> Result<Result<ScopedApi, Refusal>, Fault> {
+        let (call, mut requested) = match previous {
+            Some(previous) => {
+                let scopes = exchangeable_scopes(&previous.api, &previous.scopes, &api);
+                (
+                    access.exchange_by(&previous.api),
+                    ScopedApi::new(api, scopes),
+                )
+            }
+            None => (
+                access.first_call(),
+                ScopedApi::new(api, Vec::new()).or_all_scopes(),
+            ),
+        };
+        if let Some(limit) = scope_limit {
+            requested.scopes.retain(|scope| limit.contains(scope));
+        }
+        self.grant_scopes(view, call, requested)
     }
 
     /// Returns the access that a token's grant or credential gives, without an API.

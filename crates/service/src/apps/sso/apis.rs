@@ -2,6 +2,9 @@
 //!
 //! **Invariant:** a client without `calls_api` may send any `resource` and any scope, and
 //! they are ignored. Only the address of a registered API is refused.
+//!
+//! An *API* is a service account that is the audience of access tokens. A client's attribute
+//! `calls_api` lists the APIs for which it may get tokens.
 
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
@@ -69,6 +72,7 @@ pub struct LoginApi {
     /// The scopes that the user allows by the login. Tokens have those of them that the user's
     /// groups grant.
     pub scopes: Vec<String>,
+    /// Whether the login also works if the user has no access to this API.
     pub(super) is_optional: bool,
 }
 
@@ -240,6 +244,8 @@ pub(super) fn choose_api(
     client: &DirectoryObject,
     request: &ApiRequest,
 ) -> Result<Option<ScopedApi>, GrantError> {
+    // This comes first, so that even a client without `calls_api` is rejected if it names a
+    // registered API.
     let mut apis: Vec<_> = named_api(view, client, request)?.into_iter().collect();
     if client.values(CALLS_API).is_empty() {
         return Ok(None);
@@ -251,6 +257,7 @@ pub(super) fn choose_api(
     }
     let scopes = known_scopes(request, &apis)?;
     apis.retain(|api| scopes.iter().all(|scope| has_scope(api, scope)));
+    // Exactly one API must remain, unless the request has no API scopes: then it gets no API.
     match <[_; 1]>::try_from(apis) {
         Ok([api]) => Ok(Some(ScopedApi::new(api, scopes))),
         Err(_) if scopes.is_empty() => Ok(None),
@@ -293,16 +300,18 @@ fn named_apis(
     client: &DirectoryObject,
     request: &ApiRequest,
 ) -> Result<Vec<DirectoryObject>, GrantError> {
-    let is_strict = !client.values(CALLS_API).is_empty();
+    // For a client without `calls_api`, invalid and unknown targets are ignored, and so is a list
+    // of several. A single target that is the URL of an API still fails below.
+    let calls_apis = !client.values(CALLS_API).is_empty();
     let targets = match &request.targets {
-        Ok(targets) if is_strict || targets.len() == 1 => targets.as_slice(),
-        Err(error) if is_strict => return Err(error.clone().into()),
+        Ok(targets) if calls_apis || targets.len() == 1 => targets.as_slice(),
+        Err(error) if calls_apis => return Err(error.clone().into()),
         Ok(_) | Err(_) => &[],
     };
     let mut apis: Vec<DirectoryObject> = Vec::new();
     for target in targets {
         let api = match view.holder_of(API_ADDRESS, target)? {
-            None if !is_strict => continue,
+            None if !calls_apis => continue,
             None => match Username::parse(target) {
                 Ok(name) => view.find(&ObjectSelector::Username(name))?.ok(),
                 Err(_) => None,

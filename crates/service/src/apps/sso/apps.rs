@@ -211,6 +211,7 @@ impl Sso<'_> {
         for chosen in &request.further_apis {
             apis.extend(admit(Some(chosen))?.ok().flatten());
         }
+        // With several APIs, losing access to one of them must not end the login.
         for api in &mut apis {
             api.is_optional = true;
         }
@@ -220,7 +221,8 @@ impl Sso<'_> {
         }
     }
 
-    /// Decides a login without checking its strength.
+    /// Decides a login without checking its strength, such as MFA: it assumes the strongest login
+    /// method. Returns the user's admission to the app, and the API that the app may call.
     pub(super) fn decide_login(
         self,
         view: &ReadView,

@@ -1,4 +1,7 @@
 //! Finds and authenticates the clients of OAuth: apps, APIs and M2M applications.
+//!
+//! A *workload* is a program that authenticates with a token from an external identity provider,
+//! instead of a secret or a key of its own.
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
@@ -120,6 +123,8 @@ impl Sso<'_> {
                 authenticator.verify_token_only(&view, &presented, TokenPurpose::ClientSecret)?;
             Ok(verified.filter(|token| token.account == app.id))
         };
+        // Try the text as a secret that Quorid generated, then as one that an admin chose, and last
+        // as a chosen one that the client has not percent-encoded in its `Basic` header.
         let generated = PresentedToken::parse(secret);
         let mut verified = find(generated)?;
         if verified.is_none() {
@@ -132,8 +137,8 @@ impl Sso<'_> {
         }
         let Some(token) = verified else {
             if let Some(presented) = &generated {
-                // OAuth has one error for every wrong client secret, whether or not its sender must
-                // wait.
+                // Count the failure, but ignore the resulting error: OAuth has one error for every
+                // wrong client secret, whether or not its sender is throttled.
                 Box::pin(authenticator.reject_token(caller, presented)).await;
             }
             let app = app.login_name.clone();
@@ -184,7 +189,8 @@ impl Sso<'_> {
         machine: &DirectoryObject,
         id: &str,
     ) -> Result<bool, Fault> {
-        let Ok(secret) = id.parse() else {
+        // Only the id of a client secret is a token id. Any other id names a key or a workload.
+        let Ok(secret_id) = id.parse() else {
             let providers = self.service.providers();
             return Ok(keys(machine).any(|key| key.id() == id)
                 || published_keys_id(machine).is_some_and(|own| own == id)
@@ -192,12 +198,13 @@ impl Sso<'_> {
         };
         let now = self.service.clock.now();
         Ok(view
-            .token(&secret)?
+            .token(&secret_id)?
             .is_some_and(|token| token.account == machine.id && !token.is_expired(now)))
     }
 
-    /// Answers a request for registration with the oldest app that allows it. The caller must have
-    /// passed a read barrier.
+    /// Answers a request for dynamic client registration (RFC 7591). No client is created: the
+    /// response names the oldest matching app that allows registration. The caller must have passed
+    /// a read barrier.
     pub fn register(
         self,
         caller: &Caller,

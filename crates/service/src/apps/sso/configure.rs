@@ -152,20 +152,18 @@ impl Sso<'_> {
         change: SsoUpdate,
         threads: &Arc<dyn Executor>,
     ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
-        // Only the leader can share a new cluster secret.
+        // The initial setup and a renewal of the keys create a cluster secret, which only the
+        // leader can share. `authorize_cluster_change` also checks that this server leads.
         let is_initial_setup =
             change.issuer.is_some() && matches!(self.availability()?, SsoAvailability::Off);
-        let principal = self
-            .service
-            .permissions()
-            .authorize_admin(caller, "changing the cluster")
-            .await?;
-        if is_initial_setup || change.renews_keys {
-            self.service
-                .node
-                .check_leader()
-                .map_err(ServiceError::from)?;
-        }
+        let permissions = self.service.permissions();
+        let principal = if is_initial_setup || change.renews_keys {
+            permissions.authorize_cluster_change(caller).await?
+        } else {
+            permissions
+                .authorize_admin(caller, "changing the cluster")
+                .await?
+        };
         for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
             let stored = self.service.node.read()?.sso_configuration()?;
@@ -197,8 +195,8 @@ impl Sso<'_> {
         Err(SsoUpdateError::ChangedMeanwhile)
     }
 
-    /// Computes the configuration that a change leads to. A new issuer gets signing keys at once,
-    /// because no app knows earlier ones.
+    /// Computes the configuration that a change leads to. The initial setup and `renews_keys`
+    /// create a cluster secret and signing keys, and share the secret with the other servers.
     async fn apply_update(
         self,
         stored: Option<SsoConfiguration>,
@@ -229,13 +227,15 @@ impl Sso<'_> {
         if change.renews_keys
             && let Some(stored) = &stored
         {
-            // Without the present secret, the seeds of authenticator apps are lost.
+            // The present secret encrypts the seeds of authenticator apps. Fetch it, so that
+            // `earlier_secrets` can keep it; otherwise those seeds would be lost.
             self.service.node.obtain_secret(stored.secret).await?;
         }
         let uses_saml = stored
             .as_ref()
             .is_some_and(|stored| !stored.saml_keys.is_empty());
         let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
+        // Usually the secret and the signing keys stay, and at most the SAML keys change.
         if !change.renews_keys
             && let Some(mut current) = stored
         {
@@ -257,6 +257,7 @@ impl Sso<'_> {
                 ..current
             });
         }
+        // This is the initial setup or a renewal, so generate a new secret and new keys.
         let mut random = Zeroizing::new([0; 32]);
         self.service.entropy.fill(random.as_mut_slice());
         let secret = ClusterSecret::new(*random);
@@ -275,6 +276,7 @@ impl Sso<'_> {
         }
         self.add_saml_keys(&mut new, saml_keys_min, &secret, threads)
             .await?;
+        // The secret must be on the disks of a majority before a command names it.
         self.service
             .node
             .share_secret(secret)
@@ -289,11 +291,11 @@ impl Sso<'_> {
         change: &SsoUpdate,
     ) -> Result<Site, Fault> {
         let mut site = stored.map(|stored| stored.site.clone()).unwrap_or_default();
-        let next = Revision(self.service.node.read()?.revision()?.0 + 1);
-        change.site.apply(&mut site, next);
+        let next_revision = Revision(self.service.node.read()?.revision()?.0 + 1);
+        change.site.apply(&mut site, next_revision);
         // Earlier backups do not contain the new cluster secret.
         if stored.is_none() || change.renews_keys {
-            site.backup_due = Some(next);
+            site.backup_due = Some(next_revision);
         }
         let old = stored.and_then(|stored| OidcIssuerUrl::parse(&stored.issuer).ok());
         if let Some((old, new)) = old.zip(change.issuer.as_ref())

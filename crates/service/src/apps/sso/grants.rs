@@ -1,5 +1,9 @@
 //! Grants: the access of an app to a user's data. Each grant type has a module, including the two
 //! that store no grant.
+//!
+//! A stored *grant* is a token record of the user. It stands for one login to one app, and its
+//! secret is that of the refresh token. An *API* is the audience of an access token, and is also
+//! called its *target*.
 
 pub(super) mod authorization_code;
 mod client_credentials;
@@ -81,6 +85,8 @@ impl Sso<'_> {
                 }
                 let apis = code.api.iter().chain(&code.further_apis);
                 let allowed: Vec<_> = apis.filter_map(stored_access).collect();
+                // Choose the API before redeeming, so that an invalid request does not use up the
+                // code.
                 let target = self.choose_target(client, request, allowed.iter())?;
                 let redeemed = Box::pin(self.redeem_code(caller, issuer, app, &code)).await?;
                 let api = self.api_of_grant(&redeemed.active, target, None, GrantError::Code)?;
@@ -159,6 +165,7 @@ impl Sso<'_> {
         client: &AuthenticatedClient,
         request: &ApiRequest,
     ) -> Result<(), GrantError> {
+        // With no allowed APIs, `choose_target` rejects any API that the request names.
         self.choose_target(client, request, [].into_iter())
             .map(drop)
     }
@@ -256,10 +263,13 @@ impl Sso<'_> {
         };
         match granted {
             Ok(api) => Ok(Some(api)),
-            // The refresh token is still good for its other scopes.
+            // Only the requested scopes are denied. Do not use `refused`, which would reject the
+            // refresh token itself.
             Err(why @ Refusal::NoScope) if is_narrowed => Err(why.into()),
+            // The login also works without this API.
             Err(_) if allowed.is_optional && !is_narrowed => Ok(None),
-            // The login is still good for its other APIs.
+            // Likewise, deny only this API, because the grant may still be valid for its other
+            // APIs.
             Err(_) if !active.grant.additional_apis.is_empty() => Err(GrantError::OtherTarget),
             Err(why) => Err(refused(GrantRefusal::Api(why))),
         }
@@ -367,6 +377,8 @@ impl Sso<'_> {
         Ok(apps)
     }
 
+    /// Reads a grant and checks that it is still valid. A valid result is cached until the revision
+    /// changes or its `certain_until` has passed.
     pub(super) fn active_grant(
         self,
         view: &ReadView,

@@ -80,6 +80,8 @@ impl Sso<'_> {
             scopes: admitted.scopes,
             is_optional: admitted.is_optional,
         });
+        // `level` is the authentication level that the login has met. Its name becomes the claim
+        // `acr`, unless the plain value `pwd` or `mfa` also satisfies the request.
         if request.is_acr_essential || !Level::has_plain_acr(level, &request.levels) {
             level.clone_into(&mut code.acr);
         }
@@ -144,7 +146,8 @@ impl Sso<'_> {
             self.end_login(caller, &active.token).await?;
             return Err(GrantError::Code(GrantRefusal::Reused));
         }
-        // A retry with another key, or with none, would remove the refresh token's DPoP binding.
+        // `secret` is derived from the DPoP key too, so the digests differ if a retry has another
+        // key or none. Such a retry would remove the refresh token's DPoP binding.
         if active.token.digest != secret.digest() {
             return Err(GrantError::OtherKey);
         }

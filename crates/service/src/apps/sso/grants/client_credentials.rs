@@ -43,6 +43,7 @@ impl Sso<'_> {
         let api = choose_api(&view, machine, &requested.api_request)?;
         let access = Access::from_machine(self.profile(&view, machine.clone())?, credential);
         let Some(api) = api else {
+            // Only a client that is configured for it gets a token without an API.
             if !has_own_tokens(machine) {
                 return Err(GrantError::NoTarget);
             }

@@ -34,6 +34,7 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Time by which a poll may be early, because the network has delayed the one before.
 const POLL_SLACK: Duration = Duration::from_secs(1);
+/// Number of remembered poll times at which the outdated ones are dropped.
 const REMEMBERED_MAX: usize = 16_384;
 /// Label for deriving the key that encrypts OAuth device codes.
 const DEVICE_CODE: &str = "device code";
@@ -147,7 +148,8 @@ impl Sso<'_> {
         self.service.passwords().check_delay(caller, target)?;
         let found = self.find_waiting_device(issuer, code)?;
         if found.is_none() {
-            // The digest lets the counter recognize a repetition of the same wrong code.
+            // No grant is involved: this only derives a digest from the code, by which the counter
+            // recognizes a repetition of the same wrong code.
             let (_, secret) = derived_grant(issuer, code.as_str().as_bytes());
             let guess = PresentedToken {
                 id: counter,
@@ -195,6 +197,7 @@ impl Sso<'_> {
         };
         let pending = device.token.id;
         if !allow {
+            // A denial is stored by marking the pending login as used.
             let operation = Operation::NoteTokenUse { token: pending };
             self.service.submit(caller, principal, operation).await?;
             return Ok(());
@@ -229,7 +232,8 @@ impl Sso<'_> {
         let (code, digest) =
             open_device_code(issuer, app, sealed).ok_or(GrantError::InvalidDeviceCode)?;
         let now = self.service.clock.now();
-        // Read before the grant: an approval in between removes the pending login.
+        // Read the pending login before the grant. An approval replaces the former with the latter,
+        // so in the other order both reads could miss, and the code would seem expired.
         let pending = self
             .service
             .node
@@ -255,6 +259,7 @@ impl Sso<'_> {
         let polls = &self.service.sso.device_polls;
         Err(match pending.filter(is_own) {
             None => GrantError::DeviceCode(GrantRefusal::Expired),
+            // `decide_device_login` marks a denied login as used.
             Some(token) if token.used_at.is_some() => GrantError::Denied,
             Some(token) if polls.is_too_soon(token.id, Instant::now()) => GrantError::TooSoon,
             Some(_) => GrantError::Pending,

@@ -29,7 +29,7 @@ impl Sso<'_> {
         issuer: &CurrentIssuer,
         client: &AuthenticatedClient,
         mut refresh_token: SecretFromOauthClient,
-        narrowed: Option<OauthScopeSet>,
+        requested_scopes: Option<OauthScopeSet>,
         request: &ApiRequest,
     ) -> Result<(Redemption, Option<ScopedApi>), GrantError> {
         let app = &client.app;
@@ -57,7 +57,7 @@ impl Sso<'_> {
         {
             return Err(refused(GrantRefusal::NotOffline));
         }
-        let scopes = narrowed.unwrap_or(granted);
+        let scopes = requested_scopes.unwrap_or(granted);
         let allowed = self.choose_target(client, request, active.token.apis())?;
         // The new token must be usable at an API or the userinfo endpoint.
         if scopes.is_empty() && allowed.is_none() {
@@ -67,26 +67,29 @@ impl Sso<'_> {
         if !scopes.is_subset(granted) {
             return Err(GrantError::Scopes);
         }
-        let narrowed = narrow_api_scopes(client, request, &active, allowed)?;
-        let mut api = self.api_of_grant(&active, allowed, narrowed, refused)?;
+        let narrowed_api_scopes = narrow_api_scopes(client, request, &active, allowed)?;
+        let mut api = self.api_of_grant(&active, allowed, narrowed_api_scopes, refused)?;
         if api.is_none() {
             self.check_names_no_api(client, request)?;
         }
+        // The user has lost access to the default API of a login for several, so try the others.
         if api.is_none() && !active.grant.additional_apis.is_empty() {
             api = self.remaining_api(client, &active)?;
             if api.is_none() && scopes.is_empty() {
                 return Err(GrantError::OtherTarget);
             }
         }
-        let mut expected = token.digest;
+        // `was_issued` may also accept a token that has been replaced. So check that the grant's
+        // current secret is the presented one or, for a public app, its successor.
+        let mut expected_digest = token.digest;
         if app.registration.is_public {
             let next = next_secret(issuer, &token.digest);
             active = Box::pin(self.replace_refresh_token(caller, &token, &next)).await?;
-            expected = next.digest();
+            expected_digest = next.digest();
             refresh_token = refresh_text::issue(issuer, token.id, &next);
         }
         // The digest covers 256 random bits, so comparing it in variable time reveals nothing.
-        if active.token.digest != expected {
+        if active.token.digest != expected_digest {
             return Err(refused(GrantRefusal::WrongSecret));
         }
         self.record_grant_use(caller, &active);

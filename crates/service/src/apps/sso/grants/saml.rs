@@ -109,7 +109,8 @@ impl Sso<'_> {
         refusal.response()
     }
 
-    /// Stores the login, and returns the signed response for the app.
+    /// Stores the login, and returns the signed response for the app. `level` is the
+    /// `AuthnContextClassRef` to report; without it, that depends on whether the login used MFA.
     pub async fn issue_assertion(
         self,
         caller: &Caller,
@@ -129,6 +130,7 @@ impl Sso<'_> {
         let scopes = request.scopes.to_string();
         let mut grant = OauthAppGrant::new(app.id, user.session, scopes, user.logged_in);
         grant.is_transient = saml.is_transient;
+        // From this feature level on, the `SessionIndex` names the session as well as the grant.
         let directory_level = self.service.node.read().and_then(|view| view.level());
         grant.indexes_session =
             directory_level.map_err(ServiceError::from)? >= FeatureLevel::SAFE_DEFAULTS;

@@ -58,7 +58,8 @@ impl Sso<'_> {
         let api = self.grant_scopes(&view, subject.exchange_by(actor), target)??;
         drop(view);
 
-        // Each API decides for itself whether an unconfirmed factor counts as MFA.
+        // Each API decides for itself whether an unconfirmed factor counts as MFA. If the target
+        // does not, `acr` is lowered to that of a login without MFA.
         let user = &subject.profile.account().id;
         let keeps_acr = subject.login.is_some_and(LoginMethod::is_trusted)
             || self

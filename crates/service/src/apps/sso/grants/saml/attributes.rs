@@ -28,13 +28,15 @@ impl<'a> Attributes<'a> {
         let mut claims = user.claims(&OauthScopeSet::parse("openid profile email groups"));
         claims.insert("account_id".to_owned(), account.to_string().into());
         let mut values = BTreeMap::<_, Vec<_>>::new();
-        if app.values(SAML_ATTRIBUTE).is_empty() {
+        // An app without configured attributes gets the claims under their own names.
+        let uses_defaults = app.values(SAML_ATTRIBUTE).is_empty();
+        if uses_defaults {
             let defaults = claims
                 .iter()
                 .filter(|(name, _)| !OPT_IN_CLAIMS.contains(&name.as_str()));
             values.extend(defaults.map(|(name, value)| (name.clone(), texts(value))));
         }
-        let mut has_groups = app.values(SAML_ATTRIBUTE).is_empty() || user.maps_groups;
+        let mut has_groups = uses_defaults || user.maps_groups;
         for (name, template) in templates(app) {
             has_groups |= template.contains("{groups}");
             let filled = fill_template(&template, |claim| {
@@ -44,7 +46,8 @@ impl<'a> Attributes<'a> {
                     .map_or_else(Vec::new, texts)
             });
             let values = values.entry(name.to_owned()).or_default();
-            let is_default_value = app.values(SAML_ATTRIBUTE).is_empty() && *values == filled;
+            // Do not repeat values that the defaults above have already added under this name.
+            let is_default_value = uses_defaults && *values == filled;
             if !is_default_value {
                 values.extend(filled);
             }

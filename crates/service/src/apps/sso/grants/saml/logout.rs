@@ -103,9 +103,9 @@ impl SamlLogout {
 }
 
 impl Sso<'_> {
-    /// Returns the sessions that an app's logout request names, if its signature is valid. Returns
-    /// none if the request is unsigned or the app has no key. `url` is the endpoint that received
-    /// the request. The inner error says why a signed request is rejected.
+    /// Returns the sessions that an app's logout request names, if its signature is valid. The list
+    /// is empty if the request is unsigned or the app has no key. `url` is the endpoint that
+    /// received the request. The inner error says why a signed request is rejected.
     ///
     /// A replay ends nothing, because the sessions that it names have ended.
     pub fn sessions_to_end(
