@@ -113,7 +113,7 @@ impl Cluster<'_> {
         self.service.node.written()
     }
 
-    /// Returns the reason why the cluster refuses to grow, if it does.
+    /// Returns the shortage of disk space because of which the cluster rejects new data, if any.
     pub fn shortage(self) -> Option<Arc<crate::DiskShortage>> {
         self.service.node.shortage()
     }
@@ -143,15 +143,15 @@ impl Cluster<'_> {
         Ok(self.service.node.status()?)
     }
 
-    /// Returns the status of this server after it has applied the revision `min_revision`. With
-    /// `digest`, also returns checksums of the server's state.
+    /// Returns the status of this server after it has applied `min_revision`, and checksums of its
+    /// state if `with_checksums` is set.
     pub async fn report(
         self,
         caller: &Caller,
-        digest: bool,
+        with_checksums: bool,
         min_revision: Revision,
     ) -> Result<ServerStatusWithChecksums, ServiceError> {
-        if digest {
+        if with_checksums {
             // The client is authorized by this server's own state, because clients also request
             // digests from followers.
             let what = "computing the digest of the directory";
@@ -161,7 +161,7 @@ impl Cluster<'_> {
                 .await?;
         }
         self.service.node.wait_applied(min_revision).await?;
-        let digest = if digest {
+        let checksums = if with_checksums {
             // The checksum over all rows must be read before the digest is computed, because the
             // server remembers these checksums only for a short time.
             let row_sum = self.service.node.row_sum(min_revision);
@@ -176,7 +176,7 @@ impl Cluster<'_> {
         };
         Ok(ServerStatusWithChecksums {
             status: self.service.node.status()?,
-            digest,
+            digest: checksums,
         })
     }
 
@@ -232,9 +232,10 @@ impl Cluster<'_> {
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let remove = async {
             let departure = self.service.node.begin_removal(name).await?;
-            // An interrupted replacement may have left an unreachable server with the same name.
-            // That must not block the removal: removing that server later revokes the certificates
-            // of both.
+            // An interrupted replacement may have left another member with the same name, a
+            // namesake. If it is unreachable, its certificate cannot be read, and `namesake_issued`
+            // fails. That must not block the removal, so nothing is revoked now: removing the
+            // namesake later revokes the certificates of both.
             if let Ok(namesake_issued_at) = departure.namesake_issued().await {
                 self.revoke_departing(caller, name, namesake_issued_at)
                     .await?;
@@ -270,18 +271,19 @@ impl Cluster<'_> {
             .await
     }
 
-    /// Revokes the certificates issued for a server name, so that they cannot be renewed either.
-    /// With `keep_from`, revokes only those issued before that time.
+    /// Revokes the certificates issued for a server name, so that they cannot be renewed either. If
+    /// another member has the same name, `namesake_issued_at` is when its certificate was issued,
+    /// and only earlier certificates are revoked.
     async fn revoke_departing(
         self,
         caller: &Caller,
         name: &str,
-        keep_from: Option<Time>,
+        namesake_issued_at: Option<Time>,
     ) -> Result<(), ServiceError> {
         let now = self.service.clock.now();
-        let until = keep_from.map_or(now, |issued| Time(issued.0.saturating_sub(1)));
+        let issued_until = namesake_issued_at.map_or(now, |time| Time(time.0.saturating_sub(1)));
         let holder = HolderName::Server(CommonName::from_certificate(name));
-        self.revoke_certificates(caller, holder, Some(until), None)
+        self.revoke_certificates(caller, holder, Some(issued_until), None)
             .await?;
         Ok(())
     }
@@ -296,16 +298,21 @@ impl Cluster<'_> {
             return Ok(Vec::new());
         }
         let revoked = view.revoked()?;
-        let names: Vec<_> = revoked.keys().filter_map(HolderName::server).collect();
+        let revoked_names: Vec<_> = revoked.keys().filter_map(HolderName::server).collect();
         let members = &self.observed().servers;
-        let newest = members.last().map_or(0, |member| member.id);
-        if newest <= (members.len() + names.len()) as u64 {
+        // Ids count up from 1 and are never reused, so the highest is the number of servers that
+        // have joined. None was missed if each of them is still a member or was revoked.
+        let servers_joined = members.last().map_or(0, |member| member.id);
+        let servers_accounted_for = (members.len() + revoked_names.len()) as u64;
+        if servers_joined <= servers_accounted_for {
             return Ok(Vec::new());
         }
+        // Members are ordered by id. If an id exceeds its position, an older server has left, and
+        // this member may have replaced it.
         let mut replacements = Vec::new();
         for (member, id_without_gaps) in members.iter().zip(1..) {
             let name = &member.server.name;
-            if member.id > id_without_gaps && !names.contains(&name.as_str()) {
+            if member.id > id_without_gaps && !revoked_names.contains(&name.as_str()) {
                 replacements.push(name.clone());
             }
         }

@@ -56,13 +56,13 @@ pub(crate) fn check_command(
     node: &RaftNode,
     command: &Command,
 ) -> Result<(), ServiceError> {
-    // Opening a view commits the current batch, which would slow down the writes of all other
-    // clients.
+    // Only a password login can be bare. Return before opening a view, because that commits the
+    // current batch, which would slow down the writes of all other clients.
     if !matches!(command.principal, Principal::Account { .. }) {
         return Ok(());
     }
     let view = node.read()?;
-    let Some(own) = bare_password_user(caller, &view, &command.principal)? else {
+    let Some(user) = bare_password_user(caller, &view, &command.principal)? else {
         return Ok(());
     };
     let is_allowed = match &command.operation {
@@ -77,7 +77,7 @@ pub(crate) fn check_command(
             ..
         } => view.find(target)?.is_ok_and(|target| {
             let action = Action::Change(&target, edits, verifier.into());
-            allows(view.schema(), own, action)
+            allows(view.schema(), user, action)
         }),
         _ => false,
     };
@@ -104,7 +104,8 @@ fn bare_password_user(
 
 /// Whether the bare password of `user` is enough for an action.
 fn allows(schema: &Schema, user: ObjectId, action: Action<'_>) -> bool {
-    // Hosts admit users by their SSH keys, and some apps by their usernames.
+    // Users may edit their own attributes, except those that grant access: hosts admit users by
+    // their SSH keys, and some apps by their usernames.
     let is_harmless = |edit: &AttributeEdit| {
         schema.by_number(edit.attribute).is_some_and(|row| {
             row.changed_by == WriteAccess::Owner

@@ -30,7 +30,7 @@ pub(crate) struct TokenLastUseTimes(Mutex<HashMap<TokenId, Instant>>);
 
 impl TokenLastUseTimes {
     /// Whether the use of this access token must be recorded now. Remembers the current time if so.
-    fn is_due(&self, id: TokenId, now: Instant) -> bool {
+    fn record_if_due(&self, id: TokenId, now: Instant) -> bool {
         let mut uses = self.0.lock();
         if uses
             .get(&id)
@@ -87,7 +87,10 @@ impl Authenticator<'_> {
             id: token.id,
             account: account.id,
         };
-        let is_repeat = !self.state.token_uses.is_due(token.id, Instant::now());
+        let is_repeat = !self
+            .state
+            .token_uses
+            .record_if_due(token.id, Instant::now());
         if !is_repeat {
             let audit = self.service.audit();
             audit.record_known_login(caller, &principal)?;
@@ -206,12 +209,12 @@ mod tests {
         let uses = TokenLastUseTimes::default();
         let now = Instant::now();
         let id = |number: u64| TokenId::from_bytes(number.to_be_bytes());
-        assert!(uses.is_due(id(0), now));
-        assert!(uses.is_due(id(1), now));
-        assert!(!uses.is_due(id(0), now + RECORD_INTERVAL / 2));
-        assert!(uses.is_due(id(0), now + RECORD_INTERVAL));
+        assert!(uses.record_if_due(id(0), now));
+        assert!(uses.record_if_due(id(1), now));
+        assert!(!uses.record_if_due(id(0), now + RECORD_INTERVAL / 2));
+        assert!(uses.record_if_due(id(0), now + RECORD_INTERVAL));
         for number in 0..2 * REMEMBERED_MAX as u64 {
-            uses.is_due(id(number), now);
+            uses.record_if_due(id(number), now);
         }
         let remembered = uses.0.lock().len();
         assert!(remembered <= REMEMBERED_MAX, "{remembered}");

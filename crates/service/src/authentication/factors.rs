@@ -135,6 +135,7 @@ impl Factors<'_> {
         consistency: ReadConsistency,
     ) -> Result<DirectoryObject, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
+        // A client with an admin's certificate needs neither a login nor a role.
         let reader = match caller.admin {
             Some(_) => None,
             None => Some(self.service.authenticator().authenticate(caller).await?),
@@ -249,8 +250,9 @@ impl Factors<'_> {
         let proposed = self.service.propose(caller, principal, request, operation);
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
-        // A dry run returns the revision that it read, so a changed account has the next revision
-        // as its version.
+        // The account's version shows whether the reset changed it. A real change has the revision
+        // of this command. A dry run returns the revision that it read, so a changed account has a
+        // later version.
         let had_factors = if caller.dry_run {
             account.version > revision
         } else {
@@ -276,6 +278,8 @@ impl Factors<'_> {
     ) -> Result<Option<LoginRequirement>, ServiceError> {
         let view = self.service.node.read()?;
         let fresh_ms = view.setting(DirectorySetting::FreshLogin)?;
+        // A login in which a remembered device or a session at a provider replaced a step is never
+        // fresh.
         let is_fresh = self.service.clock.now() < user.logged_in.after(fresh_ms)
             && !user.login.is_remembered()
             && !user.login.is_silent();

@@ -140,9 +140,11 @@ pub(crate) struct AttemptOrigin {
 /// Key of a counter for wrong passwords.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum CounterKey {
+    /// An account or an unknown username, at all addresses that are new for it.
     Target(LoginTarget),
     /// An account, at an address from which it has logged in before.
     Familiar(LoginTarget, SourceAddress),
+    /// A client address, for all accounts that it is new for.
     Source(SourceAddress),
 }
 
@@ -182,7 +184,7 @@ pub(crate) struct FailureCounters {
     /// Time of the last successful login for each pair of account and client address.
     familiar: HashMap<(LoginTarget, SourceAddress), Instant>,
     /// Random key for hashing the digests of wrong passwords in memory.
-    key: RandomState,
+    hash_key: RandomState,
 }
 
 impl FailureCounters {
@@ -207,7 +209,7 @@ impl FailureCounters {
         let target_key = self.counter_key(origin);
         let keys = [Some(target_key), source_counter_key(origin, target_key)];
         let counts = keys.into_iter().flatten();
-        let counts = counts.filter_map(|key| Some((key, self.count(key, limits, now)?)));
+        let counts = counts.filter_map(|key| Some((key, self.recent_counter(key, limits, now)?)));
         let mut failures = 0_u32;
         let mut until = now;
         for (key, count) in counts {
@@ -239,7 +241,8 @@ impl FailureCounters {
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> bool {
-        self.count(self.counter_key(origin), limits, now).is_some()
+        self.recent_counter(self.counter_key(origin), limits, now)
+            .is_some()
     }
 
     /// Records the revision at which the account was locked on all servers.
@@ -288,8 +291,8 @@ impl FailureCounters {
         now: Instant,
     ) -> FailureCount {
         let key = self.counter_key(origin);
-        let password = self.key.hash_one(password);
-        if let Some(count) = self.count(key, limits, now)
+        let password = self.hash_key.hash_one(password);
+        if let Some(count) = self.recent_counter(key, limits, now)
             && count.password == password
         {
             return FailureCount {
@@ -298,16 +301,17 @@ impl FailureCounters {
             };
         }
         if let Some(source) = source_counter_key(origin, key) {
-            self.add(source, password, limits, now);
+            self.increment(source, password, limits, now);
         }
-        let failures = self.add(key, password, limits, now);
+        let failures = self.increment(key, password, limits, now);
         FailureCount {
             failures,
             reached_limit: failures == limits.failures_max,
         }
     }
 
-    fn add(
+    /// Adds a failure to a counter, and returns its new number of failures.
+    fn increment(
         &mut self,
         key: CounterKey,
         password: u64,
@@ -315,8 +319,9 @@ impl FailureCounters {
         now: Instant,
     ) -> u32 {
         let before = self
-            .count(key, limits, now)
+            .recent_counter(key, limits, now)
             .map_or(0, |counter| counter.failures);
+        // Expired counters are evicted first, then those with the fewest failures.
         make_room(&mut self.counts, |count| {
             if now < count.last_failure + limits.lock {
                 count.failures
@@ -334,7 +339,8 @@ impl FailureCounters {
         count.failures
     }
 
-    fn count(
+    /// Returns a counter, unless its last failure is so old that it is forgotten.
+    fn recent_counter(
         &self,
         key: CounterKey,
         limits: WrongPasswordLimits,
@@ -348,8 +354,8 @@ impl FailureCounters {
 /// Returns the key of the counter for the client address. `None` if the account has logged in from
 /// this address before, so that other users at the address cannot delay the account's owner. Also
 /// `None` for addresses that many users share.
-fn source_counter_key(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
-    match own {
+fn source_counter_key(origin: AttemptOrigin, target_key: CounterKey) -> Option<CounterKey> {
+    match target_key {
         CounterKey::Target(_) if !origin.is_shared => origin.source.map(CounterKey::Source),
         CounterKey::Target(_) | CounterKey::Familiar(..) | CounterKey::Source(_) => None,
     }

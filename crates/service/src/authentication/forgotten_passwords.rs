@@ -91,9 +91,9 @@ impl Passwords<'_> {
         drop(view);
         let (id, secret) = self.service.tokens().generate();
         let Some(account) = found else {
-            // A request for a password link writes a Raft log entry even if the account does not
-            // exist. Otherwise the length of the log, which anybody can read, would reveal which
-            // accounts exist.
+            // Write a Raft log entry even if no link is sent: recording the use of a token that
+            // does not exist changes nothing. Otherwise the length of the log, which anybody can
+            // read, would reveal which accounts exist.
             self.service.authenticator().propose_use(caller, id);
             return Ok(None);
         };

@@ -12,6 +12,9 @@
 //! **Invariant:** every password passes this module before it is compared with a hash, or sent to a
 //! source. Wrong passwords are counted only here, and names without an account are counted like
 //! accounts. See docs/decisions/passwords.md.
+//!
+//! An *LDAP source* is an external directory that checks the passwords of its users by a bind. It
+//! is unrelated to `origin.source`, which is the client's address.
 
 use std::{
     sync::{
@@ -100,8 +103,8 @@ pub(crate) struct PasswordGuessThrottle {
     check_locks: KeyedLock<CounterKey>,
     wrong: AtomicU64,
     throttled: AtomicU64,
-    /// Counter of the binds at sources. It begins at a random number.
-    binds: AtomicU64,
+    /// Next result of `unique_digest`. It begins at a random number, so that servers differ.
+    next_unique_digest: AtomicU64,
 }
 
 impl PasswordGuessThrottle {
@@ -112,21 +115,21 @@ impl PasswordGuessThrottle {
             check_locks: KeyedLock::default(),
             wrong: AtomicU64::new(0),
             throttled: AtomicU64::new(0),
-            binds: AtomicU64::new(random),
+            next_unique_digest: AtomicU64::new(random),
         }
     }
 
     /// Checks a password, unless the client must wait after earlier wrong passwords. `locked` tells
-    /// whether the account is locked. `leader` is set on a follower, because the Raft leader also
-    /// counts wrong passwords. If `source` is set, it checks the password instead of the stored
-    /// hash.
+    /// whether the account is locked. On a follower, `leader` is the node through which the Raft
+    /// leader, which also counts wrong passwords, is reached. If `ldap_source` is set, a bind there
+    /// replaces the comparison with the stored hash.
     pub(crate) async fn check(
         &self,
         attempt: LoginAttempt<'_>,
         locked: bool,
         limits: WrongPasswordLimits,
         leader: Option<&RaftNode>,
-        source: Option<&SourceCheck<'_>>,
+        ldap_source: Option<&SourceCheck<'_>>,
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
         let counter_key = self.guesses.lock().counter_key(origin);
@@ -145,6 +148,8 @@ impl PasswordGuessThrottle {
         } else {
             attempt.verifier.clone()
         };
+        // Hold the lock from the check of the delay until a failure is counted, so that
+        // simultaneous guesses cannot all pass the check.
         let check_lock = self.check_locks.entry(counter_key);
         let _guard = check_lock.acquire().await;
         let priority = if attempt.is_proven {
@@ -171,12 +176,13 @@ impl PasswordGuessThrottle {
         }
         let target = origin.target.bytes();
         let scope = attempt.caller.scope(&target);
-        // A source counts every wrong bind towards its own lockout, so we count repetitions too.
-        let unique_digest = source.map(|_| self.unique_digest());
-        let attempts_max = if source.is_some() { 1 } else { usize::MAX };
+        // An LDAP source counts every wrong bind towards its own lockout. So only one password is
+        // tried, and its digest is unique, which makes a repetition count here too.
+        let unique_digest = ldap_source.map(|_| self.unique_digest());
+        let attempts_max = if ldap_source.is_some() { 1 } else { usize::MAX };
         for password in attempt.passwords.iter().take(attempts_max) {
             // Compute a hash for users of a source too, so that timing does not reveal them.
-            let hash = if source.is_some() {
+            let hash = if ldap_source.is_some() {
                 None
             } else {
                 verifier.clone()
@@ -185,10 +191,11 @@ impl PasswordGuessThrottle {
                 .passwords
                 .verify((*password).clone(), hash, priority, scope);
             let mut is_right = verified.await?;
-            if let Some(source) = source
+            // Without a `verifier`, the account may not log in, so the source is not asked.
+            if let Some(ldap_source) = ldap_source
                 && verifier.is_some()
             {
-                is_right = Box::pin(source.bind(password)).await?;
+                is_right = Box::pin(ldap_source.bind(password)).await?;
             }
             if is_right {
                 self.guesses.lock().record_success(origin, Instant::now());
@@ -199,6 +206,7 @@ impl PasswordGuessThrottle {
                 return Ok(PasswordCheckResult::Right);
             }
         }
+        // No password was right. Together they count as one failure.
         let Some(password) = attempt.passwords.first() else {
             return Ok(PasswordCheckResult::Wrong {
                 reached_limit: false,
@@ -229,7 +237,11 @@ impl PasswordGuessThrottle {
 
     /// A digest that no earlier attempt had, at this server or, almost certainly, at another.
     fn unique_digest(&self) -> WrongPasswordDigest {
-        WrongPasswordDigest(self.binds.fetch_add(1, Ordering::Relaxed).max(1))
+        WrongPasswordDigest(
+            self.next_unique_digest
+                .fetch_add(1, Ordering::Relaxed)
+                .max(1),
+        )
     }
 
     /// Counts an invalid access token for the client's address, unless that address must already
@@ -293,7 +305,9 @@ impl PasswordGuessThrottle {
         if guess.is_familiar {
             guesses.record_known_address(origin, now);
         }
-        if let Some((account, false)) = account {
+        if let Some((account, is_locked)) = account
+            && !is_locked
+        {
             guesses.reset_if_unlocked(origin, account.version);
         }
         let must_lock = match guess.outcome {

@@ -33,6 +33,8 @@ pub(crate) struct SourceCheck<'a> {
     account: &'a DirectoryObject,
     limits: WrongPasswordLimits,
     source: PasswordSource,
+    /// Whether a bind awaits its answer. If one still does when this value is dropped, it is
+    /// counted as a wrong password.
     is_unanswered: AtomicBool,
 }
 
@@ -90,7 +92,7 @@ impl Drop for SourceCheck<'_> {
         let leadership = passwords.service.node.check_leader();
         let leader = passwords.counting_leader(&leadership).cloned();
         let guard = Arc::clone(&passwords.state.guard);
-        let lock = passwords.lock(self.caller, self.account, limits);
+        let lock_task = passwords.lock_task(self.caller, self.account, limits);
         let caller = self.caller.clone();
         let account = self.account.clone();
         runtime.spawn(async move {
@@ -98,7 +100,7 @@ impl Drop for SourceCheck<'_> {
                 .count_unanswered(&caller, &account, limits, leader.as_ref())
                 .await
             {
-                lock.await;
+                lock_task.await;
             }
         });
     }
@@ -141,6 +143,7 @@ impl<'a> Passwords<'a> {
         let leadership = self.service.node.check_leader();
         let leader = self.counting_leader(&leadership);
         // Only the leader knows all failures, so redirect a client that has asked for redirects.
+        // With a `leader`, `leadership` is the error `NotLeader`, which `?` returns.
         if leader.is_some()
             && caller.if_not_leader == IfNotLeader::Refuse
             && guard.has_failures(caller, attempt.target(), limits)
@@ -182,7 +185,7 @@ impl<'a> Passwords<'a> {
                         let target = LoginTarget::of_account(account);
                         guard.record_lock(caller, target, account.version);
                     }
-                    Some(account) => drop(tokio::spawn(self.lock(caller, account, limits))),
+                    Some(account) => drop(tokio::spawn(self.lock_task(caller, account, limits))),
                     None => {}
                 }
                 Ok(false)
@@ -221,9 +224,9 @@ impl<'a> Passwords<'a> {
         })?)
     }
 
-    /// Returns the task that locks an account. If the response to the login waited for the lock,
-    /// the duration would reveal that the account exists.
-    fn lock(
+    /// Returns the task that locks an account. It must run in the background: if the response to
+    /// the login waited for it, the duration would reveal that the account exists.
+    fn lock_task(
         self,
         caller: &Caller,
         account: &DirectoryObject,

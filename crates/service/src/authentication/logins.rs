@@ -6,9 +6,9 @@
 //!
 //! While somebody guesses passwords of the account, the cache applies only to connections that
 //! already logged in. So their requests continue, and attackers cannot use the cache to test
-//! passwords without passing the [`guard`](super::guard). The guard does not see a guess that is
-//! cancelled when no quick answer comes, so the cache also counts the passwords that it is asked
-//! for.
+//! passwords without passing the [`guard`](super::guard). An attacker could also cancel each guess
+//! that the cache does not answer at once, before the guard counts it. So the cache counts its own
+//! misses too.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -145,9 +145,9 @@ impl<'a> Authenticator<'a> {
             self.service
                 .factors()
                 .check_password_is_enough(caller, &authenticated.principal)?;
-            // A login in a browser counts when its session begins, because a second factor may
-            // still fail. An LDAP connection may stay logged in for weeks, so each of its requests
-            // counts.
+            // Record the login. One in a browser is recorded when its session begins instead,
+            // because a second factor may still fail. A `Verified` login is always a repeat, but
+            // counts as activity: an LDAP connection may stay logged in for weeks.
             if let Principal::Account { id, .. } = authenticated.principal
                 && (!is_repeat || matches!(login, LoginCredentials::Verified { .. }))
                 && !caller.checks_second_factor
@@ -199,6 +199,8 @@ impl<'a> Authenticator<'a> {
         let account = found.as_ref().filter(|account| account.may_log_in(now));
         let with_password =
             account.and_then(|account| Some((account.id, account.password_version?, account)));
+        // Without an account that may log in by password, the attempt is still hashed and counted,
+        // so that the response does not reveal why it failed.
         let Some((id, version, account)) = with_password else {
             drop(view);
             self.service.passwords().verify_password(attempt).await?;
@@ -211,14 +213,15 @@ impl<'a> Authenticator<'a> {
         let cache = &self.state.logins;
         let digest = cache.digest(id, version, password.expose().as_bytes());
         let connection = &caller.address;
+        // If the limits cannot be read, assume that the client must wait.
         let is_throttled = || {
             let limits = self.service.passwords().limits();
             limits.map_or(true, |limits| {
                 self.state.guard.must_wait(caller, attempt.target(), limits)
             })
         };
-        // The password may have changed at the source, so a cached login is valid only on the same
-        // connection, and never for a browser login.
+        // If an LDAP source checks the password, it may have changed there. So a cached login is
+        // then valid only on the same connection, and never for a browser login.
         let has_source = PasswordSource::find(&view, account)?.is_some();
         let is_cached = || {
             let is_usable = !has_source
@@ -302,6 +305,7 @@ impl VerifiedLoginCacheEntry {
         }
     }
 
+    /// Whether [`MISSES_MAX`] different wrong passwords were looked up within [`CACHE_TTL`].
     fn is_under_attack(&self, now: Instant) -> bool {
         let oldest = self.misses.get(MISSES_MAX - 1);
         oldest.is_some_and(|(_, at)| now < *at + CACHE_TTL)
@@ -345,14 +349,14 @@ impl VerifiedLoginCache {
     fn digest(
         &self,
         account: ObjectId,
-        verifier: Revision,
+        password_version: Revision,
         password: &[u8],
     ) -> LoginCredentialsDigest {
         let keyed = Hmac::<Sha256>::new_from_slice(self.key.as_slice());
         keyed
             .expect("HMAC accepts keys of any length")
             .chain_update(account.as_bytes())
-            .chain_update(verifier.0.to_be_bytes())
+            .chain_update(password_version.0.to_be_bytes())
             .chain_update(password)
             .finalize()
             .into_bytes()

@@ -83,8 +83,8 @@ impl Passwords<'_> {
             id: token.id,
             account: account.id,
         };
-        let set = Action::Change(&account, &[], PasswordAction::Set);
-        if authorize(&view, self.service.clock.now(), &by_link, set)?.is_err() {
+        let set_password = Action::Change(&account, &[], PasswordAction::Set);
+        if authorize(&view, self.service.clock.now(), &by_link, set_password)?.is_err() {
             return Ok(None);
         }
         Ok(Some(PasswordResetLinkAccount {

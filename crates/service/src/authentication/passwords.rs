@@ -50,6 +50,7 @@ impl Passwords<'_> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;
+        // A name that is no username may still be a login alias.
         let found = match (view.find(account)?, account) {
             (Err(missing), ObjectSelector::Username(name)) => {
                 find_by_username_or_alias(&view, name)?.ok_or(missing)
@@ -172,8 +173,8 @@ impl Passwords<'_> {
             return Ok(self.state.passwords.placeholder());
         }
         let priority = PasswordHashPriority::for_new_password(&caller.address);
-        let account = context.usernames.join(" ");
-        let scope = caller.scope(account.as_bytes());
+        let usernames = context.usernames.join(" ");
+        let scope = caller.scope(usernames.as_bytes());
         Ok(self.state.passwords.hash(password, priority, scope).await?)
     }
 }

@@ -128,6 +128,7 @@ impl<'a> Logins<'a> {
         let mut all = self.table().of_account(&reader.account, now);
         all.extend(others.iter().flat_map(peers::attempts));
         all.sort_by_key(|entry| Reverse(entry.last));
+        // Hide the addresses before merging, so that entries which differ only in them become one.
         let mut merged = Vec::new();
         for mut attempts in all {
             if !reader.sees_addresses {
@@ -198,18 +199,20 @@ impl<'a> Logins<'a> {
         let service = self.service;
         let found = service.node.read()?.find(selector)?;
         let permissions = service.permissions();
+        // Either of two permissions is enough. First try that to revoke the account's tokens, which
+        // its owner has, without auditing a denial. Then require that to read its history.
         let mut principal = None;
         if caller.has_login() {
-            let own = service.authenticator().authenticate(caller).await?;
+            let logged_in = service.authenticator().authenticate(caller).await?;
             let view = service.node.read()?;
             // A client that has logged in may read the directory, so it may learn that the account
             // does not exist.
             let is_allowed = found.as_ref().map_or(true, |account| {
                 let action = Action::RevokeTokens(account);
-                let permission = permissions.check_permission(caller, &view, &own, action);
+                let permission = permissions.check_permission(caller, &view, &logged_in, action);
                 permission.is_ok()
             });
-            principal = is_allowed.then_some(own);
+            principal = is_allowed.then_some(logged_in);
         }
         let principal = match principal {
             Some(principal) => principal,

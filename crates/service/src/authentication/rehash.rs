@@ -27,6 +27,7 @@ impl Passwords<'_> {
     ) -> Option<AtRevision<VisibleObject>> {
         let pool = &self.state.passwords;
         let is_outdated = match self.service.sources().password_source(account).ok()? {
+            // The LDAP source has accepted the password. Store it unless the local hash matches.
             Some(source) if source.ldap.stores_passwords => {
                 let scope = caller.scope(account.id.as_bytes());
                 let priority = PasswordHashPriority::Known;

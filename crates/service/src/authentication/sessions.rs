@@ -78,14 +78,14 @@ impl Sessions<'_> {
         let owner = self
             .service
             .find_login(|| self.session_owner(&session), Option::is_some);
-        let Some((token, visitor)) = owner.await? else {
+        let Some((token, user)) = owner.await? else {
             return Ok(None);
         };
         // Every request for a web console page counts as a use of the session.
         let Authenticated { principal, .. } =
             self.service
                 .authenticator()
-                .accept_token(caller, &token, &visitor.account)?;
+                .accept_token(caller, &token, &user.account)?;
         let authenticated = Caller {
             login: Some(LoginCredentials::Token {
                 login_name: None,
@@ -97,13 +97,13 @@ impl Sessions<'_> {
             checks_second_factor: token.login.is_multi_factor(),
             ..caller.clone()
         };
-        Ok(Some((authenticated, visitor)))
+        Ok(Some((authenticated, user)))
     }
 
     /// Returns the user of a web console session by this server's own state, without counting a use
     /// of the session. This is for pages that update themselves.
     pub fn local_user(self, session: &PresentedToken) -> Result<Option<SessionUser>, ServiceError> {
-        Ok(self.session_owner(session)?.map(|(_, visitor)| visitor))
+        Ok(self.session_owner(session)?.map(|(_, user)| user))
     }
 
     fn session_owner(
@@ -124,7 +124,7 @@ impl Sessions<'_> {
         } else {
             roles_of(&view, &account.id)?
         };
-        let visitor = SessionUser {
+        let user = SessionUser {
             session: token.id,
             logged_in: token.created.time,
             login: token.login,
@@ -132,7 +132,7 @@ impl Sessions<'_> {
             account,
             roles,
         };
-        Ok(Some((token, visitor)))
+        Ok(Some((token, user)))
     }
 
     /// Finds a session by this server's own state, even if it has timed out.

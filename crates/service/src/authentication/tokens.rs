@@ -112,9 +112,10 @@ impl Tokens<'_> {
         let found = self.service.node.read()?.find(&new.account)?;
         let action = match &found {
             Ok(account) => Some(Action::CreateToken(account, new.purpose)),
-            // The help desk may create password links, so it must learn of a mistyped username.
+            // The account is missing. With `None`, every client that has logged in may learn that,
+            // as the help desk must after mistyping a username for a password link.
             Err(_) if new.purpose == TokenPurpose::PasswordLink => None,
-            // Otherwise only clients that could manage the account learn that it is missing.
+            // For other tokens, only clients that may create service accounts learn it.
             Err(_) => Some(Action::Create(ObjectKind::Service, &[])),
         };
         let principal = self
@@ -220,7 +221,7 @@ impl Tokens<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
         self.service.refresh_permissions(caller).await?;
-        let principal = match self.has_revoked_itself(caller, request)? {
+        let principal = match self.self_revoked_principal(caller, request)? {
             Some(principal) => principal,
             None => self.authorize_revocation(caller, &tokens).await?,
         };
@@ -242,7 +243,7 @@ impl Tokens<'_> {
     /// because the first response was lost. Returns the principal of the revoked token. This is
     /// safe: only the client knows the request id, and the retry only returns the first answer
     /// again.
-    fn has_revoked_itself(
+    fn self_revoked_principal(
         self,
         caller: &Caller,
         request: Option<RequestId>,
@@ -282,9 +283,11 @@ impl Tokens<'_> {
         drop(view);
         let action = match (&account, tokens) {
             (Some(account), _) => Some(Action::RevokeTokens(account)),
-            // The command is proposed although the token does not exist, because an earlier attempt
-            // may have revoked it. Token ids are random, so the response reveals nothing.
+            // The token does not exist, and `None` admits every client that has logged in. The
+            // command is still proposed, because an earlier attempt may have revoked the token.
+            // Token ids are random, so the response reveals nothing.
             (None, TokenSelector::Id(_)) => None,
+            // Only clients that may create service accounts learn that the account is missing.
             (None, TokenSelector::AllOfAccount(_)) => {
                 Some(Action::Create(ObjectKind::Service, &[]))
             }

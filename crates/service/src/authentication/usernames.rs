@@ -1,5 +1,8 @@
 //! Finds the account that a user names at a login: by username, email address or login alias, in
 //! this order. Only the login page accepts email addresses.
+//!
+//! A *login alias* is an additional name with a domain, such as `CORP\ana`. To *fold* a name is to
+//! reduce its spellings, such as upper and lower case, to one.
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
@@ -30,6 +33,8 @@ impl Authenticator<'_> {
         if let Some(account) = find_by_any_name(&view, typed)? {
             return Ok(Username::from_stored(account.username().to_owned()).ok());
         }
+        // The name is unknown. Count its failures under the folded name, unless that is not a valid
+        // username or belongs to an account.
         let folded = fold(typed);
         Ok(match Username::parse(&folded) {
             Ok(name) if view.find(&ObjectSelector::Username(name.clone()))?.is_err() => Some(name),
@@ -122,6 +127,7 @@ pub(crate) fn find_by_any_name(
         Some(name) => view.find(&ObjectSelector::Username(name))?.ok(),
         None => None,
     };
+    // 1. The exact username.
     if matches!(&by_name, Some(account) if account.username() == normalized) {
         return Ok(by_name);
     }
@@ -129,24 +135,27 @@ pub(crate) fn find_by_any_name(
         attribute: MAIL,
         key: AttributeSyntax::Mail.key(&AttributeValue::Text(text.to_owned())),
     };
-    // Addresses are never reserved: a row of the index leads to an account that has the address, or
-    // to a deleted one.
+    // 2. The exact email address. Unlike usernames, addresses are never reserved, so the owner in
+    // the index has the address or is deleted.
     for text in [typed, normalized] {
         if let Some(owner) = view.unique_value_owner(&key(text))? {
             return Ok(view.object(&owner)?);
         }
     }
+    // 3. Another spelling of a username.
     if by_name.is_some() {
         return Ok(by_name);
     }
-    // Spellings that share a failure counter while the name is unknown must resolve to the same
-    // account when it is known. Otherwise throttling would reveal that the account exists.
+    // 4. Another spelling of an email address. Spellings that share a failure counter while the
+    // name is unknown must resolve to the same account when it is known. Otherwise throttling would
+    // reveal that the account exists.
     for key in [key(typed), key(&fold(typed))] {
-        let alias = aliases(view, &key)?.pop().map(|(_, owner)| owner);
-        if let Some(owner) = view.unique_value_owner(&key)?.or(alias) {
+        let spelling_owner = aliases(view, &key)?.pop().map(|(_, owner)| owner);
+        if let Some(owner) = view.unique_value_owner(&key)?.or(spelling_owner) {
             return Ok(view.object(&owner)?);
         }
     }
+    // 5. A login alias.
     match alias_owner(view, typed)? {
         Some(owner) => Ok(view.object(&owner)?),
         None => Ok(None),

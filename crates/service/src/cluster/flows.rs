@@ -9,6 +9,9 @@ use super::Cluster;
 use crate::{Caller, ServiceError};
 
 impl Cluster<'_> {
+    /// Writes the OAuth flows that an app uses into its `client_flow` attribute, if the defaults of
+    /// level 16 (`SAFE_DEFAULTS`) would no longer allow them.
+    ///
     /// Does nothing unless raising the level to `to` would reach level 16 now. After a failure, the
     /// next call stores the flows of the remaining apps.
     pub(super) async fn keep_used_flows(

@@ -65,9 +65,11 @@ pub(crate) struct OpenClusterInvitations(Mutex<BTreeMap<InvitationId, OpenCluste
 
 #[derive(Debug)]
 struct OpenClusterInvitation {
-    until: Instant,
+    expires: Instant,
     is_open: bool,
+    /// The last request of the invited machine.
     waiting: Option<PendingInviteeRequest>,
+    /// The last request that the inviting command has answered, with its answer.
     answered: Option<Exchange>,
 }
 
@@ -87,15 +89,15 @@ impl OpenClusterInvitations {
     fn renew(&self, id: InvitationId, message: InviteCommandMessage) -> InvitationStatus {
         let mut invitations = self.0.lock();
         let now = Instant::now();
-        invitations.retain(|_, invitation| invitation.until > now);
+        invitations.retain(|_, invitation| invitation.expires > now);
         let is_new = !invitations.contains_key(&id);
         let invitation = invitations.entry(id).or_insert(OpenClusterInvitation {
-            until: now,
+            expires: now,
             is_open: true,
             waiting: None,
             answered: None,
         });
-        invitation.until = now + INVITATION_TTL;
+        invitation.expires = now + INVITATION_TTL;
         invitation.is_open = !message.last;
         let is_answered = message.answer.is_some() && message.answer != invitation.answered;
         invitation.answered = message.answer.or(invitation.answered.take());
@@ -115,7 +117,7 @@ impl OpenClusterInvitations {
     ) -> InvitationStatusForInvitee {
         let mut invitations = self.0.lock();
         let invitation = invitations.get_mut(id);
-        let Some(invitation) = invitation.filter(|found| found.until > Instant::now()) else {
+        let Some(invitation) = invitation.filter(|found| found.expires > Instant::now()) else {
             return InvitationStatusForInvitee::default();
         };
         let answered = invitation.answered.as_ref();

@@ -83,20 +83,20 @@ impl Cluster<'_> {
         if !node.may_have_old_data() {
             return Ok(());
         }
-        let floor = node.oldest_served();
+        let oldest_served = node.oldest_served();
         let mut is_logged = false;
         loop {
             let level = node.applied_level()?;
-            if level >= Some(floor) {
+            if level >= Some(oldest_served) {
                 return Ok(());
             }
             if level.is_some() && !is_logged {
                 is_logged = true;
                 info!(
                     event = "migrating",
-                    "waiting until the leader has raised the feature level to {floor}; start a \
-                     majority of the servers, or if the leader runs version 0.5, run: quorid \
-                     cluster raise-level"
+                    "waiting until the leader has raised the feature level to {oldest_served}; \
+                     start a majority of the servers, or if the leader runs version 0.5, run: \
+                     quorid cluster raise-level"
                 );
             }
             sleep(MIGRATION_POLL).await;
@@ -106,6 +106,7 @@ impl Cluster<'_> {
     /// Raises the level if that is due, and returns the resulting level.
     async fn raise_if_due(self) -> Result<FeatureLevel, ServiceError> {
         let node = &self.service.node;
+        // An entry that is not applied yet may already raise the level.
         if node.applied_level()? != Some(node.supported_level()) {
             node.wait_log_applied().await?;
         }

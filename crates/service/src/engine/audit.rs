@@ -160,8 +160,8 @@ impl Audit<'_> {
         }
     }
 
-    /// Writes a request that was refused for lack of permissions to the audit log. `line` creates
-    /// the audit line that describes the request.
+    /// Returns `result` unchanged. If it is a denial for lack of permissions, writes it to the
+    /// audit log, within the rate limit. `line` creates the line that describes the request.
     pub(crate) fn record_refusal<T>(
         self,
         caller: &Caller,
@@ -192,6 +192,10 @@ impl Audit<'_> {
 
     /// Adds the identity that a client claims, which may not have been verified.
     fn with_claimed_actor(self, mut line: AuditLine, caller: &Caller) -> AuditLine {
+        let loggable_name = |claimed: Option<&Username>| {
+            let known = claimed.filter(|name| self.is_known(name));
+            known.map(ToString::to_string).unwrap_or_default()
+        };
         match (&caller.admin, &caller.login) {
             (Some(name), _) => line.actor = ChangeAuthor::Admin(name.clone()).to_string(),
             (None, None) => line.actor = ChangeAuthor::Unauthenticated.to_string(),
@@ -208,18 +212,24 @@ impl Audit<'_> {
                 };
                 return with_actor(line, self.actor_line(&principal));
             }
-            (None, Some(login)) => {
-                let username = login.username().filter(|name| self.is_known(name));
-                line.actor_login_name = username.map(ToString::to_string).unwrap_or_default();
-                if let LoginCredentials::Token { token, .. } = login {
-                    line.token = token.id.to_string();
-                }
+            (None, Some(LoginCredentials::Password { login_name, .. })) => {
+                line.actor_login_name = loggable_name(Some(login_name));
+            }
+            (
+                None,
+                Some(LoginCredentials::Token {
+                    login_name, token, ..
+                }),
+            ) => {
+                line.actor_login_name = loggable_name(login_name.as_ref());
+                line.token = token.id.to_string();
             }
         }
         line
     }
 
-    /// Whether an account has this username. Any other text may be a mistyped password.
+    /// Whether an account has this username. Other text is not logged, because it may be a password
+    /// that was typed into the wrong field.
     fn is_known(self, name: &Username) -> bool {
         let selector = ObjectSelector::Username(name.clone());
         let view = self.service.node.read();
@@ -345,7 +355,9 @@ pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
         Action::Delete(object) => ("delete", object_line(object)),
         Action::Restore(object) => ("restore", object_line(object)),
         Action::ChangeMembers(group) => ("change_members", object_line(group)),
-        Action::CreateToken(account, purpose) => (created_token(purpose), object_line(account)),
+        Action::CreateToken(account, purpose) => {
+            (token_creation_action(purpose), object_line(account))
+        }
         Action::RevokeTokens(account) => ("revoke_tokens", object_line(account)),
         Action::ChangeFactors(account) => ("reset_factors", object_line(account)),
         Action::ReadHistory(id) => {
@@ -460,10 +472,10 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
         }
         Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
         Operation::AskTargets(question) => ("ask_receivers", account_id_line(question.account)),
-        Operation::MarkDone(tick) => {
-            let mut line = account_id_line(tick.account);
-            let app = truncate_names([&ObjectSelector::AccountId(tick.app)].into_iter());
-            if tick.is_done {
+        Operation::MarkDone(mark) => {
+            let mut line = account_id_line(mark.account);
+            let app = truncate_names([&ObjectSelector::AccountId(mark.app)].into_iter());
+            if mark.is_done {
                 line.added = app;
             } else {
                 line.removed = app;
@@ -497,7 +509,7 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
         Operation::Revoke(revocation) => ("revoke", named(&revocation.holder.to_string())),
         Operation::CreateToken { account, token } => {
             let line = adding(vec![format!("token {}", token.id)], selector_line(account));
-            (created_token(token.purpose), line)
+            (token_creation_action(token.purpose), line)
         }
         Operation::Invitations(step) => invitations::line(step),
         Operation::RevokeTokens { tokens } => {
@@ -598,6 +610,7 @@ fn operation_line(operation: &Operation, schema: &Schema) -> AuditLine {
     AuditLine { action, ..line }
 }
 
+/// Creates a line that has only the name of what the request concerns.
 fn named(display_name: &str) -> AuditLine {
     AuditLine {
         display_name: display_name.to_owned(),
@@ -629,7 +642,8 @@ fn with_duration(mut line: AuditLine, duration_ms: Option<u64>, reason: &str) ->
     line
 }
 
-fn created_token(purpose: TokenPurpose) -> &'static str {
+/// The audit action for creating a token with this purpose.
+fn token_creation_action(purpose: TokenPurpose) -> &'static str {
     match purpose {
         TokenPurpose::Program
         | TokenPurpose::Session

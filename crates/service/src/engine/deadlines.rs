@@ -16,8 +16,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(400);
 const BATCH_SIZE: usize = 32;
 
 impl DirectoryService {
-    /// Passes due deadlines, the earliest first, whenever this server is the leader. Returns when
-    /// the server stops.
+    /// Processes due deadlines, the earliest first, whenever this server is the leader. Returns
+    /// when the server stops.
     pub fn pass_deadlines(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
         let service = Arc::downgrade(self);
         async move {

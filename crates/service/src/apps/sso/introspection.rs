@@ -22,6 +22,8 @@ impl Sso<'_> {
         token_text: &str,
     ) -> Result<Result<Value, GrantRefusal>, ServiceError> {
         if let Some(refresh) = RefreshToken::parse(issuer, token_text) {
+            // A public app has no credential, so anybody can impersonate it. It may not introspect
+            // a token that is bound to a DPoP key.
             if refresh.key.is_some() && client.credential.is_none() {
                 return Ok(Err(GrantRefusal::Bound));
             }
@@ -84,6 +86,7 @@ impl Sso<'_> {
             let invalid = InvalidGrant::Refused(refusal.into());
             return Ok(Err(GrantRefusal::Grant(invalid)));
         }
+        // The scopes are those that the grant would get now, at each of its APIs.
         let mut apis = Vec::new();
         for allowed in active.token.apis() {
             match self.api_of_grant(&active, Some(allowed), None, GrantError::RefreshToken) {
@@ -95,7 +98,7 @@ impl Sso<'_> {
         let api_scopes = apis.iter().flat_map(|api| &api.scopes).map(String::as_str);
         let identity_scopes = active.grant.scopes.split_whitespace();
         let scopes: Vec<_> = identity_scopes.chain(api_scopes).collect();
-        let mut answer = json!({
+        let mut response = json!({
             "active": true,
             "client_id": client.app.registration.client_id,
             "username": active.profile.account().username(),
@@ -104,12 +107,13 @@ impl Sso<'_> {
             "iss": issuer.url.as_str(),
         });
         if let Some(Time(expires_ms)) = active.token.expires {
-            answer["exp"] = json!(expires_ms / 1_000);
+            response["exp"] = json!(expires_ms / 1_000);
         }
-        Ok(Ok(answer))
+        Ok(Ok(response))
     }
 
-    /// Returns the data of a user for the app that got a verified access token.
+    /// Returns the userinfo claims for an access token whose signature the caller has verified. A
+    /// token for an API must have the scope `openid`.
     pub async fn user_info(
         self,
         claims: &OauthAccessTokenClaims,

@@ -44,9 +44,11 @@ pub struct Issuer {
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
     pub(super) site: Site,
+    /// Former cluster secrets, with which stored data may still be encrypted.
     pub(super) earlier_secrets: Vec<ClusterSecret>,
     /// Cache of the tokens verified with these keys. It is dropped when the keys change.
     pub(super) verified_tokens: VerifiedTokens,
+    /// Version of the stored configuration from which this issuer was built.
     version: Revision,
 }
 
@@ -56,7 +58,8 @@ impl Issuer {
         self.saml_keys.iter().map(|(certificate, _)| certificate)
     }
 
-    /// The certificate for an app with this `saml_key`.
+    /// Returns the certificate for an app whose `saml_key` attribute is `id`. An empty or unknown
+    /// `id` selects the oldest key.
     #[must_use]
     pub fn saml_certificate(&self, id: &str) -> Option<&Certificate> {
         self.saml_key(id).map(|(certificate, _)| certificate)
@@ -82,7 +85,7 @@ impl Issuer {
         parts.nth(3).unwrap_or_default()
     }
 
-    /// The host at which a passkey or a link was made, by the time of its creation.
+    /// Returns the host that the issuer had when a passkey or a password reset link was `created`.
     #[must_use]
     pub fn passkey_host(&self, created: Time) -> &str {
         self.site.former_host_at(created).unwrap_or(self.url.host())
@@ -152,9 +155,8 @@ impl CurrentIssuer {
     }
 }
 
-/// Cache of the OpenID Connect issuer with its decrypted signing key. The key is decrypted again
-/// only after the configuration has changed. The revision is the one at which that was last
-/// checked.
+/// Cache of the issuer, so that its keys are decrypted again only after the configuration has
+/// changed. It is stored with the last revision at which the configuration was found unchanged.
 #[derive(Default)]
 pub(crate) struct SsoIssuerCache(Mutex<Option<(Revision, Arc<Issuer>)>>);
 
@@ -170,8 +172,8 @@ pub enum SsoAvailability {
 }
 
 impl Sso<'_> {
-    /// Passes a read barrier and returns the issuer, with a client whose later steps in the request
-    /// need no other barrier.
+    /// Passes a read barrier. Returns the issuer, and a `Caller` with which later steps of the
+    /// request skip the barrier.
     pub async fn current_issuer(
         self,
         caller: &Caller,
@@ -206,6 +208,7 @@ impl Sso<'_> {
         is_planted(PlantedBug::SecretSkipsBarrier).then(|| self.issuer_behind_barrier().ok())?
     }
 
+    /// Treats the local issuer as current. The caller must have passed a read barrier.
     fn issuer_behind_barrier(self) -> Result<CurrentIssuer, ServiceError> {
         match self.availability()? {
             SsoAvailability::Ready(issuer) => Ok(CurrentIssuer(issuer)),
@@ -296,7 +299,7 @@ fn decrypt_issuer(
     }
     let rs256_key = signing_key(JwtSigningAlgorithm::Rs256)?;
     let es256_key = signing_key(JwtSigningAlgorithm::Es256)?;
-    let public = stored
+    let public_keys = stored
         .keys
         .iter()
         .map(|key| JwtVerificationKey::from_bytes(&key.public).ok_or(IssuerError::PublicKey));
@@ -311,7 +314,7 @@ fn decrypt_issuer(
         rs256_key: rs256_key.ok_or(IssuerError::NoSigningKey)?,
         es256_key,
         saml_keys,
-        public_keys: public.collect::<Result<_, _>>()?,
+        public_keys: public_keys.collect::<Result<_, _>>()?,
         appearance: stored.appearance,
         site: stored.site,
         secret,

@@ -1,4 +1,7 @@
 //! The scopes, audiences and origins of a client whose tokens have Keycloak's format.
+//!
+//! A client's *assigned* scopes are those in its attributes `default_scope` and `optional_scope`. A
+//! *custom* scope is one that OpenID Connect does not define.
 
 use quorid_directory::{
     API_ADDRESS, DEFAULT_SCOPE, DirectoryObject, INTROSPECTS_OWN_AUDIENCE, KEYCLOAK_SOURCE,
@@ -28,7 +31,7 @@ pub(super) struct ScopeRequest {
     pub(super) identity: OauthScopeSet,
     /// The requested scopes that are in the client's `optional_scope`.
     pub(super) optional: Vec<String>,
-    /// The request without the client's own scopes, which name no API.
+    /// The request without the client's assigned custom scopes, which name no API.
     pub(super) api_request: ApiRequest,
 }
 
@@ -41,33 +44,39 @@ impl ScopeRequest {
                 api_request: request.clone(),
             };
         }
-        let names = |attribute| {
+        // A value may begin with a `[condition]`, which is not part of the name.
+        let scope_names = |attribute| {
             let values = app.account.texts(attribute);
             values.map(|value| split_condition(value).1)
         };
         let is_custom = |name: &str| OauthScopeSet::parse(name).is_empty();
-        let is_own = |name: &str| {
-            names(DEFAULT_SCOPE)
-                .chain(names(OPTIONAL_SCOPE))
-                .any(|own| own == name)
+        let is_assigned = |name: &str| {
+            scope_names(DEFAULT_SCOPE)
+                .chain(scope_names(OPTIONAL_SCOPE))
+                .any(|assigned| assigned == name)
         };
+        // Assigned custom scopes belong to the client, so they must not select an API.
         let mut api_request = request.clone();
         let mut optional = api_request.scopes.clone();
-        optional.retain(|scope| is_custom(scope) && names(OPTIONAL_SCOPE).any(|own| own == scope));
+        optional.retain(|scope| {
+            is_custom(scope) && scope_names(OPTIONAL_SCOPE).any(|assigned| assigned == scope)
+        });
         optional.sort();
         optional.dedup();
         api_request
             .scopes
-            .retain(|scope| !(is_custom(scope) && is_own(scope)));
-        let defaults = names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
-        // Other scopes would release more data than Keycloak's scopes of the same names.
+            .retain(|scope| !(is_custom(scope) && is_assigned(scope)));
+        let defaults =
+            scope_names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
+        // Only these default scopes are added unrequested. The others would release more data than
+        // Keycloak's scopes of the same names.
         let defaults = defaults.filter(|scope| {
             [OauthScope::Profile, OauthScope::Email, OauthScope::Phone].contains(scope)
         });
-        let is_assigned =
-            |scope: &OauthScope| *scope == OauthScope::Openid || is_own(scope.as_str());
-        let assigned = request.identity_scopes().iter().filter(is_assigned);
-        let identity = assigned.chain(defaults).collect();
+        let is_permitted =
+            |scope: &OauthScope| *scope == OauthScope::Openid || is_assigned(scope.as_str());
+        let requested = request.identity_scopes().iter().filter(is_permitted);
+        let identity = requested.chain(defaults).collect();
         Self {
             identity: app.registration.possible_scopes(identity),
             optional,
@@ -102,13 +111,13 @@ impl SsoApp {
 }
 
 impl Sso<'_> {
-    /// Whether Keycloak's paths exist for a realm: it was migrated, or a client has got Keycloak's
-    /// format without a migration.
+    /// Whether Keycloak's URL paths are served for a realm. They are if a client with a token
+    /// format was migrated from this realm, or got its format without a migration.
     pub fn has_realm(self, realm: &str) -> Result<bool, Fault> {
         let view = self.service.node.read()?;
         let is_in_realm = |client: &DirectoryObject| {
-            let owner = client.text(MANAGED_BY).strip_prefix(KEYCLOAK_SOURCE);
-            owner.is_none_or(|name| name == realm)
+            let migrated_from = client.text(MANAGED_BY).strip_prefix(KEYCLOAK_SOURCE);
+            migrated_from.is_none_or(|name| name == realm)
         };
         // Try one client before reading many, because the first nearly always matches.
         for limit in [1, CLIENTS_MAX] {
@@ -160,7 +169,8 @@ impl Access {
             Entitlements::new(&self.profile.applicant, &self.app, &self.requested_scopes);
         let mut audiences = Vec::new();
         for audience in entitlements.audiences {
-            // A token for a registered API needs that API's own decision.
+            // Leave out an audience that is a registered API, because a token for it requires the
+            // access check of that API.
             if view.holder_of(API_ADDRESS, &audience)?.is_none() {
                 audiences.push(audience);
             }

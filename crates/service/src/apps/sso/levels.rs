@@ -1,4 +1,5 @@
-//! Applies the levels of authentication that a request names.
+//! Applies the authentication levels that an app requests in `acr_values`. A level requires a
+//! strength (password, MFA or passkey), and may limit the age of the login.
 
 use quorid_directory::levels::{Level, Strength};
 use quorid_oidc::{AuthorizationRequest, OauthError, OauthErrorCode, PendingAuthorization};
@@ -30,6 +31,7 @@ impl SsoApp {
         if weakest.strength > Strength::Password {
             request.require_second_factor();
         }
+        // If both the request and the level limit the login's age, the stricter limit applies.
         request.max_age_s = request.max_age_s.into_iter().chain(weakest.max_age_s).min();
         Ok(())
     }
@@ -51,7 +53,8 @@ impl Sso<'_> {
     ) -> Option<&'a str> {
         let amr = self.authentication_methods(app, user.login, &user.account.id);
         let mut strength = Strength::from_amr(&amr);
-        // Whoever knows the password can add an unconfirmed passkey.
+        // Whoever knows the password can add an unconfirmed passkey, so such a passkey does not
+        // meet a level that requires one.
         let factors = self.service.factors();
         if strength == Strength::Passkey
             && !factors.are_confirmed(&user.account.id).unwrap_or(false)
@@ -62,10 +65,12 @@ impl Sso<'_> {
         if user.logged_in.0 >= pending.received_at_ms {
             age_ms = age_ms.saturating_sub(CONSENT_MS);
         }
-        // A factor that the user did not present at this login is never recent enough.
-        let age_s = |strength| {
+        // Gives the age of the login for a level of the `required` strength. What the user did not
+        // present at this login, because a provider or this browser was remembered, is never recent
+        // enough.
+        let age_s = |required| {
             let is_skipped = user.login.is_silent()
-                || (user.login.is_remembered() && strength > Strength::Password);
+                || (user.login.is_remembered() && required > Strength::Password);
             if is_skipped {
                 u64::MAX
             } else {
@@ -77,8 +82,8 @@ impl Sso<'_> {
     }
 }
 
-/// The claim `acr` for a login with these methods: the level that the app has got at the login, as
-/// long as the methods meet it.
+/// Returns the claim `acr`: the level `granted` to the app at the login, if the methods in `amr`
+/// still meet it. Otherwise the value follows from `amr` alone.
 pub(super) fn acr<'a>(app: &SsoApp, granted: &'a str, amr: &[&str]) -> &'a str {
     match Level::find(&app.account, granted) {
         Some(level) if level.strength <= Strength::from_amr(amr) => granted,

@@ -50,7 +50,9 @@ impl Sso<'_> {
         let subject_format = app.as_ref().map(Subject::chosen_by).unwrap_or_default();
         let subject = match &notice.subject {
             NoticeSubject::Known(subject) => Some(subject.clone()),
+            // The app got several subjects in this session, so the token names only the session.
             NoticeSubject::Several => None,
+            // A notice from before feature level 14 has no subject, so compute it now.
             NoticeSubject::Unrecorded if subject_format == Subject::Id => {
                 Some(notice.account.to_string())
             }

@@ -1,4 +1,8 @@
 //! Mapped claims: renamed claims, nested claims and constants.
+//!
+//! A *service* is an app or an API. Each value of its attribute `mapped_claim` is `path=template`.
+//! A template is a constant, or has a `{placeholder}` that names another claim or a [`Source`],
+//! such as the user's roles or an attribute.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +18,8 @@ use serde_json::{Map, Value, json};
 
 use super::profile::Profile;
 
-/// Adds the claims of a service's `mapped_claim` to the data that it gets, and the sources that its
-/// templates name.
+/// Adds a service's mapped claims to `user.mapped`, and the values of the sources that its claim
+/// and SAML templates name to `user.sources`.
 pub(super) fn add(
     user: &mut OidcUserClaims,
     profile: &Profile,
@@ -28,7 +32,7 @@ pub(super) fn add(
     let entitlements = Entitlements::new(&profile.applicant, service, requested_scopes);
     let mapped: Vec<_> = entitlements.select(service.texts(MAPPED_CLAIM)).collect();
     let templates = mapped.iter().copied().chain(service.texts(SAML_ATTRIBUTE));
-    for name in templates.filter_map(|template| template.split(['{', '}']).nth(1)) {
+    for name in templates.filter_map(placeholder) {
         if let Some(source) = Source::parse(name) {
             // As with the `groups` claim, the token must expire with the memberships that the
             // template uses.
@@ -36,25 +40,34 @@ pub(super) fn add(
                 source,
                 Source::Machine | Source::First(_) | Source::All(_) | Source::Json(_)
             );
-            let value = read(source, profile, &entitlements);
+            let value = read_source(source, profile, &entitlements);
             user.sources
                 .extend(value.map(|value| (name.to_owned(), value)));
         }
     }
-    // A claim that an admin has chosen keeps its name.
+    // Templates can also name the user's claims, which replace a source of the same name.
     let mut sources = user.sources.clone();
     sources.extend(user.claims(&OauthScope::ALL.into_iter().collect()));
     // Apps that read roles at a fixed path fail if the list is missing.
     sources.entry("roles").or_insert(Value::Array(Vec::new()));
     for (name, template) in mapped.iter().filter_map(|pair| pair.split_once('=')) {
         user.maps_groups |= template.contains("{groups}");
-        let value = value(template, &sources);
+        let value = evaluate(template, &sources);
         insert(&mut user.mapped, &claim_path(name), value);
     }
 }
 
+/// The name between the braces of a template; `None` for a constant.
+fn placeholder(template: &str) -> Option<&str> {
+    template.split(['{', '}']).nth(1)
+}
+
 /// The value of a source; `None` if it is empty.
-fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> Option<Value> {
+fn read_source(
+    source: Source<'_>,
+    profile: &Profile,
+    entitlements: &Entitlements,
+) -> Option<Value> {
     let account = profile.account();
     let list = |texts: BTreeSet<String>| (!texts.is_empty()).then(|| json!(texts));
     let roles = |is_wanted: &dyn Fn(Option<&str>) -> bool| {
@@ -100,9 +113,10 @@ fn read(source: Source<'_>, profile: &Profile, entitlements: &Entitlements) -> O
     }
 }
 
-/// The value of a template; `null` if its claim has none.
-fn value(template: &str, sources: &Map<String, Value>) -> Value {
-    let Some(claim) = template.split(['{', '}']).nth(1) else {
+/// Returns the value of a template, or `null` if its placeholder has no value. A constant is read
+/// as JSON if possible, and otherwise as text.
+fn evaluate(template: &str, sources: &Map<String, Value>) -> Value {
+    let Some(claim) = placeholder(template) else {
         return serde_json::from_str(template).unwrap_or_else(|_| template.into());
     };
     match sources.get(claim) {

@@ -54,8 +54,8 @@ pub struct Preview {
 }
 
 impl Sso<'_> {
-    /// Returns the claims that an account would get. Only admins may ask, since claims can have
-    /// data for staff.
+    /// Returns the claims that an account would get. Only admins may ask, since claims can contain
+    /// attributes that ordinary users may not read.
     pub async fn preview(
         self,
         caller: &Caller,
@@ -97,6 +97,7 @@ impl Sso<'_> {
         };
         let app = &client.app;
         let name = account.username().to_owned();
+        // Naming the app as the account previews the client credentials grant.
         if account.id == app.id {
             let api_request = ApiRequest::new(&request.scope, &request.resource);
             return match self.machine_access(&client, &api_request) {
@@ -106,17 +107,18 @@ impl Sso<'_> {
                 access => claims(view, issuer, &client, &access?),
             };
         }
+        // Otherwise take the steps of a user's login: choose the API, then decide on access.
         let flow = Flow::for_login(&app.account);
         let scope = Some(request.scope.as_str()).filter(|scope| !scope.is_empty());
         let api_request = ApiRequest::new(scope.unwrap_or(DEFAULT_SCOPES), &request.resource);
         let requested = ScopeRequest::new(app, &api_request);
-        let chosen = match self.choose_login_api(app, flow, &requested.api_request) {
+        let chosen_api = match self.choose_login_api(app, flow, &requested.api_request) {
             Err(GrantError::Flow(why)) => return Ok(explain_denial(why.into(), &name, app)),
-            chosen => chosen?,
+            result => result?,
         };
         let profile = self.profile(view, account)?;
         let (admission, api) =
-            match self.decide_login(view, app, flow, chosen.as_ref(), &profile)? {
+            match self.decide_login(view, app, flow, chosen_api.as_ref(), &profile)? {
                 Ok(admitted) => admitted,
                 Err(LoginRefusal::App(why)) => return Ok(explain_denial(why, &name, app)),
                 Err(LoginRefusal::Api(why)) => return Err(why.into()),

@@ -1,4 +1,6 @@
 //! The data of an account, and the claims that each app and API gets of it.
+//!
+//! In this file, a `service` is the service account of an app or an API.
 
 use quorid_directory::{
     AttributeSyntax, AttributeValue, DEFAULT_SCOPE, DirectoryObject, FAMILY_NAME, GIVEN_NAME,
@@ -30,8 +32,9 @@ impl Sso<'_> {
         account: DirectoryObject,
     ) -> Result<Profile, Fault> {
         let mut applicant = Applicant::read(view, account, self.service.clock.now())?;
-        // The state machine marks strangers only since feature level 13, so check for older ones
-        // here.
+        // A stranger is an unauthenticated client that created the account or set its password.
+        // Accounts are marked for this only since feature level 13, so older ones are checked
+        // against the history.
         applicant.is_stranger |= self.service.access.anonymous_can_write()
             && is_held_by_stranger(view, &applicant.account)?;
         Ok(Profile {
@@ -56,8 +59,8 @@ impl Profile {
             .fold(Time::NEVER, Time::min)
     }
 
-    /// The claim `sub` for an app or an API. Accounts without a value for it are denied access
-    /// earlier.
+    /// The claim `sub` for an app or an API. An account without a value for the chosen subject is
+    /// denied access earlier, so the fallback to its id is only a safeguard.
     pub(super) fn subject(&self, service: &DirectoryObject) -> String {
         let chosen = Subject::chosen_by(service).value_for(self.account());
         chosen.unwrap_or_else(|| self.account().id.to_string())
@@ -71,7 +74,7 @@ impl Profile {
         roles: &[String],
         scopes: &[String],
     ) -> OidcUserClaims {
-        self.complete(self.for_service(app), app, roles, scopes)
+        self.with_roles_and_mappings(self.base_claims(app), app, roles, scopes)
     }
 
     /// The data for the access token of an API. Each of the `readers` has held this token or an
@@ -82,13 +85,13 @@ impl Profile {
         roles: &[String],
         readers: impl Iterator<Item = &'a DirectoryObject>,
     ) -> OidcUserClaims {
-        let mut user = self.for_service(api);
+        let mut user = self.base_claims(api);
         readers.for_each(|reader| filter_groups(reader, &mut user.groups));
-        self.complete(user, api, roles, &[])
+        self.with_roles_and_mappings(user, api, roles, &[])
     }
 
     /// Adds the roles and the mapped claims.
-    fn complete(
+    fn with_roles_and_mappings(
         &self,
         mut user: OidcUserClaims,
         service: &DirectoryObject,
@@ -113,7 +116,8 @@ impl Profile {
         user
     }
 
-    fn for_service(&self, service: &DirectoryObject) -> OidcUserClaims {
+    /// The standard claims, and the groups and custom claims that are configured for `service`.
+    fn base_claims(&self, service: &DirectoryObject) -> OidcUserClaims {
         let account = self.account();
         let text = |attribute| account.texts(attribute).next().map(str::to_owned);
         let mut groups = self

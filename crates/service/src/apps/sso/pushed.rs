@@ -1,5 +1,5 @@
-//! Pushed authorization requests (RFC 9126). A push stores nothing; the use of its `request_uri`
-//! costs one command.
+//! Pushed authorization requests (RFC 9126). A push stores nothing, because the `request_uri`
+//! contains the encrypted request. Using the URI proposes one command, so that it works only once.
 
 use quorid_directory::{Assertion, NEEDS_PUSHED_REQUESTS, Operation, StateView as _, Time};
 use quorid_oidc::{
@@ -31,6 +31,8 @@ impl Sso<'_> {
             OauthAuthorizationError::Redirect { error, .. } => error,
         })?;
         self.choose_login_apis(app, sent, &mut request)?;
+        // A DPoP proof binds the request to its key. A `dpop_jkt` in the request must name that
+        // key.
         if let Some(proved_key) = &client.proof_key
             && let Some(requested_key) = request.proof_key.replace(proved_key.clone())
             && requested_key != *proved_key
@@ -66,6 +68,7 @@ impl Sso<'_> {
         pushed: &PushedRequest,
     ) -> Result<(), GrantError> {
         let expires = Time(pushed.expires_at_ms);
+        // The use is recorded in the table that prevents the replay of client assertions.
         let used = Assertion::new(&app.id, &format!("pushed request {}", pushed.id), expires);
         // The state machine would reject these too, but anybody could replay them to cause writes.
         if expires <= self.service.clock.now()

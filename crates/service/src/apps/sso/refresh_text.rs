@@ -32,6 +32,7 @@ const UNTAGGED_ROTATIONS_MAX: usize = 1_000;
 /// A refresh token as a client has sent it.
 pub(super) struct RefreshToken {
     pub(super) presented: PresentedToken,
+    /// Whether the text ended with a tag, and the tag was verified.
     has_tag: bool,
     /// The key to which it is bound.
     pub(super) key: Option<ProofKey>,
@@ -51,11 +52,18 @@ impl RefreshToken {
                 ..Self::parse(issuer, token)?
             });
         }
-        let untagged = PresentedToken::parse(text);
-        let presented = untagged.or_else(|| parse_tagged(issuer, text))?;
+        // A token from before feature level 14 has no tag.
+        if let Some(presented) = PresentedToken::parse(text) {
+            return Some(Self {
+                presented,
+                has_tag: false,
+                key: None,
+            });
+        }
+        let presented = parse_tagged(issuer, text)?;
         Some(Self {
             presented,
-            has_tag: untagged.is_none(),
+            has_tag: true,
             key: None,
         })
     }
@@ -68,6 +76,8 @@ impl RefreshToken {
             .grant
             .as_ref()
             .is_some_and(|grant| grant.previous_digest.is_some());
+        // Each secret is derived from the previous digest, so a genuine old token leads to the
+        // stored digest. If the grant was never rotated, only the token itself can match.
         let next = |digest: &_| is_rotated.then(|| next_secret(issuer, digest).digest());
         self.has_tag
             || successors(Some(self.presented.digest), next)
@@ -126,14 +136,15 @@ pub(super) fn wrap(
         "iat": active.token.created.time.0 / 1_000,
         "token": token.expose(),
     });
-    if let Some(end) = active.token.expires {
-        claims["exp"] = json!(end.0 / 1_000);
+    if let Some(expires) = active.token.expires {
+        claims["exp"] = json!(expires.0 / 1_000);
     }
     let content = Zeroizing::new(BASE64URL_NOPAD.encode(claims.to_string().as_bytes()));
     let signature = jwt_signature(issuer, &content);
     SecretFromOauthClient::new(format!("{JWT_HEADER}{}.{signature}", *content))
 }
 
+/// Returns the refresh token in a JWT from [`wrap`]; `None` if the signature is wrong.
 fn unwrap(issuer: &CurrentIssuer, jwt: &str) -> Option<Zeroizing<String>> {
     let (content, sent) = jwt.strip_prefix(JWT_HEADER)?.split_once('.')?;
     if !is_equal(&jwt_signature(issuer, content), sent) {

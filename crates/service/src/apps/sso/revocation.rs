@@ -1,4 +1,8 @@
 //! Revokes grants and sessions at the request of their holders.
+//!
+//! A *grant* is a user's login at one app, to which its refresh and access tokens belong. The
+//! *participants* of a session are its SAML apps. `add_participants` has them notified of a logout,
+//! and `skip_participants` marks the logout as partial instead.
 
 use quorid_directory::{
     AccountToken, InvalidGrant, ObjectView as _, Operation, Principal, Rejection, TokenSelector,
@@ -34,6 +38,7 @@ impl Sso<'_> {
                 self.end_login(caller, session).await?;
             }
         }
+        // Another request may have revoked the sessions just now, so wait until all servers know.
         self.service.await_settled().await;
         Ok(())
     }
@@ -77,6 +82,7 @@ impl Sso<'_> {
         if !sent.was_issued(issuer, token) {
             return Err(refused(GrantRefusal::WrongSecret));
         }
+        // Ending the session does not revoke a grant with `offline_access`.
         if grant.outlives_session() {
             self.release_grant(caller, token).await?;
         }
@@ -97,6 +103,8 @@ impl Sso<'_> {
         text: &str,
     ) -> Result<(), GrantError> {
         let refresh = RefreshToken::parse(issuer, text).map(|token| token.presented);
+        // Find the id of the grant. An exchanged token, which has an `actor`, and an M2M token have
+        // no grant of their own.
         let id = match (refresh, self.verify_access_token(issuer, text)) {
             (Some(token), _) => Some(token.id),
             (None, Ok(claims)) => match &claims.origin {
@@ -119,8 +127,8 @@ impl Sso<'_> {
         };
         // The previous refresh token is accepted too, because the app may have lost the response
         // that replaced it.
-        let digests = [Some(active.token.digest), active.grant.previous_digest];
-        if refresh.is_some_and(|token| !digests.contains(&Some(token.digest))) {
+        let accepted_digests = [Some(active.token.digest), active.grant.previous_digest];
+        if refresh.is_some_and(|token| !accepted_digests.contains(&Some(token.digest))) {
             return Ok(());
         }
         if active.grant.app != app.id {

@@ -43,6 +43,7 @@ impl Signer {
         }
     }
 
+    /// Runs `sign` in the thread pool when it is the turn of the client address `from`.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         from: Option<SourceAddress>,
@@ -50,6 +51,7 @@ impl Signer {
     ) -> Result<T, Fault> {
         let turn = self.turns.turn(from).await;
         let work = move || {
+            // The closure holds the turn until it has signed, even if the request is cancelled.
             let _turn = turn;
             sign()
         };

@@ -21,8 +21,9 @@ pub struct SiteUpdate {
 }
 
 impl SiteUpdate {
-    /// `next` is the earliest revision that the change can get.
-    pub(super) fn apply(&self, site: &mut Site, next: Revision) {
+    /// Applies the change to `site`. `next_revision` is the earliest revision that the change can
+    /// get. If a backup is due, backups from before that revision count as outdated.
+    pub(super) fn apply(&self, site: &mut Site, next_revision: Revision) {
         if let Some(email) = &self.mail {
             site.mail.clone_from(email);
         }
@@ -31,7 +32,7 @@ impl SiteUpdate {
             .as_ref()
             .filter(|backups| **backups != site.backups);
         if self.requests_backup || changed.is_some() {
-            site.backup_due = Some(next);
+            site.backup_due = Some(next_revision);
         }
         if let Some(backups) = changed {
             site.backups = backups.clone();

@@ -54,8 +54,9 @@ impl DirectoryService {
 }
 
 impl Sso<'_> {
-    /// Returns the pause before the next step. `running` is kept only if this server leads and the
-    /// step succeeds.
+    /// Runs one step of the sweep, and returns the pause before the next. Unless this server leads
+    /// and the step succeeds, `running` is left empty, so that the sweep resumes at the stored
+    /// cursor.
     async fn sweep_step(
         self,
         running: &mut Option<Sweep>,
@@ -87,6 +88,7 @@ impl Sso<'_> {
             .into_iter()
             .map(|account| self.end_stale_logins(account, IfNotLeader::Refuse));
         try_join_all(revocations).await?;
+        // Store the cursor only after the revocations, or a new leader could skip these accounts.
         if let Some(cursor) = step.cursor {
             self.service
                 .propose_own(Operation::NoteSweep(cursor))

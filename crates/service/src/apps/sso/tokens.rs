@@ -53,15 +53,15 @@ impl Sso<'_> {
     ) -> Result<OauthTokenResponse, GrantError> {
         let Redemption { active, scopes, .. } = redeemed;
         let app = &client.app;
-        let methods = |audience: &SsoApp| {
+        let amr_for = |audience: &SsoApp| {
             self.authentication_methods(audience, active.token.login, &active.token.account)
         };
         let acr = |amr: &[&str]| levels::acr(app, &active.grant.acr, amr);
-        let amr = methods(app);
+        let amr = amr_for(app);
         // Each audience decides for itself whether an unconfirmed factor counts as MFA.
         let access_acr = match &api {
             Some(scoped) if active.token.login.is_multi_factor() => {
-                acr(&methods(&to_sso_app(scoped.api.clone())))
+                acr(&amr_for(&to_sso_app(scoped.api.clone())))
             }
             _ => acr(&amr),
         };
@@ -77,6 +77,8 @@ impl Sso<'_> {
             .sign_access_token(caller, issuer, client, &access)
             .await?;
         let id_token = if scopes.contains(OauthScope::Openid) {
+            // The ID token expires no later than the user's access to the app, or a membership in a
+            // group that it names.
             let claimed_until = active
                 .profile
                 .claimed_until(active.user.claimed_groups(scopes));
@@ -103,8 +105,8 @@ impl Sso<'_> {
         } else {
             None
         };
-        // Only public apps need a DPoP binding. For others, the client secret binds the refresh
-        // token.
+        // Only the refresh token of a public app is bound to its DPoP key. Other apps must
+        // authenticate to use theirs.
         let mut refresh_token = redeemed.refresh_token;
         if let Some(key) = &client.proof_key
             && app.registration.is_public

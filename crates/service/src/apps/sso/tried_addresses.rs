@@ -9,8 +9,9 @@ use super::Sso;
 use crate::{Caller, ServiceError};
 
 impl Sso<'_> {
-    /// Records a rejected URL for the client with this client id or entity id, if one of its
-    /// patterns matches. Returns whether the URL is now waiting for approval.
+    /// Records a rejected URL for the app with this client id or SAML entity id, if it matches one
+    /// of the URL patterns that the app was migrated with. Returns whether the URL is now waiting
+    /// for approval.
     pub async fn record_rejected_url(
         self,
         caller: &Caller,
@@ -33,6 +34,7 @@ impl Sso<'_> {
             kind,
             address: address.to_owned(),
         };
+        // Propose nothing if the URL matches no pattern, is invalid or known, or the list is full.
         if !tried.is_due(&app) {
             return Ok(kind
                 .pending_addresses(&app)

@@ -31,19 +31,20 @@ impl Factors<'_> {
         Ok(has_confirmed_factor(&view.tokens_at(user, None)?))
     }
 
-    /// Returns the receipt for a used link, valid with the password of `revision`. There is none
-    /// for a link that the account made itself, or without single sign-on.
+    /// Returns the receipt for a used link. It is valid while the account's password has
+    /// `password_version`. There is none without single sign-on, or for a link that the account
+    /// made itself, for which a stolen password is enough.
     #[must_use]
     pub fn link_receipt(
         self,
         link: &PasswordResetLinkAccount,
-        revision: Revision,
+        password_version: Revision,
     ) -> Option<String> {
         if link.is_self_made {
             return None;
         }
         let account = Some(link.account.id);
-        self.seal_step(SecondFactorStep::LinkUsed, account, revision, &[])
+        self.seal_step(SecondFactorStep::LinkUsed, account, password_version, &[])
             .ok()
     }
 

@@ -1,4 +1,7 @@
 //! Adding second factors to the account of the user who is logged in.
+//!
+//! A `receipt` proves that the browser has used a password reset link. Without a valid one, the new
+//! factor is stored as [unconfirmed](super::confirmation).
 
 use quorid_directory::{
     DirectoryObject, Effect, FactorCredential, NewSecondFactor, Operation, REAL_NAME,
@@ -38,6 +41,7 @@ impl Factors<'_> {
     /// factors.
     #[must_use]
     pub fn may_begin_factor_change(self, user: &SessionUser) -> bool {
+        // The login must still be recent enough when the user finishes, up to `ENROLMENT_MS` later.
         let deadline = self.service.clock.now().after(ENROLMENT_MS);
         check_factor_change(&user.account, (user.logged_in, user.login), deadline).is_ok()
     }
@@ -66,6 +70,7 @@ impl Factors<'_> {
         TotpSeed::from_bytes(&seed).ok_or(SecondFactorError::Expired)
     }
 
+    /// Returns the data of a sealed step, if it was sealed for this user.
     fn open_enrolment(
         self,
         step: SecondFactorStep,
@@ -91,10 +96,11 @@ impl Factors<'_> {
         receipt: &str,
     ) -> Result<RecoveryCodeTexts, SecondFactorError> {
         let seed = self.open_seed(user, sealed)?;
-        let step = seed.matching_step(code, self.service.clock.now().0);
-        let step = step.ok_or(SecondFactorError::WrongCode)?;
+        let time_step = seed.matching_step(code, self.service.clock.now().0);
+        let time_step = time_step.ok_or(SecondFactorError::WrongCode)?;
         let mut factor = self.totp_factor(&seed)?;
-        factor.credential.next_step = step + 1;
+        // The code that was just entered must not work again at a login.
+        factor.credential.next_step = time_step + 1;
         factor.credential.is_unconfirmed = !self.is_receipt_of(receipt, &user.account.id)?;
         self.add_factor(caller, user, Some(factor)).await
     }
@@ -120,7 +126,8 @@ impl Factors<'_> {
         user: &SessionUser,
     ) -> Result<(PasskeyPrompt, String), SecondFactorError> {
         let account = &user.account;
-        let challenge = self.begin_registration(account, account.password_version.is_none())?;
+        let is_passwordless = account.password_version.is_none();
+        let challenge = self.begin_registration(account, is_passwordless)?;
         let step = SecondFactorStep::PasskeyEnrolment;
         let prompt = self.sealed_prompt(step, Some(account.id), challenge)?;
         Ok((prompt, self.issuer()?.url.to_string()))

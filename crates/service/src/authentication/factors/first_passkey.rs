@@ -1,4 +1,6 @@
 //! Lets a new user register a passkey instead of a first password, via a password reset link.
+//!
+//! A *newcomer* is a user who has no sign-in method yet.
 
 use quorid_directory::{
     AttributeEdit, FirstPasskey, LOGIN_NAME, Operation, Principal, TokenPurpose,
@@ -19,7 +21,11 @@ impl Factors<'_> {
         if !link.is_newcomer {
             return None;
         }
-        let mut challenge = self.begin_registration(&link.account, true).ok()?;
+        let is_passwordless = true;
+        let mut challenge = self
+            .begin_registration(&link.account, is_passwordless)
+            .ok()?;
+        // Prefix the state with the link's id, so that the challenge works with this link only.
         challenge.state.splice(..0, *link.id.as_bytes());
         let step = SecondFactorStep::FirstPasskey;
         self.sealed_prompt(step, Some(link.account.id), challenge)
@@ -44,7 +50,9 @@ impl Factors<'_> {
         let state = state.data.strip_prefix(link.id.as_bytes());
         let state = state.ok_or(SecondFactorError::Expired)?;
         let label = browser.label.clone();
-        let passkey = self.finish_registration(state, response, label, link.is_self_made)?;
+        // A link that the account made itself proves no more than its password.
+        let is_unconfirmed = link.is_self_made;
+        let passkey = self.finish_registration(state, response, label, is_unconfirmed)?;
         let lifetime_ms = self.service.sessions().time_limits()?.lifetime_ms;
         let (session, token) =
             self.new_browser_token(None, TokenPurpose::Session, browser, lifetime_ms);
@@ -57,6 +65,6 @@ impl Factors<'_> {
         }));
         let principal = Principal::Token { id, account };
         self.service.submit(caller, principal, operation).await?;
-        Ok(self.logged_in(caller, account, LoginWay::Passkey, token))
+        Ok(self.record_session_start(caller, account, LoginWay::Passkey, token))
     }
 }

@@ -64,7 +64,8 @@ impl From<SecondFactorError> for ImportError {
 }
 
 impl Factors<'_> {
-    /// Gives a user second factors and links. Those factors replace the ones of earlier imports.
+    /// Gives a user second factors, and links to accounts at identity providers. The factors
+    /// replace those of earlier imports.
     pub async fn import(
         self,
         caller: &Caller,
@@ -78,6 +79,7 @@ impl Factors<'_> {
             .authorize_admin(caller, IMPORTING)
             .await?;
         service.check_before_proposal(caller, request).await?;
+        // `convert` looks up providers by name, and must find one that was just created.
         if !foreign.links.is_empty() {
             service.read_barrier(caller).await?;
         }

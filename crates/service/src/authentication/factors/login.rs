@@ -100,7 +100,7 @@ pub enum SecondFactorAnswer<'a> {
 pub(super) struct FirstStep {
     pub(super) account: ObjectId,
     pub(super) principal: Principal,
-    /// The link, if the principal is a provider.
+    /// The user's link to an identity provider, if that provider has replaced the password.
     pub(super) link: Option<Link>,
 }
 
@@ -150,6 +150,7 @@ impl Factors<'_> {
             let session = self.complete_login(caller, first_step, (method, Ok(proof)), browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
+        // The account has no second factor, so the password completes the login.
         let (session, token) = self.new_session_token(&account, browser)?;
         let operation = Operation::CreateToken {
             account: ObjectSelector::AccountId(account),
@@ -158,13 +159,13 @@ impl Factors<'_> {
         self.service.submit(caller, principal, operation).await?;
         Ok(PasswordLoginOutcome::LoggedIn(NewBrowserSession {
             persistent_cookie_lifetime_ms: self.cookie_lifetime_ms(browser),
-            ..self.logged_in(caller, account, LoginWay::Password, token)
+            ..self.record_session_start(caller, account, LoginWay::Password, token)
         }))
     }
 
     /// Records a login of one step, and returns its session with a cookie that ends with the
     /// browser.
-    pub(super) fn logged_in(
+    pub(super) fn record_session_start(
         self,
         caller: &Caller,
         account: ObjectId,
@@ -240,12 +241,14 @@ impl Factors<'_> {
         self.sealed_prompt(SecondFactorStep::PasskeyLogin, account, challenge)
     }
 
+    /// Turns a challenge into a prompt, with its state encrypted for `step` and `account`.
     pub(super) fn sealed_prompt(
         self,
         step: SecondFactorStep,
         account: Option<ObjectId>,
         PasskeyChallenge { options, state }: PasskeyChallenge,
     ) -> Result<PasskeyPrompt, SecondFactorError> {
+        // The challenge's revision must not be older than the user's last login. So use `written`:
         // `applied` may not include a login that this server has already answered.
         let revision = self.service.node.written();
         let challenge = self.seal_step(step, account, revision, &Zeroizing::new(state))?;
@@ -280,7 +283,8 @@ impl Factors<'_> {
         })
     }
 
-    /// Returns the account that has passed the first step of a login, and the proof.
+    /// Decrypts the text from [`PasswordLoginOutcome::SecondFactorNeeded`], and returns the account
+    /// with its first step. Fails if that step is no longer valid, as after a password change.
     fn verified_account(
         self,
         verified: &str,
@@ -367,10 +371,10 @@ impl Factors<'_> {
         let account = user.id;
         let logins = self.service.logins();
         let method = LoginWay::Passkey;
-        if let Some(bar) = user.login_block(self.service.clock.now())
+        if let Some(block) = user.login_block(self.service.clock.now())
             && !self.service.passwords().may_log_in(&user)
         {
-            logins.record_failure(caller, Some(account), method, bar.into());
+            logins.record_failure(caller, Some(account), method, block.into());
             return Err(SecondFactorError::UnknownPasskey);
         }
         let tokens = self.service.node.read()?.tokens_at(&account, None)?;
@@ -458,22 +462,22 @@ impl Factors<'_> {
         code: &str,
     ) -> Result<SecondFactorProof, SecondFactorError> {
         let found = of_kind(tokens, SecondFactorKind::Totp).next();
-        let (app, encrypted) = found.ok_or(SecondFactorError::WrongCode)?;
+        let (totp, encrypted_seed) = found.ok_or(SecondFactorError::WrongCode)?;
         let now = self.service.clock.now();
-        if let Some(credential) = &app.credential
+        if let Some(credential) = &totp.credential
             && let Some(until) = credential.active_lock(now)
         {
             self.service.authentication.guard.count_refusal();
             let locked = Rejection::CodesLocked { until };
             return Err(ServiceError::rejected(locked, self.service.node.applied()).into());
         }
-        let seed = self.issuer()?.decrypt(TOTP_SEED, encrypted);
+        let seed = self.issuer()?.decrypt(TOTP_SEED, encrypted_seed);
         let seed = seed.and_then(|seed| TotpSeed::from_bytes(&seed));
         let seed = seed.ok_or(SecondFactorError::SeedLost)?;
         if let Some(step) = seed.matching_step(code, now.0) {
-            return Ok(proof(app, step));
+            return Ok(proof(totp, step));
         }
-        let count = Operation::CountWrongCode { factor: app.id };
+        let count = Operation::CountWrongCode { factor: totp.id };
         self.service
             .submit(caller, principal.clone(), count)
             .await?;
@@ -513,6 +517,7 @@ impl Factors<'_> {
         })
     }
 
+    /// Creates a session token. It keeps the id of the browser's session if the login continues it.
     pub(super) fn new_session_token(
         self,
         account: &ObjectId,

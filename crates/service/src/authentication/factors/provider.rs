@@ -1,5 +1,8 @@
-//! Logins in which a provider replaces the password. It replaces the second factor only if an admin
-//! trusts it.
+//! Logins in which an upstream identity provider replaces the password. It replaces the second
+//! factor only if an admin trusts it.
+//!
+//! A `Link` names a user's account at a provider. The principal of these logins is the provider's
+//! account, with its stored secret as the token.
 
 use quorid_directory::{
     DirectoryObject, ObjectView as _, Operation, Principal, ProviderLogin, TokenId,
@@ -35,10 +38,14 @@ impl Factors<'_> {
         identity: ProviderIdentity,
         browser: &BrowserStateAtLogin,
     ) -> Result<PasswordLoginOutcome, SecondFactorError> {
-        let ProviderIdentity { secret, link, .. } = identity;
+        let ProviderIdentity {
+            secret: secret_id,
+            link,
+            ..
+        } = identity;
         let account = user.id;
         let principal = Principal::Token {
-            id: secret,
+            id: secret_id,
             account: link.provider,
         };
         if has_second_factor(user) && (identity.is_fresh || !identity.login.is_trusted) {
@@ -47,7 +54,7 @@ impl Factors<'_> {
             let device = if identity.is_fresh { None } else { device };
             let Some(proof) = device else {
                 let data =
-                    Zeroizing::new([secret.as_bytes(), link.to_string().as_bytes()].concat());
+                    Zeroizing::new([secret_id.as_bytes(), link.to_string().as_bytes()].concat());
                 let step = SecondFactorStep::ProviderVerified;
                 let sealed = self.seal_step(step, Some(account), self.service.revision(), &data)?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
@@ -69,7 +76,7 @@ impl Factors<'_> {
             login: identity.login,
         }));
         self.service.submit(caller, principal, operation).await?;
-        let session = self.logged_in(caller, account, LoginWay::Provider, token);
+        let session = self.record_session_start(caller, account, LoginWay::Provider, token);
         Ok(PasswordLoginOutcome::LoggedIn(session))
     }
 
@@ -79,11 +86,14 @@ impl Factors<'_> {
         self,
         state: &SecondFactorStepState,
     ) -> Result<Option<(DirectoryObject, FirstStep)>, ServiceError> {
+        // `begin_by_provider` has sealed the id of the provider's secret, followed by the link.
         let parts = state
             .data
             .split_first_chunk()
-            .and_then(|(secret, link)| Some((*secret, Link::parse(str::from_utf8(link).ok()?)?)));
-        let (Some(account), Some((secret, link))) = (state.account, parts) else {
+            .and_then(|(secret_id, link)| {
+                Some((*secret_id, Link::parse(str::from_utf8(link).ok()?)?))
+            });
+        let (Some(account), Some((secret_id, link))) = (state.account, parts) else {
             return Ok(None);
         };
         let view = self.service.node.read()?;
@@ -91,15 +101,16 @@ impl Factors<'_> {
             && link
                 .active_provider(&view, self.service.clock.now())?
                 .is_some();
+        // The account must be unchanged since the first step, because a later denial by the
+        // provider raises its version.
         let user = view.object(&account)?.filter(|user| {
-            // A later denial by the provider raises the account's version.
             is_linked
                 && user.version <= state.revision
                 && self.service.passwords().may_log_in(user)
                 && has_second_factor(user)
         });
         let principal = Principal::Token {
-            id: TokenId::from_bytes(secret),
+            id: TokenId::from_bytes(secret_id),
             account: link.provider,
         };
         let first_step = FirstStep {

@@ -83,6 +83,7 @@ impl Factors<'_> {
         data: &[u8],
     ) -> Result<String, SecondFactorError> {
         let expires = self.service.clock.now().after(step.lifetime_ms());
+        // An id of all zeros stands for no account.
         let account = account.map_or([0; 16], |id| *id.as_bytes());
         let parts: [&[u8]; 4] = [
             &expires.0.to_be_bytes(),

@@ -13,9 +13,9 @@ use crate::{AtRevision, Caller, ServiceError, model::objects::object_or_deleted}
 /// A page of the logins of all accounts, at all servers.
 #[derive(Debug)]
 pub struct AllLogins {
-    /// Id and username of an account, with equal logins at one server. The newest are first.
+    /// The id and username of an account, with one entry of one server. The newest are first.
     pub entries: Vec<(ObjectId, String, LoginEntry)>,
-    /// The time before which the next page begins; `None` on the last one.
+    /// The value of `before` for the next page; `None` on the last page.
     pub next: Option<Time>,
     /// Names of the servers whose logins are missing.
     pub missing_servers: Vec<String>,
@@ -106,9 +106,10 @@ pub(super) fn newest(
         login.last.0 < range.before_ms && (!range.only_failed || login.attempt.failure.is_some())
     });
     let order = |(account, login): &(ObjectId, MergedAttempts)| (Reverse(login.last), *account);
-    let last = range.limit.saturating_sub(1) as usize;
-    if last < logins.len() {
-        let (_, &mut (_, oldest), _) = logins.select_nth_unstable_by_key(last, order);
+    let last_index = range.limit.saturating_sub(1) as usize;
+    // Find the oldest entry that fits the limit, and keep all that are at least as new.
+    if last_index < logins.len() {
+        let (_, &mut (_, oldest), _) = logins.select_nth_unstable_by_key(last_index, order);
         logins.retain(|(_, login)| login.last >= oldest.last);
     }
     logins.sort_by_key(order);

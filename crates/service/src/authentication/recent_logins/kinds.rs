@@ -95,8 +95,8 @@ labelled! {
 }
 
 impl From<LoginBlock> for LoginFailure {
-    fn from(bar: LoginBlock) -> Self {
-        match bar {
+    fn from(block: LoginBlock) -> Self {
+        match block {
             LoginBlock::Disabled => Self::Disabled,
             LoginBlock::Expired => Self::Expired,
             LoginBlock::NotYetValid => Self::NotYetValid,
@@ -107,7 +107,7 @@ impl From<LoginBlock> for LoginFailure {
 impl From<Refusal> for LoginFailure {
     fn from(refusal: Refusal) -> Self {
         match refusal {
-            Refusal::Blocked(bar) => bar.into(),
+            Refusal::Blocked(block) => block.into(),
             Refusal::Stranger => Self::NotVouched,
             Refusal::NotInGroup => Self::NotInGroup,
             Refusal::NoSubject => Self::NoMailAddress,

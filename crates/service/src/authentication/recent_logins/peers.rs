@@ -35,7 +35,8 @@ impl Logins<'_> {
             }));
     }
 
-    /// Returns the answers of the other servers, and the names of those that gave none.
+    /// Asks the other servers for their hourly counts, and for the logins of `account` if it is
+    /// set. Returns their responses, and the names of the servers that gave none.
     pub(super) async fn ask_others(
         self,
         account: Option<ObjectId>,
@@ -48,6 +49,7 @@ impl Logins<'_> {
         .await
     }
 
+    /// Like [`ask_others`](Self::ask_others), for any request.
     pub(super) async fn ask(
         self,
         request: RecentLoginsRequest,

@@ -36,7 +36,7 @@ impl Logins<'_> {
     pub(crate) fn password_refused(self, caller: &Caller, account: Option<&DirectoryObject>) {
         let now = self.service.clock.now();
         let failure = match account {
-            Some(account) if let Some(bar) = account.login_block(now) => bar.into(),
+            Some(account) if let Some(block) = account.login_block(now) => block.into(),
             Some(account) if account.password_version.is_none() => LoginFailure::NoPassword,
             Some(account) if account.is_locked(now) => LoginFailure::Locked,
             Some(_) | None => LoginFailure::WrongPassword,
@@ -68,7 +68,7 @@ impl Logins<'_> {
         };
         let account = view.object(&token.account)?;
         let reason = match account.and_then(|account| account.login_block(now)) {
-            Some(bar) => bar.into(),
+            Some(block) => block.into(),
             None if token.is_expired(now) => LoginFailure::TokenExpired,
             None => LoginFailure::WrongToken,
         };
@@ -94,6 +94,7 @@ impl Logins<'_> {
                 match (rejection, way) {
                     (Rejection::CodesLocked { .. }, _) => LoginFailure::CodesLocked,
                     (Rejection::FactorRefused { .. }, _) => LoginFailure::FactorReused,
+                    // The account may log in only via the identity provider that created it.
                     (Rejection::Provider(Refusal::Bound), LoginWay::Passkey) => {
                         LoginFailure::PasskeyRefused
                     }

@@ -72,6 +72,7 @@ impl LoginTable {
             hour.failed += 1;
             &mut self.failures
         } else {
+            // Opening an app in an existing session does not count as a login.
             if attempt.app.is_none() {
                 hour.succeeded += 1;
             }
@@ -184,6 +185,8 @@ impl Entries {
     /// Shortens the longest lists. An account loses its newest entry only when no account has a
     /// second one.
     fn evict(&mut self) {
+        // `rank` is an entry's position in its account's list, 0 for the newest. The entries with
+        // the lowest keys stay.
         let key = |account: &ObjectId, rank: usize, entry: &MergedAttempts| {
             (rank, Reverse(entry.last), *account)
         };

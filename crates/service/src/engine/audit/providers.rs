@@ -1,4 +1,5 @@
-//! Audit lines for the commands that concern providers and links.
+//! Audit lines for the commands that concern identity providers, and the links between users and
+//! their accounts there.
 
 use quorid_directory::{
     ObjectKind, ObjectSelector,

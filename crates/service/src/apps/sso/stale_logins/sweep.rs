@@ -1,7 +1,8 @@
-//! The order in which the leader visits accounts. The history is the queue.
+//! Chooses the accounts that the leader checks for stale logins, in steps of bounded size.
 //!
-//! Each step does a part of each kind of work. So a large group delays no single account, and a
-//! pass over everybody delays no group.
+//! There are three kinds of work: reading the history to learn whom each change affects, a *walk*
+//! over the members of an affected group, and a *pass* over all accounts. Each step does a part of
+//! each kind. So a large group delays no single account, and a pass delays no group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,6 +21,7 @@ const NOTE_INTERVAL_MS: u64 = 5_000;
 /// Interval between routine passes, in ms. They catch logins that an earlier visit missed because
 /// of a wrong clock.
 const ROUTINE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1_000;
+/// The lowest id, at which a pass begins.
 const START: ObjectId = ObjectId::from_bytes([0; 16]);
 
 /// Progress of the search at one leader.
@@ -30,6 +32,7 @@ pub(super) struct Sweep {
     walks: BTreeMap<ObjectId, Walk>,
     /// The last group that had its turn.
     last_group: ObjectId,
+    /// Whether the running pass is the daily one, which no change has triggered.
     is_routine: bool,
     cursor_stored_at: Time,
     /// Number of rows that were read since the last stored cursor.
@@ -40,12 +43,14 @@ pub(super) struct Sweep {
 struct Walk {
     /// Revision of the earliest change that needs this walk.
     cause: Revision,
+    /// The position after which the walk continues; `None` if it has not begun.
     after: Option<GroupMembership>,
     /// The earliest change that needs another walk, because it came after this one had begun.
     next_cause: Option<Revision>,
 }
 
 pub(super) struct Step {
+    /// The accounts that have stale logins.
     pub(super) stale: Vec<ObjectId>,
     /// The cursor to store once the stale logins have ended.
     pub(super) cursor: Option<SweepCursor>,
@@ -111,23 +116,24 @@ impl Sweep {
         })
     }
 
-    /// Returns whether more changes may follow.
+    /// Schedules the work for the next changes in the history. Returns whether more may follow.
     fn read_changes(
         &mut self,
         view: &ReadView,
         accounts: &mut BTreeSet<ObjectId>,
     ) -> Result<bool, Fault> {
         let floor = view.changes_floor()?;
+        // The history no longer has some unread changes, so they may have affected anybody.
         if self.cursor.revision < floor {
-            self.add(AffectedAccounts::Everybody, floor, accounts);
+            self.schedule(AffectedAccounts::Everybody, floor, accounts);
             self.cursor.revision = floor;
         }
         let mut rows = 0;
         view.changes(self.cursor.revision, |revision, record| {
             let all = affected_accounts(view, revision, &record)?;
             rows += 1 + all.len();
-            for concerned in all {
-                self.add(concerned, revision, accounts);
+            for affected in all {
+                self.schedule(affected, revision, accounts);
             }
             self.cursor.revision = revision;
             Ok(rows < STEP_ROWS)
@@ -136,13 +142,15 @@ impl Sweep {
         Ok(rows >= STEP_ROWS)
     }
 
-    fn add(
+    /// Schedules the check of the accounts that the change at revision `cause` affects. A single
+    /// account joins `accounts`, which this step checks.
+    fn schedule(
         &mut self,
-        concerned: AffectedAccounts,
+        affected: AffectedAccounts,
         cause: Revision,
         accounts: &mut BTreeSet<ObjectId>,
     ) {
-        match concerned {
+        match affected {
             AffectedAccounts::Account(account) => {
                 accounts.insert(account);
             }
@@ -154,7 +162,7 @@ impl Sweep {
                 });
                 walk.cause = walk.cause.min(cause);
                 if walk.after.is_some() {
-                    walk.next_cause = Some(walk.next_cause.map_or(cause, |again| again.min(cause)));
+                    walk.next_cause = Some(walk.next_cause.map_or(cause, |next| next.min(cause)));
                 }
             }
             // Finish the current pass, then run another. Restarting would never reach the last
@@ -180,19 +188,20 @@ impl Sweep {
             rows += 1 + step.members.len();
             for membership in step.members {
                 let member = AffectedAccounts::member(membership.kind, membership.member);
-                self.add(member, walk.cause, accounts);
+                self.schedule(member, walk.cause, accounts);
             }
             if step.next.is_some() {
                 walk.after = step.next;
                 self.walks.insert(group, walk);
             } else if let Some(cause) = walk.next_cause {
-                self.add(AffectedAccounts::Members(group), cause, accounts);
+                self.schedule(AffectedAccounts::Members(group), cause, accounts);
             }
         }
         self.rows_since_stored += rows;
         Ok(())
     }
 
+    /// Removes and returns the walk of the group after `last_group`, wrapping around at the end.
     fn next_walk(&mut self) -> Option<(ObjectId, Walk)> {
         let mut later = self.walks.range(self.last_group..).map(|(group, _)| group);
         self.last_group = *later
@@ -201,6 +210,8 @@ impl Sweep {
         self.walks.remove_entry(&self.last_group)
     }
 
+    /// Reads the next tokens of the running pass, and adds the accounts that have a grant or a
+    /// login via an identity provider.
     fn continue_pass(
         &mut self,
         view: &ReadView,
@@ -210,6 +221,7 @@ impl Sweep {
         if self.cursor.passes == 0 {
             return Ok(());
         }
+        // The highest token id skips all tokens of the account that was visited last.
         let after = (self.cursor.account, TokenId::from_bytes([u8::MAX; 8]));
         let (tokens, next) = view.tokens(Some(after), STEP_ROWS, STEP_ROWS, |_| true)?;
         self.rows_since_stored += tokens.len();
@@ -240,6 +252,7 @@ impl Sweep {
         }
         self.rows_since_stored = 0;
         self.cursor_stored_at = now;
+        // Walks are not stored, so the next leader must read the changes that caused them again.
         let unfinished = self.walks.values().map(|walk| Revision(walk.cause.0 - 1));
         Some(SweepCursor {
             revision: unfinished.fold(self.cursor.revision, Revision::min),
