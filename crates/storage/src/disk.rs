@@ -53,7 +53,8 @@ pub struct ServerIdentity {
     /// the data directory is recognised by its lower number.
     #[serde(default)]
     pub starts: u64,
-    /// Random numbers of the last starts, the newest first.
+    /// Start marks of the last starts, the newest first. They tell this data directory from a copy
+    /// of it that has the same `starts`.
     #[serde(default)]
     pub marks: StartMarks,
     /// Why the server must never run with this data directory again, although it is still a member.
@@ -85,7 +86,8 @@ impl ServerIdentity {
     }
 }
 
-/// Random numbers that a server chose at consecutive starts, the newest first; 0 if unknown.
+/// A *start mark* is a random number that a server chooses at each start. These are the marks of
+/// consecutive starts, the newest first; 0 if unknown.
 pub type StartMarks = [u64; 8];
 
 /// Reason why a data directory must not be used in its cluster any more, with a description of the
@@ -93,9 +95,9 @@ pub type StartMarks = [u64; 8];
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredStartRefusal {
-    /// It lacks votes or changes that its server has acknowledged.
+    /// The data directory is missing votes or changes that its server has acknowledged.
     Outdated(String),
-    /// It has changes that the cluster lacks.
+    /// The data directory has changes that the cluster does not have.
     Diverged(String),
 }
 
@@ -461,7 +463,7 @@ pub(super) fn check_identity(directory: &Path) -> Result<(), DataDirError> {
         Err(error) => Err(DataDirError::Io {
             path: shown,
             action: "read its identity",
-            remedy: remedy(&error, false),
+            remedy: remedy(&error, /* is_alone */ false),
             error: with_cause(&directory.join(IDENTITY), &error),
         }),
     }
@@ -477,6 +479,7 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
     let mut value: serde_json::Value = serde_json::from_slice(&text)?;
     let stored_checksum = value.as_object_mut().and_then(|map| map.remove(CHECKSUM));
     let identity: ServerIdentity = serde_json::from_value(value.clone())?;
+    // Whether the stored checksum matches the content, with `version` as its format version.
     let was_written_as = |version: u32| {
         let mut value = value.clone();
         if let Some(stored) = value.get_mut("format_version") {
@@ -484,8 +487,9 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
         }
         stored_checksum == Some(checksum(&value).into())
     };
-    // The caller refuses an unsupported format version. Its checksum matters only if it shows that
-    // the version is damaged.
+    // An unsupported format version is no damage: the caller rejects it with its own error. But if
+    // the checksum matches once a supported version is put in its place, the version number itself
+    // is damaged.
     let is_damaged = if DIRECTORY_FORMATS.supports(identity.format_version) {
         !was_written_as(identity.format_version)
     } else {
@@ -626,7 +630,8 @@ impl Disk for DataDirectory {
             .filter_map(Result::ok)
             .filter(|entry| entry.file_name().as_encoded_bytes().ends_with(b".redb"))
             .filter_map(|entry| entry.metadata().ok())
-            // The file is sparse, and its length doubles as it grows.
+            // Count the allocated 512-byte blocks. The length would be too high, because the file
+            // is sparse and doubles its length as it grows.
             .map(|metadata| metadata.blocks() * 512)
             .sum()
     }
@@ -644,9 +649,11 @@ impl Disk for DataDirectory {
         };
         let metadata =
             |name: &str| fs::metadata(self.path.join(name)).map_err(|why| error_at(name, why));
-        let open = self.lock.metadata()?;
-        let named = metadata(LOCK)?;
-        if (open.dev(), open.ino()) != (named.dev(), named.ino()) {
+        // If the path of the lock file leads to another inode than the open lock file, the whole
+        // directory was replaced. The log and the state only have to exist.
+        let held_lock = self.lock.metadata()?;
+        let lock_at_path = metadata(LOCK)?;
+        if (held_lock.dev(), held_lock.ino()) != (lock_at_path.dev(), lock_at_path.ino()) {
             let why = io::Error::other("it was replaced by another directory");
             return Err(error_at("", why));
         }

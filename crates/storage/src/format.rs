@@ -1,8 +1,9 @@
 //! Format versions of stored data and of messages between servers.
 //!
 //! Additions to the replicated state, to commands and to messages between servers need a new
-//! feature level. They do not change the format version, so servers of two versions have equal
-//! states during an upgrade.
+//! feature level: a replicated number that enables them for the whole cluster at once, so that
+//! servers of two releases have equal states during an upgrade. They do not change the format
+//! version.
 //!
 //! A change that released versions cannot read increases `newest`. It needs a conversion from every
 //! version since `oldest`, and test data in the previous version (`compatibility/`).
@@ -22,7 +23,7 @@ pub const DIRECTORY_FORMATS: FormatVersionRange = FormatVersionRange {
     newest: 9,
 };
 
-/// Format versions that this program reads of rows in backups and snapshots, and of messages
+/// Format versions that this program reads in the rows of backups and snapshots, and in messages
 /// between servers.
 pub const ROW_FORMATS: FormatVersionRange = FormatVersionRange {
     oldest: 9,

@@ -32,8 +32,10 @@ const VERSION: u32 = 1;
 /// Size of the database's page cache, in bytes.
 const CACHE_BYTES: usize = 16 << 20;
 
+/// Hint for the admin: what to restore instead of a data directory that is unusable.
 const OTHER_COPY: &str =
     "another copy of it, or the data directory of another server of its cluster";
+/// Hint for the admin: how to get the unapplied commands of the log into the state.
 const START_ONCE: &str = "start the servers of its cluster once more with the version of quorid that they ran, stop \
     them with SIGTERM, and run this again";
 
@@ -139,7 +141,8 @@ fn lock(path: &Path) -> Result<Option<File>, DataDirError> {
 }
 
 /// Opens the state of the data directory and verifies all checksums. `redb` repairs a state that
-/// was not closed properly; the overlay keeps these writes in memory, so the file does not change.
+/// was not closed properly; `CopyOnWriteStateFile` keeps these writes in memory, so the file does
+/// not change.
 fn open_state(path: &Path) -> io::Result<Database> {
     let file = File::open(path.join(STATE));
     let file = file.map_err(|error| io::Error::new(error.kind(), format!("{STATE}: {error}")))?;
@@ -174,6 +177,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
                 unapplied.insert(at.index);
             }
             LogRecord::TruncatedAfter(last) => {
+                // Forget the entries after `last`, which this record removes from the log.
                 unapplied.split_off(&last.map_or(0, |at| at.index + 1));
             }
             LogRecord::Entry(..)

@@ -59,8 +59,8 @@ impl ReadOnlyDataDirectory {
         })
     }
 
-    /// Gives access to a state file that was set aside. A server may run in the data directory that
-    /// contains it.
+    /// Gives access to a state file that was renamed because it is damaged or differs from the
+    /// majority. Takes no lock, so a server may run in the data directory that contains the file.
     #[must_use]
     pub fn with_state_file(file: &Path) -> Self {
         Self {
@@ -74,7 +74,7 @@ impl ReadOnlyDataDirectory {
     pub fn evict(&self) {
         let log = files::list(&self.path.join(disk::LOG)).unwrap_or_default();
         for path in log.iter().map(|(_, path)| path).chain([&self.state]) {
-            // The reader of an inaccessible file reports that.
+            // Errors are ignored here, because the later read of the file reports them.
             let _ = File::open(path).and_then(|file| page_cache::evict(&file, None));
         }
     }
@@ -197,7 +197,7 @@ impl CopyOnWriteStateFile {
 
 /// Splits a range of bytes into blocks. Each item is a block's number and the range within the
 /// block.
-fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
+fn block_ranges(offset: u64, len: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
     let mut done = 0;
     std::iter::from_fn(move || {
         let at = offset + done as u64;
@@ -219,7 +219,7 @@ impl RandomAccessStateFile for CopyOnWriteStateFile {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         self.read_original(offset, out)?;
-        for (block, range) in parts(offset, out.len()) {
+        for (block, range) in block_ranges(offset, out.len()) {
             let (part, rest) = out.split_at_mut(range.len());
             if let Some(bytes) = overlay.blocks.get(&block) {
                 part.copy_from_slice(&bytes[range]);
@@ -240,7 +240,7 @@ impl RandomAccessStateFile for CopyOnWriteStateFile {
 
     fn write(&self, offset: u64, mut data: &[u8]) -> io::Result<()> {
         let mut overlay = self.overlay.lock();
-        for (block, range) in parts(offset, data.len()) {
+        for (block, range) in block_ranges(offset, data.len()) {
             let (part, rest) = data.split_at(range.len());
             let bytes = match overlay.blocks.get_mut(&block) {
                 Some(bytes) => bytes,

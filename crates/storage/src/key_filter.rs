@@ -1,7 +1,7 @@
-//! A Bloom filter of the keys of a scattered table. Without it, inserting each new key would
-//! require reading a random page.
+//! A Bloom filter of the keys of a *scattered* table, which is one whose new keys fall at random
+//! places. Without the filter, inserting each new key would require reading a random page.
 //!
-//! A filter exists only in memory, and only batches use it. Startup does not build it: each
+//! A filter exists only in memory, and only write batches use it. Startup does not build it: each
 //! insertion also scans a few rows, and the filter excludes nothing until the whole table has been
 //! scanned.
 //!
@@ -12,7 +12,7 @@ use twox_hash::XxHash3_64;
 
 use super::{Fault, table::RowVisitor};
 
-/// Keys for each word of a full filter. About 3 % of absent keys pass then.
+/// Number of keys per 64-bit word in a full filter. Its false positive rate is then about 3 %.
 const KEYS_PER_WORD: usize = 8;
 /// Factor by which a table can grow before its filter is replaced.
 const GROWTH: usize = 4;
@@ -37,16 +37,18 @@ pub(crate) struct KeyFilter {
     scan: Option<Scan>,
 }
 
+/// Progress of the scan that adds the table's existing keys to the filter.
 #[derive(Default)]
 struct Scan {
+    /// The last key that was scanned; `None` at the beginning.
     after: Option<Vec<u8>>,
-    /// Number of rows for the next step.
+    /// Number of rows that the next call of `continue_scan` reads.
     due: usize,
 }
 
 impl KeyFilter {
-    /// Begins the filter of a table with this number of rows. With too few bytes, it excludes fewer
-    /// keys.
+    /// Creates an empty filter for a table with this number of rows. If `bytes_max` limits its
+    /// size, it has more false positives.
     pub(crate) fn new(rows: u64, bytes_max: usize) -> Self {
         let rows = (rows as usize).max(ROWS_MIN);
         let words = (GROWTH * rows / KEYS_PER_WORD).min(bytes_max / size_of::<u64>());
@@ -76,11 +78,14 @@ impl KeyFilter {
         }
     }
 
-    /// Adds the keys that are due. `scan_table` visits the rows after a key.
+    /// Scans the next `due` rows of the table and adds their keys. `scan_table` visits the rows
+    /// after a key.
     pub(crate) fn continue_scan(
         &mut self,
         scan_table: impl FnOnce(Option<&[u8]>, &mut RowVisitor<'_>) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
+        // The scan is put back only if it stops at its limit. If the table ends first, `self.scan`
+        // stays `None`, which marks the filter as complete.
         let Some(Scan { after, mut due }) = self.scan.take_if(|scan| scan.due > 0) else {
             return Ok(());
         };
@@ -103,6 +108,7 @@ impl KeyFilter {
     /// The index of a key's word, and its bits in that word.
     fn locate(&self, key: &[u8]) -> (usize, u64) {
         let hash = XxHash3_64::oneshot(key);
+        // Each group of 6 low bits of the hash selects a bit, and the high half selects the word.
         let bits = (0..BITS_PER_KEY).fold(0, |bits, n| bits | 1 << ((hash >> (6 * n)) % 64));
         ((hash >> 32) as usize % self.words.len(), bits)
     }

@@ -88,7 +88,7 @@ pub type RaftLogFlushCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 pub enum LogRead {
     /// All of them were in memory.
     Cached(Entries),
-    /// The function waits for the disk.
+    /// Some of them must be read from the disk. The function returns all of them, and blocks.
     OnDisk(Box<dyn FnOnce() -> io::Result<Entries> + Send>),
 }
 
@@ -154,8 +154,8 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     /// Returns the index after the last entry from `from` on that still fits into about
     /// `bytes_max`, but at most `to`. The first entry always fits. Reads nothing from the disk.
     fn end_index_within(&self, from: u64, to: u64, bytes_max: u64) -> u64;
-    /// Reads the next few MiB of the log from the disk, and waits for that. Returns the same damage
-    /// until it is purged.
+    /// Reads the next few MiB of the log from the disk to look for damage, and blocks meanwhile.
+    /// Once it finds a damaged file, every call reports that file until it is purged.
     fn scrub(&self) -> io::Result<Option<LogDamage>>;
     /// Size of the records of the Raft log in bytes.
     fn disk_bytes(&self) -> u64;

@@ -49,6 +49,8 @@ impl StatePosition {
         purged: Option<RaftLogPosition>,
     ) -> LogCoverage {
         let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
+        // A received snapshot may be ahead of the log. But once `applied` is beyond `received`, the
+        // state has applied entries from its own log, so the log must still reach that far.
         if index(self.applied) > index(last) && self.applied > self.received {
             LogCoverage::LogBehind
         } else if purged > self.applied {

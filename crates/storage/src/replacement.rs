@@ -114,6 +114,7 @@ impl DataDirectoryReplacement {
         give_to_owner_of(&self.path, &self.path.join(LOCK))?;
         sync(&partial.join(LOG))?;
         sync(&partial)?;
+        // This rename is the commit point, so the new content must be synced before it.
         fs::rename(&partial, self.path.join(NEXT))?;
         sync(&self.path)?;
         complete(&self.path)?;
@@ -152,13 +153,18 @@ fn remove_partial(path: &Path) -> io::Result<()> {
 /// determine the next step, so the replacement can continue after a crash.
 #[derive(Debug, PartialEq, Eq)]
 enum ReplacementStep {
+    /// Moves a part of the old content into the folder `REPLACED`.
     SetAside(&'static str),
+    /// Moves a part of the new content from the folder `NEXT` into the data directory.
     PutInPlace(&'static str),
+    /// Removes an empty folder for old content.
     RemoveEmpty(&'static str),
+    /// Removes the folder `NEXT`, which ends the replacement.
     RemoveNext,
 }
 
 fn next_step(path: &Path) -> io::Result<Option<ReplacementStep>> {
+    // The folder "" is the data directory itself.
     let exists =
         |folder: &str, name: &str| fs::symlink_metadata(path.join(folder).join(name)).is_ok();
     if !exists("", NEXT) {

@@ -84,8 +84,8 @@ impl RecentSums {
         self.0.drain(..excess);
     }
 
-    /// Drops all stored checksums and stores only the checksum over all rows after the log entry
-    /// `at`.
+    /// Drops all checksums, and keeps only `sum`, the one after the log entry with the index `at`.
+    /// If no entry was applied yet, keeps none.
     pub(crate) fn restart(&mut self, at: Option<u64>, sum: StateRowHashSum) {
         self.0.clear();
         self.0.extend(at.map(|at| (at, sum)));

@@ -1,4 +1,9 @@
 //! The common read interface of write batches and read views.
+//!
+//! A row is in one of three places: in the `redb` table; in the table's *tail*, the new rows that
+//! follow all stored keys (`tail.rs`); or among the *deferred* rows, the new rows of a table whose
+//! keys are *scattered* at random (`deferred.rs`). Tails and deferred rows wait in memory, and a
+//! read combines all three places.
 
 use std::sync::{
     Arc,
@@ -92,6 +97,7 @@ macro_rules! read_opened {
                 read: impl FnOnce(&[u8]) -> Result<T, Fault>,
             ) -> Result<Option<T>, Fault> {
                 self.rows_read.add(1);
+                // The Bloom filter of a scattered table can prove that a key is absent.
                 if self.filter(table).is_some_and(|filter| filter.excludes(key)) {
                     return Ok(None);
                 }
@@ -128,6 +134,7 @@ macro_rules! read_opened {
         }
 
         impl $Type {
+            /// Like `scan`, but does not add the rows to `rows_read`.
             pub(crate) fn scan_all(
                 &self,
                 table: &StateTable,
@@ -152,8 +159,8 @@ macro_rules! read_opened {
 }
 read_opened!(TableWriteBatch<'_>, StateReadView);
 
-/// Passes the pending and the stored rows of a table to `row` in the order of their keys, until it
-/// returns false.
+/// Merges the `pending` rows, which are in memory, with those that `scan_stored` visits. Passes
+/// them to `row` in the order of their keys, until it returns false.
 fn interleave<'a>(
     pending: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     scan_stored: impl FnOnce(&mut RowVisitor<'_>) -> Result<(), Fault>,

@@ -9,7 +9,7 @@ use super::{Fault, StateStore, rows::StateTableReader as _, table::StateTableDef
 pub struct StateScrubProgress {
     /// Tables that are not completely read yet. `after` is the last key that was read from the
     /// first of them.
-    rest: StateTableDefinitions,
+    remaining_tables: StateTableDefinitions,
     after: Option<Vec<u8>>,
 }
 
@@ -17,7 +17,7 @@ impl StateScrubProgress {
     /// Begins a read of the whole state with its first row.
     pub fn new(store: &StateStore) -> Self {
         Self {
-            rest: store.tables(),
+            remaining_tables: store.tables(),
             after: None,
         }
     }
@@ -28,22 +28,22 @@ impl StateScrubProgress {
         // Each step of the scrub uses a new read view, because an open view prevents the reuse of
         // old pages.
         let view = store.uncounted_view()?;
-        let mut read = 0;
-        while let [table, rest @ ..] = self.rest {
-            let mut last = None;
+        let mut bytes_read = 0;
+        while let [table, remaining_tables @ ..] = self.remaining_tables {
+            let mut stopped_at = None;
             view.scan(table, self.after.as_deref(), |key, value| {
-                read += key.len() + value.len();
-                let has_budget = read < bytes;
+                bytes_read += key.len() + value.len();
+                let has_budget = bytes_read < bytes;
                 if !has_budget {
-                    last = Some(key.to_vec());
+                    stopped_at = Some(key.to_vec());
                 }
                 Ok(has_budget)
             })?;
-            if last.is_some() {
-                self.after = last;
+            if stopped_at.is_some() {
+                self.after = stopped_at;
                 return Ok(false);
             }
-            (self.rest, self.after) = (rest, None);
+            (self.remaining_tables, self.after) = (remaining_tables, None);
         }
         Ok(true)
     }

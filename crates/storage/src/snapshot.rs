@@ -145,9 +145,9 @@ impl SnapshotReader {
     pub fn next_chunk(&mut self) -> Result<Option<SnapshotChunk>, Fault> {
         while let [table, rest @ ..] = self.rest {
             let has_no_rows = |table: &&_| matches!(read_rows(&self.view, table, None), Ok(None));
-            let forgotten = is_planted(PlantedStorageBug::SnapshotForgetsATable)
+            let is_skipped_by_planted_bug = is_planted(PlantedStorageBug::SnapshotForgetsATable)
                 && rest.iter().all(has_no_rows);
-            let rows = if forgotten {
+            let rows = if is_skipped_by_planted_bug {
                 None
             } else {
                 read_rows(&self.view, table, self.after.as_deref())?
@@ -246,7 +246,7 @@ impl ChunkChecker {
 /// [loaded](IncomingSnapshotWriter).
 pub struct SnapshotVerifier {
     tables: StateTableDefinitions,
-    sequence: ChunkChecker,
+    checker: ChunkChecker,
     digest: StateDigestBuilder,
     /// Named values of the state, such as counters, that the final check of the snapshot needs.
     values: BTreeMap<Bytes, Bytes>,
@@ -270,7 +270,7 @@ impl SnapshotVerifier {
     pub fn new(tables: StateTableDefinitions) -> Self {
         Self {
             tables,
-            sequence: ChunkChecker::default(),
+            checker: ChunkChecker::default(),
             digest: StateDigestBuilder::default(),
             values: BTreeMap::new(),
             bytes: 0,
@@ -279,7 +279,7 @@ impl SnapshotVerifier {
 
     /// Checks the next chunk of the snapshot.
     pub fn add(&mut self, chunk: &SnapshotChunk) -> Result<(), Fault> {
-        let table = self.sequence.next(self.tables, chunk)?;
+        let table = self.checker.next(self.tables, chunk)?;
         for (key, value) in chunk.keys.iter().zip(&chunk.values) {
             self.bytes += (key.len() + value.len()) as u64;
             match table.digested {
@@ -297,7 +297,7 @@ impl SnapshotVerifier {
 
     /// Ends the check of a snapshot. Fails if chunks are missing.
     pub fn finish(self, expected: SnapshotTotals) -> Result<VerifiedSnapshotSummary, Fault> {
-        self.sequence.check_totals(expected)?;
+        self.checker.check_totals(expected)?;
         let value = |name: &str| self.values.get(name.as_bytes());
         let sum = value(SUM).map(|bytes| StateRowHashSum::from_bytes(bytes));
         let number = |name: &str| value(name).map_or(Ok(0), |bytes| rows::number_in(bytes));
@@ -317,6 +317,7 @@ impl SnapshotVerifier {
 struct IncomingSnapshotFile {
     disk: Arc<dyn Disk>,
     name: String,
+    /// Whether the file was renamed to become the state.
     in_place: bool,
 }
 
@@ -336,7 +337,7 @@ pub struct IncomingSnapshotWriter {
     pub(super) database: StateDatabase,
     tables: StateTableDefinitions,
     file: IncomingSnapshotFile,
-    sequence: ChunkChecker,
+    checker: ChunkChecker,
     /// Checksum over all snapshot rows that were loaded so far.
     sum: StateRowHashSum,
 }
@@ -344,14 +345,14 @@ pub struct IncomingSnapshotWriter {
 impl IncomingSnapshotWriter {
     pub(super) fn new(
         disk: &Arc<dyn Disk>,
-        load: u64,
+        load_number: u64,
         tables: StateTableDefinitions,
         options: &StateStoreOptions,
         damage: DamageReporter,
     ) -> Result<Self, Fault> {
         let file = IncomingSnapshotFile {
             disk: Arc::clone(disk),
-            name: format!("{INCOMING}{load}.redb"),
+            name: format!("{INCOMING}{load_number}.redb"),
             in_place: false,
         };
         let backend = disk.open_state(&file.name, true).or_fault(RECEIVING)?;
@@ -360,7 +361,7 @@ impl IncomingSnapshotWriter {
             database,
             tables,
             file,
-            sequence: ChunkChecker::default(),
+            checker: ChunkChecker::default(),
             sum: StateRowHashSum::default(),
         })
     }
@@ -368,10 +369,11 @@ impl IncomingSnapshotWriter {
     /// Stores the next snapshot chunk. Fails if its rows are not valid. If such rows were stored,
     /// this server would stop later because of the sender's mistake.
     pub fn add(&mut self, chunk: &SnapshotChunk) -> Result<(), Fault> {
-        let table = self.sequence.next(self.tables, chunk)?;
+        let table = self.checker.next(self.tables, chunk)?;
         let transaction = self.database.begin_unsynced(STORING)?;
         let mut batch = TableWriteBatch::new(&transaction, self.tables, self.sum);
         for (key, value) in chunk.keys.iter().zip(&chunk.values) {
+            // Validate the row against the rows that were loaded before it.
             (table.check_row)(&batch, key, value)?;
             batch.insert(table, key, value)?;
         }
@@ -383,7 +385,9 @@ impl IncomingSnapshotWriter {
     /// Ends the load and writes the snapshot to disk. Fails if chunks are missing or rows are
     /// inconsistent with each other.
     pub fn finish(self, expected: SnapshotTotals) -> Result<SnapshotReadyToInstall, Fault> {
-        self.sequence.check_totals(expected)?;
+        self.checker.check_totals(expected)?;
+        // The sender's checksum over all rows arrived as one of the rows. It must equal the one
+        // that was computed while loading, and the tables must be consistent with each other.
         let view = StateReadView::open(&self.database, self.tables)?;
         let sum = row_sum::stored(&view)?;
         if sum != self.sum {
@@ -393,6 +397,8 @@ impl IncomingSnapshotWriter {
         view.check()?;
         let mut position = view.position()?;
         drop(view);
+        // Record that the state was received at this position. Unlike the commits of the chunks,
+        // this one is synced, so it puts the whole snapshot on disk.
         let mut transaction = self.database.begin_write().or_fault(STORING)?;
         if is_planted(PlantedStorageBug::SnapshotSwapNotSynced) {
             transaction

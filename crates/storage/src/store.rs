@@ -56,8 +56,9 @@ const OPEN_BYTES_MAX: u64 = 1 << 20;
 /// Options of the state's database.
 #[derive(Debug, Clone)]
 pub struct StateStoreOptions {
-    /// Size of the database's page cache in bytes. In addition, deferred rows take up to half of
-    /// this size, and each key filter up to a quarter.
+    /// Size of the database's page cache in bytes. In addition, deferred rows (new rows that wait
+    /// in memory before they are merged into their tables) take up to half of this size, and the
+    /// Bloom filter of each table up to a quarter.
     pub cache_bytes: usize,
     /// Total size of applied commands after which a checkpoint is due, in bytes.
     pub checkpoint_bytes: u64,
@@ -102,13 +103,17 @@ pub struct StateStore {
     open_batches: Mutex<WriteTransactionStatus>,
     /// Log position of the last checkpoint.
     durable: Mutex<StatePosition>,
+    /// Checksums over all rows after each of the last applied log entries.
     sums: Mutex<RecentSums>,
     /// Number of snapshot loads so far. Each load uses it in the name of its file.
     loads: AtomicU64,
     /// Total size of the commands that were applied since the last checkpoint, in bytes.
-    bytes: AtomicU64,
+    bytes_since_checkpoint: AtomicU64,
+    /// Number of rows that the shared read views have read.
     view_reads: RowCounter,
+    /// Number of rows that batches have read.
     batch_reads: RowCounter,
+    /// Other work of batches that may wait for the disk, such as writes to a table.
     batch_steps: RowCounter,
     checkpoint_due: Notify,
     /// Signal that no blocks of a checkpoint wait for the disk any more.
@@ -192,7 +197,7 @@ impl StateStore {
             durable: Mutex::new(durable),
             sums: Mutex::new(sums),
             loads: AtomicU64::new(0),
-            bytes: AtomicU64::new(0),
+            bytes_since_checkpoint: AtomicU64::new(0),
             view_reads: RowCounter::default(),
             batch_reads: RowCounter::default(),
             batch_steps: RowCounter::default(),
@@ -264,7 +269,10 @@ impl StateStore {
     ) -> Result<T, Fault> {
         let writing = self.writing.lock();
         let mut status = self.open_batches.lock();
-        let (transaction, pending, batches, bytes) =
+        // Continue the open transaction, or begin one. An open transaction is taken out of
+        // `status`, which is `Lost` until it is put back, so that a panic cannot hide the loss of
+        // its batches.
+        let (transaction, pending, earlier_batches, bytes) =
             match std::mem::replace(&mut *status, WriteTransactionStatus::Lost(None)) {
                 WriteTransactionStatus::Open {
                     transaction,
@@ -273,7 +281,7 @@ impl StateStore {
                     bytes,
                 } => (transaction, pending, batches, bytes),
                 WriteTransactionStatus::Lost(cause) => {
-                    return Err(lost(&mut status, "making a batch", cause));
+                    return Err(mark_lost(&mut status, "making a batch", cause));
                 }
                 WriteTransactionStatus::Committed => {
                     *status = WriteTransactionStatus::Committed;
@@ -290,6 +298,8 @@ impl StateStore {
                     (Box::new(transaction), pending, 0, 0)
                 }
             };
+        // Run the batch. The Bloom filters are returned to the database only if it succeeds,
+        // because a rollback may bring back keys that they do not have.
         let outcome = self.batch(&transaction, pending).and_then(|mut batch| {
             batch.rows_read = self.batch_reads.clone();
             batch.steps = self.batch_steps.clone();
@@ -299,12 +309,12 @@ impl StateStore {
             *database.filters.lock() = batch.filters;
             Ok((result, pending, batch.bytes, batch.sums))
         });
-        let (result, pending, added, sums) = match outcome {
+        let (result, pending, batch_bytes, sums) = match outcome {
             Ok(written) => written,
             Err(fault) => {
                 // The failed batch rolls back the whole transaction, including earlier uncommitted
                 // batches.
-                *status = if batches == 0 {
+                *status = if earlier_batches == 0 {
                     WriteTransactionStatus::Committed
                 } else {
                     WriteTransactionStatus::Lost(Some(fault.clone()))
@@ -313,25 +323,29 @@ impl StateStore {
             }
         };
         if !is_planted(PlantedStorageBug::ReadUnsettled) {
-            // Drop the committed copy of the deferred rows: only the rollback of a first batch
-            // needs it, and while it is shared, each new row would copy its leaf.
+            // Drop the committed copy of the deferred rows. It is needed only if the transaction's
+            // first batch fails, and `commit` stores a new one. While it shares its leaves with
+            // `pending`, each new row would have to copy a leaf.
             *database.deferred.lock() = DeferredRows::default();
         }
+        // Leave the transaction open for the next batch, unless it has reached a limit.
         *status = WriteTransactionStatus::Open {
             transaction,
             pending,
-            batches: batches + 1,
-            bytes: bytes + added,
+            batches: earlier_batches + 1,
+            bytes: bytes + batch_bytes,
         };
         self.sums.lock().extend(sums);
-        if batches + 1 >= OPEN_BATCHES_MAX || bytes + added >= OPEN_BYTES_MAX {
+        if earlier_batches + 1 >= OPEN_BATCHES_MAX || bytes + batch_bytes >= OPEN_BYTES_MAX {
             commit(&mut status, database, self.tables)?;
         }
         drop(status);
         drop(writing);
         self.forget_view();
-        let before = self.bytes.fetch_add(added, Ordering::Relaxed);
-        if before + added >= self.options.checkpoint_bytes {
+        let before = self
+            .bytes_since_checkpoint
+            .fetch_add(batch_bytes, Ordering::Relaxed);
+        if before + batch_bytes >= self.options.checkpoint_bytes {
             self.checkpoint_due.notify_one();
         }
         Ok(result)
@@ -360,11 +374,13 @@ impl StateStore {
     /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written,
     /// and blocks the next one until it returns.
     pub fn begin_checkpoint(&self) -> Result<PendingCheckpoint, Fault> {
-        // Open a view for readers to share while rows are merged. Otherwise they would wait for the
-        // batch.
+        // The next batch merges deferred rows into their tables. Open the shared view before it, so
+        // that readers can use that view and need not wait for the batch.
         self.view()?;
         self.write(|batch| batch.prepare_checkpoint())?;
         let database = self.database();
+        // `defer` queues the commit's writes and syncs in memory, and `finish_checkpoint` does
+        // them. After an error nobody calls that, so the queue is drained here.
         let committed = database.defer(|| self.commit_checkpoint(&database));
         if committed.is_err() {
             self.drain(&database)?;
@@ -373,6 +389,7 @@ impl StateStore {
         Ok(PendingCheckpoint { database, position })
     }
 
+    /// Does the queued writes and syncs of the state file, and wakes tasks in `lock_writer`.
     fn drain(&self, database: &StateDatabase) -> Result<(), Fault> {
         let drained = database.file.drain();
         self.queue_drained.notify_waiters();
@@ -409,7 +426,7 @@ impl StateStore {
         // `set_quick_repair` also stores the state of the database's page allocator, so that
         // opening the database after a crash need not read all tables.
         transaction.set_quick_repair(true);
-        self.bytes.store(0, Ordering::Relaxed);
+        self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
         let durable = read_position(&self.batch(&transaction, PendingRows::default())?)?;
         transaction.commit().or_fault("writing a checkpoint")?;
         self.forget_view();
@@ -443,8 +460,8 @@ impl StateStore {
         self.database().with_disk_error(reader)
     }
 
-    /// Returns a view for a reader of the whole state, which [`rows_read`](Self::rows_read) leaves
-    /// out.
+    /// Commits the open batches and returns a new, unshared view. Its reads do not count in
+    /// [`rows_read`](Self::rows_read), which suits a reader of the whole state.
     pub(super) fn uncounted_view(&self) -> Result<StateReadView, Fault> {
         blocking::assert_allowed();
         let mut open = self.open_batches.lock();
@@ -492,6 +509,7 @@ impl StateStore {
     /// renames nothing if an earlier state is still kept under that name.
     pub fn rename_differing_state(disk: &dyn Disk) -> Result<bool, Fault> {
         const RENAMING: &str = "renaming the differing state";
+        // Opening creates the file if it is missing, so an empty file means that the name is free.
         let earlier = disk.open_state(DIFFERING_STATE, false);
         let is_free = earlier.and_then(|file| file.size()).or_fault(RENAMING)? == 0;
         if is_free {
@@ -525,7 +543,8 @@ impl StateStore {
         // Drop batches that were not committed, because they belong to the old state.
         let mut open = self.open_batches.lock();
         *open = WriteTransactionStatus::Committed;
-        // The consensus thread reads this field, so its lock is not held while the disk works.
+        // The consensus thread reads `self.database` and must not wait for the disk, so this lock
+        // is held only for the swap.
         let old = std::mem::replace(&mut *self.database.write(), Arc::new(new));
         old.damage.set_in_use(false);
         drop(open);
@@ -541,6 +560,7 @@ impl StateStore {
     /// left to the thread of the last reader.
     fn close_replaced(&self) {
         let mut replaced = self.replaced.lock();
+        // Each read view holds a clone of `readers`, and the database holds one itself.
         replaced.retain(|old| Arc::strong_count(&old.readers) > 1);
     }
 
@@ -559,6 +579,7 @@ impl StateStore {
     }
 }
 
+/// Commits the open transaction, if any, without a sync. If that fails, `status` stays `Lost`.
 fn commit(
     status: &mut WriteTransactionStatus,
     database: &StateDatabase,
@@ -576,16 +597,21 @@ fn commit(
             *database.deferred.lock() = pending.deferred;
         }
         WriteTransactionStatus::Lost(cause) => {
-            return Err(lost(status, "reading the state", cause));
+            return Err(mark_lost(status, "reading the state", cause));
         }
     }
     *status = WriteTransactionStatus::Committed;
     Ok(())
 }
 
-/// The fault for any use of a state that has lost changes. It names their cause, because the server
-/// may stop with this fault before the failed batch is reported.
-fn lost(status: &mut WriteTransactionStatus, doing: &'static str, cause: Option<Fault>) -> Fault {
+/// Sets `status` to `Lost`, and returns the fault for any use of a state that has lost changes. The
+/// fault names their cause, because the server may stop with it before the failed batch is
+/// reported.
+fn mark_lost(
+    status: &mut WriteTransactionStatus,
+    doing: &'static str,
+    cause: Option<Fault>,
+) -> Fault {
     *status = WriteTransactionStatus::Lost(cause.clone());
     Fault::new(doing, StateChangesLostError { cause })
 }

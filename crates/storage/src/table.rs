@@ -25,10 +25,12 @@ pub struct StateTable {
     pub name: &'static str,
     /// Types of the table's keys and values.
     pub shape: TableKeyValueTypes,
-    /// Whether new keys have random places in the table, so that its new rows are worth
-    /// [deferring](TableWriteBatch::allow_deferring).
+    /// Whether new keys fall at random places in the table. Each new row would then change a page
+    /// of its own, so such rows are worth [deferring](TableWriteBatch::allow_deferring): they wait
+    /// in memory and are merged into the table together.
     pub is_scattered: bool,
-    /// Which part of the table the digest of the state covers.
+    /// Which part of the table the digest covers: the SHA-256 hash of the replicated state, which
+    /// servers compare.
     pub digested: TableDigestCoverage,
     /// Rejects a row from a snapshot that no server would write. All tables with lower numbers are
     /// complete by then.
@@ -105,8 +107,8 @@ pub enum TableDigestCoverage {
     },
 }
 
-/// `redb` stores `[u8; 16]` in the same way, but converts and compares that type byte by byte, with
-/// allocations.
+/// An id. This is a reference, although `redb` stores a plain `[u8; 16]` in the same way, because
+/// it converts and compares the plain array byte by byte, with allocations.
 type RedbIdBytes = &'static [u8; 16];
 type RedbByteSlice = &'static [u8];
 type RedbTextKey = &'static str;
@@ -244,8 +246,9 @@ pub(crate) fn get<K: Key + Datum, V: Datum, T>(
     }
 }
 
-/// A trait object, because a copy of [`scan`] for each caller and type of table makes the build
-/// much longer.
+/// Gets the key and the value of each row in a scan, and returns whether to continue. It is a trait
+/// object, because a copy of [`scan`] for each caller and type of table makes the build much
+/// longer.
 pub(crate) type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, Fault> + 'a;
 
 /// Passes the table's rows after the key `after` to `row`, in order, until `row` returns false.

@@ -1,7 +1,9 @@
-//! New rows at the end of a table wait in memory, and are appended together.
+//! The *tail* of a table: new rows whose keys follow all stored ones. They wait in memory, and are
+//! appended together.
 //!
-//! Most keys begin with a time or a revision. `redb` descends through the tree for each single row,
-//! but fills whole pages from a sorted run. The lookup of such a key reads no page either.
+//! Most keys begin with a time or a revision, so most new rows belong to a tail. `redb` descends
+//! through the tree for each single insertion, but fills whole pages from a sorted run. A lookup of
+//! a key in the tail reads no page.
 //!
 //! **Invariant:** a tail lives within one write transaction, and is appended before the commit.
 //! Read views never see a tail.
@@ -29,11 +31,11 @@ pub(crate) type Tails = Vec<Option<Tail>>;
 
 /// The rows of a table whose keys follow all stored ones.
 pub(crate) struct Tail {
-    /// No stored key is higher. `None` if the table was empty.
+    /// The highest key of the table when the tail began; `None` if the table was empty.
     bound: Option<Vec<u8>>,
     /// Sorted by key.
     rows: Vec<Row>,
-    /// Size of all rows that were inserted, also of those that are gone.
+    /// Total size of all rows that were inserted, including those replaced or removed since.
     bytes: usize,
 }
 
@@ -135,6 +137,7 @@ impl Tail {
         for_any!(opened, opened => append(opened, table, &self.rows))
     }
 
+    /// Like `binary_search`, with a fast path for a key that follows all others.
     fn find(&self, key: &[u8]) -> Result<usize, usize> {
         if self.rows.last().is_none_or(|last| last.key() < key) {
             return Err(self.rows.len());

@@ -25,13 +25,14 @@ use super::{
 pub struct StateReadView {
     pub(super) tables: StateTableDefinitions,
     transaction: ReadTransaction,
+    /// New rows that wait in memory and are not in the tables of `transaction` yet.
     deferred: RowMap,
     pub(super) rows_read: RowCounter,
     /// Open tables of this view, in the order of `tables`. A table is opened at its first use.
     opened: Vec<OnceLock<RedbReadTable>>,
     /// Cached log position, because most requests read it several times.
     applied: OnceLock<Option<RaftLogPosition>>,
-    /// Keeps a state open that a snapshot has replaced.
+    /// Counts this view as a reader, so that the database stays open if a snapshot replaces it.
     _reader: Option<Arc<()>>,
 }
 
@@ -41,7 +42,8 @@ impl StateReadView {
         row_sum::stored(self)
     }
 
-    /// Opens a view of a database without open batches. None may begin meanwhile.
+    /// Opens a view of a database. The caller ensures that all batches are committed, and that none
+    /// begins during this call; otherwise the deferred rows would not match the tables.
     pub(super) fn open(
         database: &StateDatabase,
         tables: StateTableDefinitions,
@@ -74,13 +76,14 @@ impl StateReadView {
         &self.deferred
     }
 
-    /// A committed transaction has no tails.
+    /// Always `None`: a tail (new rows at the end of a table, in memory) is appended before the
+    /// commit. The read code that views share with batches calls this.
     pub(super) fn tail(&self, _: &StateTable) -> Option<&Tail> {
         None
     }
 
-    /// Views use no filter, because it may be missing keys that were removed after the view was
-    /// opened.
+    /// Always `None`: a table's Bloom filter may be missing keys that were removed after the view
+    /// was opened.
     pub(super) fn filter(&self, _: &StateTable) -> Option<&KeyFilter> {
         None
     }

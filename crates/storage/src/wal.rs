@@ -3,6 +3,11 @@
 //! A call encodes its records and updates the log's summary and index in memory. The thread of
 //! [`writer`] does all writes to the disk.
 //!
+//! To *purge* is to remove the oldest entries, and to *truncate* is to remove the newest. A *sync
+//! mark* states the offset up to which the log is on disk, so that a start can tell later damage
+//! from a write that a power cut interrupted. Summary records carry one, and so does a separate
+//! file.
+//!
 //! **Invariant:** votes and entries are in one ordered log, and a vote is on disk before it is
 //! granted.
 
@@ -52,9 +57,9 @@ struct OpenLog {
     last_file: Arc<LogFile>,
     /// Offset at which the next record begins.
     end: u64,
-    /// Offset in the last sync mark.
+    /// The synced offset that the last summary record states; 0 if none was stated since opening.
     marked_synced: u64,
-    /// Offset from which the scrub continues.
+    /// Offset from which the scrub, the periodic search for damage, continues.
     scrubbed: u64,
     /// Work for the writer thread that was not sent yet.
     next_flush: LogFlush,
@@ -73,12 +78,15 @@ impl FileBackedRaftLog {
         let lock = File::open(folder)?;
         lock.try_lock()?;
         // An earlier process may have been killed between a write and its sync, or that sync may
-        // have failed. Version 0.1.0 may have created one more file by then.
+        // have failed. So sync the newest files and read them from the disk, not the page cache.
+        // This covers two files, because version 0.1.0 creates the next one before that sync.
         for (_, path) in files::list(folder)?.iter().rev().take(2) {
             if !is_planted(PlantedStorageBug::PageCacheTrusted) {
                 (options.sync_and_evict)(path)?;
             }
         }
+        // Replay all records to rebuild the summary and the index. Every file is collected in
+        // `full_files`, and the last one is taken out again below.
         let mut summary = RaftLogSummary::default();
         let mut entries = LogEntryIndex::new(options.cache_bytes);
         let mut full_files = VecDeque::new();
@@ -119,6 +127,7 @@ impl FileBackedRaftLog {
             file_bytes_max: options.file_bytes,
             _lock: lock,
         };
+        // A new log begins with a summary, like every later file.
         if end == 0 {
             log.encode(&log.summary_record())?;
         }
@@ -135,6 +144,7 @@ impl FileBackedRaftLog {
         log.writer.check()?;
         let synced = log.writer.synced();
         log.entries.shrink_cache(synced);
+        // If more of the log is on disk by now, state that in a summary record.
         if synced > log.marked_synced {
             log.marked_synced = synced;
             let mark = log.summary_record();
@@ -193,7 +203,7 @@ impl OpenLog {
         self.writer.send(std::mem::take(&mut self.next_flush), done)
     }
 
-    /// Finds entries in the files.
+    /// Locates the entries with these indexes, grouped by the file that contains them.
     fn extents(&self, indexes: Range<u64>) -> Vec<Extent> {
         let locations: Vec<_> = self.entries.locations(indexes).collect();
         let file_start = |bytes: &Range<u64>| self.file_at(bytes.start).start;
@@ -261,6 +271,8 @@ impl DurableRaftLog for FileBackedRaftLog {
             if last.is_none_or(|last| last.index < index) {
                 return Ok(());
             }
+            // `kept` is the last position that remains. If that entry was purged, `log.entries` no
+            // longer has it.
             let kept = if index == purged.map_or(0, |at| at.index + 1) {
                 purged
             } else {

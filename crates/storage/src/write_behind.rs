@@ -24,8 +24,9 @@ use super::{
     state_file::RandomAccessStateFile,
 };
 
-/// Number of blocks that are written between two syncs. A sync of the log waits for the earlier
-/// writes to the same disk, so a checkpoint writes little at a time.
+/// Maximum number of blocks in a *slice*, the part of a queued write between two syncs. A sync of
+/// the Raft log waits for the earlier writes to the same disk, so a checkpoint writes little at a
+/// time.
 const SLICE_BLOCKS: usize = 128;
 
 /// A file of whole blocks whose writes can be deferred. Clones share the file.
@@ -123,32 +124,34 @@ impl WriteBehindFile {
     /// queue up behind it.
     fn do_next(&self) -> io::Result<bool> {
         let SharedFile { file, queue, .. } = &*self.0;
-        let waiting = queue.read();
-        waiting.check()?;
-        match waiting.operations.front() {
+        let locked_queue = queue.read();
+        locked_queue.check()?;
+        match locked_queue.operations.front() {
             None => return Ok(false),
             Some(FileOperation::Write(blocks)) => {
                 let slice = blocks.iter().take(SLICE_BLOCKS);
                 let slice: Vec<_> = slice.map(|(at, block)| (*at, block.clone())).collect();
-                let is_synced_later = waiting.operations.len() > 1;
+                let is_synced_later = locked_queue.operations.len() > 1;
                 let has_more = blocks.len() > slice.len();
-                drop(waiting);
+                drop(locked_queue);
+                // Adjacent blocks are written with one call.
                 for run in slice.chunk_by(|one, next| one.0 + BLOCK as u64 == next.0) {
                     let blocks: Vec<&[u8]> = run.iter().map(|(_, block)| &**block).collect();
                     file.write(run[0].0, &blocks.concat())?;
                 }
                 queue.write().remove_written(&slice);
+                // Sync between slices, so that a sync later in the queue has little left to write.
                 if has_more && is_synced_later {
                     file.sync_data()?;
                 }
                 return Ok(true);
             }
             Some(&FileOperation::Resize { to, .. }) => {
-                drop(waiting);
+                drop(locked_queue);
                 file.set_size(to)?;
             }
             Some(FileOperation::Sync) => {
-                drop(waiting);
+                drop(locked_queue);
                 file.sync_data()?;
             }
         }
@@ -223,6 +226,7 @@ impl OperationQueue {
         newest_first.find_map(|operation| match operation {
             FileOperation::Write(blocks) => blocks.get(&offset).map(|block| &**block),
             FileOperation::Resize { from, to } => {
+                // A block beyond the smaller size was cut off or newly added, so it reads as zeros.
                 (offset >= *from.min(to)).then_some(&[0; BLOCK][..])
             }
             FileOperation::Sync => None,
@@ -242,12 +246,14 @@ impl RandomAccessStateFile for WriteBehindFile {
             return self.0.file.read(offset, out);
         }
         for (offset, out) in offsets(offset).zip(out.chunks_mut(BLOCK)) {
-            // The lock of the queue is released before the file is read.
-            if let Some(block) = self.0.queue.read().block(offset) {
+            let queue = self.0.queue.read();
+            if let Some(block) = queue.block(offset) {
                 out.copy_from_slice(block);
-            } else {
-                self.0.file.read(offset, out)?;
+                continue;
             }
+            // Release the lock first, so that writers do not wait for this read of the disk.
+            drop(queue);
+            self.0.file.read(offset, out)?;
         }
         Ok(())
     }

@@ -3,6 +3,8 @@
 //! A session of the web console is a token in a cookie, and the service checks it like any other
 //! token. The pages themselves decide no permissions. All of them work without scripts; `script.js`
 //! only adds convenience.
+//!
+//! The *visitor* is the logged-in user, and a [`Visit`] is one of their requests.
 
 mod accounts;
 mod apps;
@@ -160,8 +162,9 @@ impl LoginFormOutcome {
             Self::Page(page) => Reply::LoginPage(*page),
             Self::LoggedIn(session) => {
                 let next = login::safe_next_path(next).to_owned();
-                // After a form, the directive `form-action` would block redirects that end at an
-                // app.
+                // After a form is submitted, the CSP directive `form-action` blocks redirects that
+                // end at an app. So a target outside the console is reached through a forwarding
+                // page.
                 let response = if next.starts_with(CONSOLE) {
                     Reply::To(next)
                 } else {
@@ -189,8 +192,8 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
             CHANGE_PASSWORD,
             get(async || redirect(Url::OwnPassword, [])),
         )
-        .route(CONSOLE, any(answer))
-        .route(&format!("{CONSOLE}/{{*path}}"), any(answer))
+        .route(CONSOLE, any(handle))
+        .route(&format!("{CONSOLE}/{{*path}}"), any(handle))
         .with_state(Arc::clone(web))
 }
 
@@ -198,9 +201,9 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
 /// the web console.
 pub(super) fn files_router(web: &Arc<Web>) -> Router {
     Router::new()
-        .route(&Url::Style.to_string(), get(answer))
-        .route(&Url::Script.to_string(), get(answer))
-        .route(&Url::Forgotten.to_string(), get(answer))
+        .route(&Url::Style.to_string(), get(handle))
+        .route(&Url::Script.to_string(), get(handle))
+        .route(&Url::Forgotten.to_string(), get(handle))
         .with_state(Arc::clone(web))
 }
 
@@ -213,7 +216,7 @@ pub(super) fn routes() -> Vec<(&'static str, String)> {
 }
 
 /// Handles a web console request: adds the security headers, and records metrics and a trace.
-async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
+async fn handle(State(web): State<Arc<Web>>, request: Request) -> Response {
     let name = match *request.method() {
         Method::POST => "console/change",
         _ => "console/read",
@@ -245,9 +248,11 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         }
     };
     let prefix = ProxyPathPrefix::from_headers(request.headers());
-    let answer = async { with_prefix(prefix, respond(&web, request).await) };
-    let code = |response: &Response| code(response.status());
-    let (mut response, permit) = envelope.run(answer, error_response, code).await;
+    let responding = async { with_prefix(prefix, respond(&web, request).await) };
+    let response_code = |response: &Response| code(response.status());
+    let (mut response, permit) = envelope
+        .run(responding, error_response, response_code)
+        .await;
     for (name, value) in HEADERS {
         let headers = response.headers_mut();
         if !headers.contains_key(name) {
@@ -257,6 +262,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     response.map(|body| hold_until_sent(body, permit))
 }
 
+/// Adds the path under which a reverse proxy serves the console, if any, to a redirect.
 fn with_prefix(prefix: Option<ProxyPathPrefix>, response: Response) -> Response {
     match prefix {
         Some(prefix) => prefix.add_to_redirect(response),
@@ -280,6 +286,7 @@ fn path_and_route(parts: &Parts) -> (&str, Option<(Path, &str)>) {
     (path, found.map(|(route, name)| (route.path, name)))
 }
 
+/// Routes a request: static files and uploads first, then pages with or without a session.
 async fn respond(web: &Arc<Web>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let (path, found) = path_and_route(&parts);
@@ -290,6 +297,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     if route == Some(Path::Script) {
         return assets::script(parts.uri.query());
     }
+    // Forms with a file have their own size limits. Their handlers read the body and authenticate.
     if route == Some(Path::Import) && file_forms::has_file(&parts) {
         return importing::upload(web, &parts, body).await;
     }
@@ -299,7 +307,7 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
     if route == Some(Path::SetIcon) && file_forms::has_file(&parts) {
         return apps::icon::change(web, &parts, body).await;
     }
-    let form = match form(web, &parts, body).await {
+    let form = match read_form(web, &parts, body).await {
         Ok(form) => form,
         Err((status, text)) => return plain(status, text),
     };
@@ -317,6 +325,9 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
                 live::follow(visit, parts).await
             } else {
                 let response = respond_authenticated(&visit, &parts).await;
+                // A form may succeed because another request has already made its change. Wait
+                // until all servers with a read lease have that change, so that the next page shows
+                // it.
                 if !parts.method.is_safe() {
                     web.service.await_settled().await;
                 }
@@ -347,7 +358,7 @@ fn starts_session(web: &Web, route: Path, query: &FormValues, has_form: bool) ->
 
 /// Parses the form in a POST request to the web console. `None` for GET. Rejects forms that a page
 /// of another web site sent.
-async fn form(
+async fn read_form(
     web: &Web,
     parts: &Parts,
     body: Body,
@@ -383,10 +394,11 @@ async fn authenticate(
     let remote = remote
         .ok_or_else(|| Fault::new("reading a request", "its connection details are missing"))?;
     let mut caller = quorid_frontend::caller_without_certificate(remote)?;
+    // Pages and the login may read under a read lease, without asking the leader.
     if parts.method.is_safe() || matches!(route, Some((Path::ConsoleLogin, _))) {
         caller.freshness = Freshness::Leased;
     }
-    let Some((token, text)) = session::token(&parts.headers) else {
+    let Some((token, token_text)) = session::token(&parts.headers) else {
         return Ok((caller, None));
     };
     let visitor = web.service.sessions().authenticate(&caller, token).await?;
@@ -395,7 +407,7 @@ async fn authenticate(
             web,
             authenticated,
             visitor,
-            text,
+            token_text,
             &parts.headers,
             path,
             route,
@@ -433,7 +445,7 @@ async fn respond_unauthenticated(
         }
         // Log out even if the session has timed out: the user may still be logged in to its apps.
         (Some(Path::ConsoleLogout), Some(_)) => {
-            self_service::own::log_out(web, &caller, &parts.headers, false).await
+            self_service::own::log_out(web, &caller, &parts.headers, /* everywhere */ false).await
         }
         (_, None) => {
             let next = parts.uri.path_and_query();
@@ -463,10 +475,11 @@ async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
     respond_to(visit, outcome)
 }
 
-/// Lets the redirect after a form lead to the tab that the form was on.
+/// Adds the tab that a form was on to the redirect `to`, if that reports a success (`?done=`).
+/// `tab` comes from the browser, so it is accepted only if it has nothing but lowercase letters.
 fn keep_tab(to: &mut String, tab: &str) {
-    let is_key = !tab.is_empty() && tab.bytes().all(|byte| byte.is_ascii_lowercase());
-    if is_key && to.contains("?done=") {
+    let is_valid_tab = !tab.is_empty() && tab.bytes().all(|byte| byte.is_ascii_lowercase());
+    if is_valid_tab && to.contains("?done=") {
         *to += &format!("&{TAB}={tab}");
     }
 }
@@ -476,7 +489,7 @@ fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
     let reply = match outcome {
         Err(error) if problem::is_session_ended(&error) => Reply::LoggedOut,
         Err(error) => Reply::Page(problem::page_in(visit.language, &error)),
-        Ok(answer) => answer,
+        Ok(reply) => reply,
     };
     response(reply, visit)
 }
@@ -494,22 +507,18 @@ fn not_found_page(visit: &Visit) -> Page {
         .link(language.text("problem-back"), Url::Console)
 }
 
-fn response(answer: Reply, visit: &Visit) -> Response {
-    render(answer, Some(visit), visit.prefix.as_ref())
+fn response(reply: Reply, visit: &Visit) -> Response {
+    render(reply, Some(visit), visit.prefix.as_ref())
 }
 
 /// Creates the response to a request without a session.
-fn anonymous_response(answer: Reply, headers: &HeaderMap) -> Response {
-    render(
-        answer,
-        None,
-        ProxyPathPrefix::from_headers(headers).as_ref(),
-    )
+fn anonymous_response(reply: Reply, headers: &HeaderMap) -> Response {
+    render(reply, None, ProxyPathPrefix::from_headers(headers).as_ref())
 }
 
-fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>) -> Response {
-    let has_navigation = !matches!(answer, Reply::LoginPage(_));
-    match answer {
+fn render(reply: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>) -> Response {
+    let has_navigation = !matches!(reply, Reply::LoginPage(_));
+    match reply {
         Reply::Page(page) | Reply::LoginPage(page) => {
             let page = match visit {
                 Some(visit) => page.with_branding(&visit.web),

@@ -61,6 +61,8 @@ impl LogEntryIndex {
             self.locations.push_back(location);
             return Ok(());
         }
+        // Any other record may have removed entries. Drop those that `summary` no longer covers:
+        // truncated ones from the back, then purged ones from the front.
         let next_index =
             |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
         while self.next() > next_index(summary.last)
@@ -71,6 +73,7 @@ impl LogEntryIndex {
             }
         }
         while self.first < next_index(summary.purged) && !self.locations.is_empty() {
+            // The cache has the newest entries, so it has the first one only if it has all.
             if self.cache.len() == self.locations.len() {
                 self.evict();
             }

@@ -94,6 +94,7 @@ pub(super) fn damaged(path: &Path, at: u64, why: &str) -> io::Error {
 
 fn name(start: u64) -> String {
     let digits = format!("{start:020}");
+    // The 20 digits are split into a group of two and six groups of three.
     let groups: Vec<_> = (2..20).step_by(3).map(|at| &digits[at..at + 3]).collect();
     format!("r-{}_{}.wal", &digits[..2], groups.join("_"))
 }

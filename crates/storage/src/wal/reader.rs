@@ -1,4 +1,9 @@
-//! Reads the files of a log that is not open. A start and `quorid check` share these rules.
+//! Reads the files of a log that is not open. A starting server and `quorid check` both use this
+//! code, so they reject the same damage.
+//!
+//! A *torn tail* is a half-written end that a power cut or a crash has left. It was never
+//! acknowledged, so it is not an error. The *sync mark* is the offset up to which the log is known
+//! to have been on disk.
 
 use std::{
     fs, io,
@@ -47,14 +52,17 @@ pub(crate) fn read_each(
     let mark = SyncMark::read(folder);
     let files = files::list(folder)?;
     let started_files = count_started_files(&files)?;
-    let mut content = RaftLogFilesSummary::default();
+    let mut totals = RaftLogFilesSummary::default();
     let mut summary = RaftLogSummary::default();
     let mut end = 0;
     // Index of the first entry that the files can provide.
-    let mut first = u64::MAX;
+    let mut first_index = u64::MAX;
     let next_index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
     for (n, (start, path)) in files.iter().enumerate() {
         let file = LogFileContent::read(*start, path)?;
+        // Each file must begin where the previous one ends, unless it comes after the started files
+        // and so has no valid record. The oldest file may begin anywhere, because purged files are
+        // removed; but then some file must have a record.
         let is_contiguous = if n == 0 {
             *start == 0 || started_files > 0
         } else {
@@ -63,29 +71,31 @@ pub(crate) fn read_each(
         if !is_contiguous {
             return Err(file.refused(0, "the file before it is missing or truncated"));
         }
-        content.files += 1;
-        content.bytes += file.bytes.len() as u64;
+        totals.files += 1;
+        totals.bytes += file.bytes.len() as u64;
         let (valid_bytes, damage) = file.read_records(0, |bytes, record| {
             record.apply_to(&mut summary)?;
-            first = first.min(next_index(summary.last));
+            first_index = first_index.min(next_index(summary.last));
             end = bytes.end;
             each(*start, bytes, record)
         })?;
         if let Some(damage) = damage {
+            // Only the end of the log can be torn.
             if n + 1 < started_files {
                 let why = format!("files follow it: {}", damage.error);
                 return Err(file.refused(valid_bytes, &why));
             }
             file.check_is_torn(valid_bytes, &damage, mark.offset)?;
-            content.torn += file.written_bytes_from(valid_bytes) as u64;
+            totals.torn += file.written_bytes_from(valid_bytes) as u64;
         }
     }
+    // Finally, check that nothing is missing at the end of the log, or at its beginning.
     if end < mark.offset {
         return Err(end_is_missing(end, mark));
     }
-    if started_files > 0 && first > next_index(summary.purged) {
+    if started_files > 0 && first_index > next_index(summary.purged) {
         let from = next_index(summary.purged);
-        let to = first - 1;
+        let to = first_index - 1;
         let why = format!("its oldest file is missing, which held entries {from} to {to}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
@@ -94,13 +104,13 @@ pub(crate) fn read_each(
         last: summary.last,
         committed: summary.committed,
         vote: summary.vote,
-        ..content
+        ..totals
     })
 }
 
-/// The number of files up to the last one that begins with a complete record. Only that one and
-/// later ones can be torn: a file gets its first record after the previous file is on disk,
-/// although version 0.1.0 creates it earlier.
+/// The number of *started* files: those up to the last one that begins with a complete record. Only
+/// that one and later ones can be torn, because a file gets its first record after the previous
+/// file is on disk. Version 0.1.0 creates the file earlier, but leaves it empty.
 fn count_started_files(files: &[(u64, PathBuf)]) -> io::Result<usize> {
     for (n, (start, path)) in files.iter().enumerate().rev() {
         if LogRecord::decode(&LogFileContent::read(*start, path)?.bytes, 0).is_ok() {
@@ -181,6 +191,7 @@ impl LogFileContent {
             .filter_map(|from| Some((from, LogRecord::decode(&self.bytes, from).ok()?.0)))
     }
 
+    /// The error for a damaged record at the offset `at` of this file.
     pub(super) fn refused(&self, at: usize, why: &str) -> io::Error {
         files::damaged(&self.path, at as u64, why)
     }

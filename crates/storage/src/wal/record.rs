@@ -11,8 +11,8 @@ use crate::log::{LogPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote};
 
 /// Size of the type at the beginning of each record. Its first three bytes are always 0.
 pub(super) const TYPE_BYTES: usize = 4;
-/// Size of the largest record without a payload, a summary. The fields before an entry's payload
-/// are shorter.
+/// Maximum size of a record's *head*, which is all that precedes a payload. A summary has no
+/// payload and is the longest head.
 pub(super) const HEAD_BYTES_MAX: usize = 91;
 
 const VOTE: u32 = 0;
@@ -65,6 +65,7 @@ impl LogRecord {
         let is_valid = match self {
             Self::Vote(vote) => {
                 log.vote = Some(*vote);
+                // A vote may be repeated, become committed, or move to a higher term.
                 let rank = |vote: &StoredRaftVote| (vote.term, vote.committed);
                 before
                     .vote
@@ -79,10 +80,12 @@ impl LogRecord {
             }
             Self::Committed(at) => {
                 log.committed = Some(*at);
+                // The committed position never moves back, and never passes the last entry.
                 (before.committed..=before.last).contains(&log.committed)
             }
             Self::TruncatedAfter(kept) => {
                 log.last = before.last.min(*kept);
+                // Committed entries are never truncated.
                 *kept >= before.committed
             }
             Self::Purged(at) => {

@@ -13,7 +13,8 @@ use parking_lot::Mutex;
 use super::{OpenLog, files::LogFile, reader::LogFileContent};
 use crate::{log::LogDamage, page_cache};
 
-/// Checks the next file. A damaged file gets no more records, and is reported until it is purged.
+/// Checks the next file, and returns its damage, if any. `scrubbed` does not advance past a damaged
+/// file, so every call reports it until it is purged.
 pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
     let (file, end) = log.lock().file_to_scrub();
     let checked = check(&file, end.saturating_sub(file.start));
@@ -23,6 +24,7 @@ pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
         log.scrubbed = if is_last { 0 } else { end };
         return Ok(None);
     };
+    // Close the damaged file, so that it gets no more records and a purge can remove it.
     if is_last {
         log.begin_file()?;
     }
@@ -36,6 +38,7 @@ pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
         error,
         last: *last,
     });
+    // Send the new file, if one was begun, to the writer thread. Nobody waits for the result.
     log.flush(Box::new(drop))?;
     Ok(damage)
 }
@@ -65,7 +68,7 @@ fn check(file: &LogFile, bytes: u64) -> io::Result<()> {
     if handle.metadata()?.nlink() == 0 && file.folder().exists() {
         return Err(io::Error::other("it was removed"));
     }
-    // The page that the next append changes stays in the cache.
+    // Evict only the synced bytes, so that the page that the next append changes stays cached.
     page_cache::evict(handle, NonZeroU64::new(bytes))?;
     let mut content = vec![0; bytes as usize];
     handle.read_exact_at(&mut content, 0)?;

@@ -28,7 +28,8 @@ pub struct LogTail {
     pub summary: RaftLogSummary,
     /// The damage at which `entries` end; `None` if nothing is lost.
     pub gap: Option<io::Error>,
-    /// Whether the log has a sync mark, and no half-written records at its end.
+    /// Whether the log is known to end where it should: it has a sync mark (the recorded offset up
+    /// to which it was on disk), and no half-written records at its end.
     pub is_end_proven: bool,
 }
 
@@ -47,18 +48,19 @@ impl LogTail {
             let file = match LogFileContent::read(*start, path) {
                 Ok(file) => file,
                 Err(error) if is_wrong_data(&error) => {
-                    tail.skip(error);
+                    tail.open_gap(error);
                     continue;
                 }
                 Err(error) => return Err(error),
             };
             if *start != end {
-                tail.skip(file.refused(0, "the file before it is missing or truncated"));
+                tail.open_gap(file.refused(0, "the file before it is missing or truncated"));
             }
             end = tail.read_file(&file, mark, n + 1 == files.len())?;
         }
+        // Synced records are missing at the end. The mark still has their summary.
         if end < mark.offset {
-            tail.skip(end_is_missing(end, mark));
+            tail.open_gap(end_is_missing(end, mark));
             tail.add(&mark.record());
         }
         Ok(tail)
@@ -70,7 +72,8 @@ impl LogTail {
         self.entries.last().map(|(at, _)| *at).or(self.checkpoint)
     }
 
-    /// Returns the offset in the log at which the file's records end.
+    /// Adds all readable records of a file, and continues after damage. Returns the offset in the
+    /// log at which the records end.
     fn read_file(
         &mut self,
         file: &LogFileContent,
@@ -87,19 +90,22 @@ impl LogTail {
                 Ok(())
             })?;
             let end = file.start + at as u64;
+            // A half-written end of the last file was never acknowledged, so it is not a gap.
             let is_torn =
                 |damage: &_| is_last && file.check_is_torn(at, damage, mark.offset).is_ok();
             let Some(damage) = damage.filter(|damage| !is_torn(damage)) else {
                 self.is_end_proven &= at >= file.zeros_from;
                 return Ok(end);
             };
-            self.skip(file.refused(at, &format!("unreadable: {}", damage.error)));
+            self.open_gap(file.refused(at, &format!("unreadable: {}", damage.error)));
             let next = file.records_after(at).next().map(|(next, _)| next);
-            // The mark is at the end of a record too. If it is outdated, more damage may follow it.
-            let marked = mark.offset.saturating_sub(file.start) as usize;
-            if (at + 1..=next.unwrap_or(file.bytes.len())).contains(&marked) {
+            // Resume at the next readable record, or at the sync mark if that comes first. The mark
+            // is at a record boundary too, and its summary may close the gap. If it is outdated,
+            // more damage may follow it.
+            let mark_in_file = mark.offset.saturating_sub(file.start) as usize;
+            if (at + 1..=next.unwrap_or(file.bytes.len())).contains(&mark_in_file) {
                 self.add(&mark.record());
-                from = marked;
+                from = mark_in_file;
             } else if let Some(next) = next {
                 from = next;
             } else {
@@ -108,7 +114,8 @@ impl LogTail {
         }
     }
 
-    fn skip(&mut self, damage: io::Error) {
+    /// Records that something is unreadable or missing. An earlier gap that is still open is kept.
+    fn open_gap(&mut self, damage: io::Error) {
         self.gap.get_or_insert(damage);
     }
 
@@ -117,6 +124,7 @@ impl LogTail {
         let _ = record.apply_to(&mut self.summary);
         match record {
             LogRecord::Entry(at, payload) => {
+                // The checkpoint or `entries` already has this entry.
                 if self.continue_from(Some(*at)) {
                     return;
                 }
@@ -153,8 +161,9 @@ impl LogTail {
     /// entries contains `last`. Returns false otherwise.
     fn continue_from(&mut self, last: Option<RaftLogPosition>) -> bool {
         let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
-        // An entry beyond a received snapshot was never committed if its term is older than the
-        // snapshot's.
+        // The checkpoint covers `last` if its position or its index is at least as high. A
+        // checkpoint can be a received snapshot, and an entry beyond it with an older term was
+        // never committed.
         let kept = if last <= self.checkpoint || index(last) <= index(self.checkpoint) {
             0
         } else if let Ok(n) = self
@@ -176,6 +185,6 @@ impl LogTail {
 
     fn record_missing_entry(&mut self) {
         let why = format!("entry {} is missing", self.next_index());
-        self.skip(io::Error::new(io::ErrorKind::InvalidData, why));
+        self.open_gap(io::Error::new(io::ErrorKind::InvalidData, why));
     }
 }

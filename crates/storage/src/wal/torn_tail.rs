@@ -54,19 +54,24 @@ impl LogFileContent {
             let why = format!("it was on the disk already: {error}");
             return Err(self.refused(at, &why));
         }
+        // Only preallocated zeros follow, so the log simply ends here.
         if at >= self.zeros_from {
             return Ok(());
         }
-        // The zeros after the written part were preallocated, so they count as the end of the file.
-        // They may begin within a sector, if its page reached the disk while a record was being
-        // copied into it. Fewer than four missing bytes look like a checksum that ends in zeros.
+        // A power cut explains the damage if the record is cut off, or has an unwritten sector.
+        //
+        // The record is cut off if decoding ran into the preallocated zeros, and no valid record
+        // follows. The zeros may begin within a sector, if its page reached the disk while the
+        // record was being copied into it. Decoding must then have read at least four of them,
+        // because fewer could be the real end of a checksum.
         let written_end = self.zeros_from.next_multiple_of(SECTOR_BYTES);
         let reads_past_end = error.kind() == io::ErrorKind::UnexpectedEof
             || *read_to > written_end
             || *read_to >= self.zeros_from + size_of::<u32>();
         let is_cut_off = reads_past_end && self.records_after(at).next().is_none();
         let sectors = at / SECTOR_BYTES..written_end.min(*read_to).div_ceil(SECTOR_BYTES);
-        if (is_cut_off || self.has_unwritten_sector(at, sectors)) && !self.has_flipped_bit(at) {
+        let looks_torn = is_cut_off || self.has_unwritten_sector(at, sectors);
+        if looks_torn && !self.has_flipped_bit(at) {
             return Ok(());
         }
         let why = format!("a power failure cannot explain the damage: {error}");
@@ -94,8 +99,8 @@ impl LogFileContent {
         false
     }
 
-    /// Number of bytes from this offset on, without zeros at the end that may have been
-    /// preallocated.
+    /// Number of bytes from this offset on, without the zeros at the end. The zeros count only if
+    /// they are too many to be preallocated space.
     pub(super) fn written_bytes_from(&self, at: usize) -> usize {
         let zeros = self.bytes.len() - self.zeros_from.max(at);
         if zeros as u64 > LogOptions::default().preallocated_bytes {

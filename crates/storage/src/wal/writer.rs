@@ -3,6 +3,9 @@
 //! The last file is filled with zeros ahead of its records. A sync then writes only data, and not
 //! also the file's size and block map. A file is cut to its records before the next one is created,
 //! and when the log is closed.
+//!
+//! After each sync, the thread updates the *sync mark*, a separate file with the offset up to which
+//! the log is on disk.
 
 use std::{
     fs::File,
@@ -27,7 +30,7 @@ use crate::{
 };
 
 /// Zeros are written in pieces of this size. After a larger write, Linux keeps the range as one
-/// unit of its cache, and every sync has to walk through all of it.
+/// unit of its page cache, and every later sync has to walk through all of it.
 const PAGE_BYTES: u64 = 4096;
 
 /// Time without a flush after which the sync mark is synced itself.
@@ -171,7 +174,7 @@ fn run(
     flushes: &mpsc::Receiver<(LogFlush, RaftLogFlushCallback)>,
     progress: &LogWriterProgress,
 ) {
-    // The mark is also synced when the queue is closed.
+    // Waits for the next flush. Syncs the mark after `IDLE` without one, and when the queue closes.
     let next = || {
         flushes.recv_timeout(IDLE).or_else(|_| {
             progress.attempt("syncing the log's mark", || fsync::sync_data(mark_file));
@@ -184,6 +187,9 @@ fn run(
             flush.merge(later);
             callbacks.push(done);
         }
+        // The order matters: the mark must never be ahead of the synced records, the callbacks
+        // acknowledge only after both are written, and files are removed only after the record that
+        // purges them is on disk.
         progress.attempt("writing the last log file", || {
             let offset = last.write_and_sync(flush.records)?;
             let summary = flush.summary;
@@ -221,7 +227,8 @@ struct LastLogFile {
 }
 
 impl LastLogFile {
-    /// Returns the offset in the log up to which it is on disk.
+    /// Writes and syncs the records, and creates new files as needed. Returns the offset up to
+    /// which the log is on disk.
     fn write_and_sync(&mut self, records: Vec<(Arc<LogFile>, Vec<u8>)>) -> io::Result<u64> {
         let has_records = !records.is_empty();
         for (file, bytes) in records {

@@ -1,8 +1,10 @@
 //! Web console pages with which admins register apps, APIs and M2M applications, and rotate their
 //! client secrets.
 //!
-//! Each of them is a service account. `objects` changes, disables and deletes it like any other
-//! account, and `tokens` creates its client secrets.
+//! Users log in to an *app*, an *API* accepts access tokens, and an *M2M application*
+//! (`Kind::Machine`) calls APIs on its own behalf. Each of them is a service account. The module
+//! `model::objects` changes, disables and deletes it like any other account, and [`tokens`] creates
+//! its client secrets.
 
 pub(super) mod access;
 mod catalog;
@@ -175,13 +177,14 @@ pub(crate) fn display_name(app: &DirectoryObject) -> &str {
     }
 }
 
+/// The value by which an attribute of a group refers to an app.
 fn reference(app: &ObjectId) -> AttributeValue {
     AttributeValue::Text(app.to_string())
 }
 
 /// Creates a client secret for an app, and shows it only this once, with the app's other settings.
-async fn with_secret(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
-    // Read first: an error after the secret was created would lose it.
+async fn create_secret(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+    // Read the app first: an error after the secret was created would lose the secret.
     let app = find(&visit.reader().await?, selector)?;
     match tokens::create(visit, selector, TokenPurpose::ClientSecret).await {
         Ok(created) => secret_page(visit, &app, &created.text).map(Reply::Page),
@@ -283,6 +286,8 @@ pub(super) async fn page(
     page.links.extend(reports::link(visit, &page, &app));
     page = page.danger("Delete", Url::DeleteApp(app.id));
 
+    // The tab Setup. If a preset (an entry of the app catalog) has settings for this app, the
+    // generic ones are collapsed.
     let (settings, endpoints) = settings(visit, &app, None)?;
     let presets = presets::settings(visit, &app, None)?;
     let settings = if presets.is_empty() {
@@ -323,6 +328,7 @@ pub(super) async fn page(
         .push(PageLink::new("Provisioning", Url::Targets(app.id)));
     page.tabs
         .push(PageLink::new("Activity", Url::AccountHistory(app.id)));
+    // `submitted` is the rejected form of the tab Options, so show that tab with its errors.
     let tab = if submitted.is_some() {
         "options"
     } else {
@@ -377,6 +383,6 @@ pub(super) async fn change_secrets(
         let back = subject::path_here(visit, selector);
         Ok(Reply::To(back.done(SECRET_REVOKED)))
     } else {
-        with_secret(visit, selector).await
+        create_secret(visit, selector).await
     }
 }

@@ -1,5 +1,5 @@
-//! The page of an account, which answers the help desk's questions and has the actions at the top,
-//! and its password reset page.
+//! The page of an account, and the pages that set its password, disable it or reset its MFA
+//! methods. Messages whose ids begin with `desk-` are those of the help desk's pages.
 
 mod access;
 mod activity;
@@ -40,6 +40,7 @@ pub(crate) fn apps_url(account: ObjectId) -> String {
     Url::Account(account).with_query(format_args!("{TAB}={APPS_TAB}"))
 }
 
+/// Creates the page of an account: a header with the actions that the visitor may take, and tabs.
 pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceError> {
     let Subject {
         reader,
@@ -80,6 +81,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
             page = page.danger(language.text("desk-delete"), Url::DeleteAccount(account.id));
         }
     }
+    // The tabs. Some of their sections also add buttons or warnings to the header.
     let activity = activity::read(&mut page, visit, subject).await?;
     let details = subject::facts(visit, reader, account)?;
     let profile = match activity.methods {
@@ -89,10 +91,14 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     page.add_tab("profile", language.text("desk-profile"), profile);
     let groups = memberships::groups(visit, reader, account)?;
     page.add_tab("groups", language.text("frame-groups"), [groups]);
-    let tasks = provisioning::receipt::account_section(&mut page, visit, account).await?;
-    let has_tasks = tasks.is_some();
-    let map = access::section(visit, account).await?;
-    let apps = tasks.into_iter().chain(map).chain(activity.apps);
+    let offboarding_tasks =
+        provisioning::receipt::account_section(&mut page, visit, account).await?;
+    let has_tasks = offboarding_tasks.is_some();
+    let access_diagram = access::section(visit, account).await?;
+    let apps = offboarding_tasks
+        .into_iter()
+        .chain(access_diagram)
+        .chain(activity.apps);
     page.add_tab(APPS_TAB, language.text("frame-applications"), apps);
     page.add_tab(
         SECURITY_TAB,
@@ -104,6 +110,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         page.tabs
             .push(PageLink::new(language.text("desk-activity"), history));
     }
+    // Right after an account was disabled, show its offboarding tasks.
     let tab = match visit.query.get("done") {
         "disabled" if has_tasks => APPS_TAB,
         _ => visit.tab(),
@@ -157,8 +164,8 @@ fn with_links(
     page
 }
 
-/// Creates the buttons that unlock or enable an account. Each sends one field of the form behind
-/// *Edit*.
+/// Creates the buttons that unlock an account, enable it, or keep it disabled. Each sends one field
+/// of the form behind *Edit*, where the field of an attribute is named `a-ATTRIBUTE`.
 fn state_buttons(
     language: Language,
     reader: &Reader,
@@ -181,7 +188,9 @@ fn state_buttons(
     if may_change("disabled") && account.is_set(DISABLED) {
         buttons.push(button(language.text("desk-enable"), "a-disabled", ""));
     }
-    // Without a manual hold, the user is enabled as soon as the source lifts its own.
+    // A hold is one reason why a user is disabled. If all holds come from automatic writers, such
+    // as a SCIM client, the user is enabled as soon as these lift them. So offer to add a manual
+    // one.
     let holds = account.holds();
     let has_field = may_change("holds") && reader.schema().name(HOLDS).name == "holds";
     if has_field && !holds.is_empty() && holds.iter().all(Hold::is_reapplied) {
@@ -203,6 +212,7 @@ pub(crate) async fn password_page(
     let Subject {
         object, allowed, ..
     } = Subject::read(visit, selector).await?;
+    // A user of an LDAP source gets a link that confirms their MFA methods instead.
     if allowed.confirmation_link {
         let page = action_page(language, "desk-confirm-title", &object);
         let lead = language.text("desk-confirm-lead");

@@ -68,15 +68,19 @@ const RETENTION: Duration = Duration::from_secs(30 * 60);
 #[strum(serialize_all = "lowercase")]
 enum Action {
     /// Starts the import after its preview.
-    Bring,
+    #[strum(serialize = "bring")]
+    Start,
     /// Submits the column mapping.
     Map,
+    /// Reads the file again in another encoding.
     Encoding,
+    /// Invites the users that the import has created.
     Invite,
     /// Returns to the column mapping.
     Columns,
     /// Discards the upload.
-    Forget,
+    #[strum(serialize = "forget")]
+    Discard,
 }
 
 /// Imports that were uploaded to this server's web console, by the account that uploaded the file.
@@ -85,10 +89,12 @@ pub(crate) struct Imports(Mutex<BTreeMap<ObjectId, Arc<ImportJob>>>);
 
 /// Import of one file that was uploaded to the web console.
 struct ImportJob {
-    file: String,
+    file_name: String,
     state: Mutex<ImportProgress>,
 }
 
+/// What the page shows about an import. In the phase `Planned`, the counts and lists come from the
+/// dry run and say what would happen.
 struct ImportProgress {
     phase: ImportPhase,
     /// Time at which the current phase of the import began.
@@ -128,6 +134,7 @@ enum ImportPhase {
 }
 
 impl Imports {
+    /// Locks the imports, and first deletes those that have expired.
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<ImportJob>>> {
         let mut all = self.0.lock();
         all.retain(|_, import| import.state.lock().should_retain());
@@ -190,7 +197,8 @@ impl ImportProgress {
         self.upload.as_ref()
     }
 
-    /// The CSV file with the columns or the encoding that a form chooses.
+    /// The CSV file with the column mapping (for `Action::Map`) or else the encoding that the form
+    /// chooses.
     fn with_choices(&self, action: Action, form: &FormValues) -> Option<UploadedImportFile> {
         let mut upload = self.csv()?.clone();
         if action == Action::Map {
@@ -246,12 +254,15 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         Ok((state, lines)) => {
             let client = visit.client().dry_run();
             let state = Mutex::new(state);
-            if let Err(error) = run::import(lines, client, true, &state).await {
+            // The preview lists the missing groups, and the visitor then decides about them.
+            let creates_groups = true;
+            if let Err(error) = run::import(lines, client, creates_groups, &state).await {
                 let (status, why) = problem::plan_failure(&error)?;
                 return reject(status, &format!("Nothing was changed. {why}"));
             }
             state.into_inner()
         }
+        // Without `columns`, no mapping can fix the error. With them, show the mapping form.
         Err(why) if columns.is_empty() => return reject(StatusCode::UNPROCESSABLE_ENTITY, &why),
         Err(why) => ImportProgress {
             phase: ImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
@@ -262,7 +273,7 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
     state.upload = Some(upload);
     state.columns = columns;
     let import = ImportJob {
-        file: name,
+        file_name: name,
         state: Mutex::new(state),
     };
     if !visit
@@ -291,6 +302,7 @@ fn options(text: &str) -> Option<Vec<String>> {
     (lines.len() <= OPTIONS_MAX).then_some(lines)
 }
 
+/// Shows the import page, or executes the `Action` of one of its buttons.
 pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let imports = &visit.web.imports;
     let visitor = &visit.visitor.account.id;
@@ -301,7 +313,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(Reply::To(Url::Import.into()));
     };
     match action {
-        Action::Bring => import.begin(visit),
+        Action::Start => import.begin(visit),
         Action::Map | Action::Encoding => {
             let upload = import.state.lock().with_choices(action, &visit.form);
             if let Some(upload) = upload {
@@ -318,7 +330,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
                 state.enter(ImportPhase::Mapping(String::new()));
             }
         }
-        Action::Forget => {
+        Action::Discard => {
             if import.state.lock().phase != ImportPhase::Running {
                 imports.lock().remove(visitor);
             }
@@ -348,7 +360,7 @@ mod tests {
         let imports = Imports::default();
         let visitor = ObjectId::from_bytes([1; 16]);
         let import = ImportJob {
-            file: String::new(),
+            file_name: String::new(),
             state: Mutex::new(ImportProgress::new()),
         };
         assert!(imports.try_insert(visitor, import));

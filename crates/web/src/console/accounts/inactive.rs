@@ -14,6 +14,8 @@ use crate::{
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const ROWS_MAX: usize = 500;
 
+/// Lists the inactive users under the current setting, or under the one that the query parameter
+/// `days` previews. A submitted form saves the setting.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Inactive users");
     if visit.is_form() {
@@ -56,8 +58,10 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         )
         .quiet();
     let mut list = list(visit, &report);
+    // An admin can save the previewed setting. The form is also shown if the report *is held*:
+    // there are more inactive users than the limit allows, so none is warned or disabled.
     if visit.has(Role::Operator) && (preview_ms.is_some() || report.is_held()) {
-        list = list.form(approval(&report));
+        list = list.form(save_form(&report));
     }
     Ok(page.lead(lead).form(preview_form).section(list).into())
 }
@@ -95,7 +99,8 @@ fn list(visit: &Visit, report: &InactivityReport) -> PageSection {
     section
 }
 
-fn approval(report: &InactivityReport) -> PageForm {
+/// Creates the form that saves the setting. It suggests a limit that covers all inactive users.
+fn save_form(report: &InactivityReport) -> PageForm {
     let limit = report.limit.max(report.total).to_string();
     let field = HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", limit)
         .with_help("Above this number of inactive users, nobody is warned or disabled.");

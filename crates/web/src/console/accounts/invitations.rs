@@ -170,16 +170,23 @@ pub(crate) async fn change(
         return Ok(Ok(reply));
     }
     let tally = apply(visit, &visit.caller, action, std::slice::from_ref(selector)).await?;
+    // Only the buttons on the page *Invitations* send `state`, the filter of the list to return to.
+    // Other forms are on the account's page.
     if let Some(state) = visit.form.find("state") {
         return Ok(Ok(page::result(action, &tally, state)));
     }
     let Some(obstacle) = tally.skipped.keys().next() else {
         return Ok(Ok(Reply::To(subject::path_of(selector).into())));
     };
-    let status = if *obstacle == InvitationObstacle::NotPermitted {
-        StatusCode::FORBIDDEN
-    } else {
-        StatusCode::UNPROCESSABLE_ENTITY
+    let status = match obstacle {
+        InvitationObstacle::NotPermitted => StatusCode::FORBIDDEN,
+        InvitationObstacle::NotFound
+        | InvitationObstacle::NotPerson
+        | InvitationObstacle::CanLogIn
+        | InvitationObstacle::Inactive
+        | InvitationObstacle::NoAddress
+        | InvitationObstacle::AlreadyInvited
+        | InvitationObstacle::NotInvited => StatusCode::UNPROCESSABLE_ENTITY,
     };
     let why = obstacle_text(visit.language, *obstacle);
     Ok(Err((
@@ -195,12 +202,13 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         return page::show(visit).await;
     };
     let invitations = visit.service().account_invitations();
+    // Fails unless the visitor may invite users.
     invitations.inviter(&visit.caller).await?;
     let Ok(action) = choice.parse() else {
         return Ok(Reply::To(Url::Invitations.into()));
     };
     let accounts = match action {
-        Action::Invite => without_login(visit).await?,
+        Action::Invite => users_without_password(visit).await?,
         Action::InviteAgain | Action::Cancel => pending_invitees(visit).await?,
     };
     let form = PageForm {
@@ -219,6 +227,7 @@ pub(crate) async fn confirm(
     accounts: &[ObjectSelector],
     mut form: PageForm,
 ) -> Result<Reply, ServiceError> {
+    // Without an SMTP server there is nothing to confirm, and `execute` returns the error page.
     if visit.form.find("confirmed").is_some() || no_smtp_error(visit, action).is_some() {
         return execute(visit, action, accounts).await;
     }
@@ -243,7 +252,7 @@ pub(crate) async fn execute(
 }
 
 /// Returns the error page if an action would send email, and the server cannot. Visitors without
-/// the role get `None`, because the service denies them.
+/// the help desk role get `None`, because the service denies their request anyway.
 fn no_smtp_error(visit: &Visit, action: Action) -> Option<Reply> {
     if action == Action::Cancel || visit.web.email().is_some() || !visit.has(Role::HelpDesk) {
         return None;
@@ -272,6 +281,7 @@ fn no_email_text(language: Language) -> String {
     problem::sentence(&NO_SMTP_SERVER.replace('`', ""))
 }
 
+/// Executes an action in batches, or only counts its outcomes if `caller` makes dry runs.
 async fn apply(
     visit: &Visit,
     caller: &Caller,
@@ -315,7 +325,7 @@ pub(crate) async fn matching(
     Ok(subject::account_selectors(ids))
 }
 
-async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+async fn users_without_password(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
     let reader = visit.reader().await?;
     let users = &[ObjectKind::User];
     let has_no_password = |account: &DirectoryObject| account.password_version.is_none();

@@ -96,6 +96,8 @@ pub(crate) async fn change(
     let name = visit.form.get("add").trim();
     let added = find_group(&reader, name)?;
     drop(reader);
+    // An assignment is stored on the group, in its attribute `OPENS_APP`. The app's attribute
+    // `OPEN_TO` says whether only the assigned groups have access, or everybody.
     let edit_group = |group, action| visit.edit(ObjectSelector::GroupId(group), OPENS_APP, action);
     let remove = |group| edit_group(group, EditAction::Remove(vec![reference(&app.id)]));
     if visit.form.get("open") == EVERYBODY {
@@ -108,8 +110,8 @@ pub(crate) async fn change(
         remove(group).await?;
     } else if let Some(group) = added {
         edit_group(group.id, EditAction::Add(vec![reference(&app.id)])).await?;
-        // If the group already listed the app, the edit above was a no-op and has not restricted
-        // access.
+        // Assigning a group normally restricts the app to its groups. If the group already listed
+        // the app, the edit above changed nothing, so restrict the app explicitly.
         if app.text(OPEN_TO) == EVERYBODY {
             set_open_to(visit, selector, GROUPS).await?;
         }

@@ -18,7 +18,8 @@ use crate::{
     html::page::{PageForm, PageSection},
 };
 
-/// The form with the options that apply. Other attributes are on the page of the service account.
+/// Creates the form with the options that apply to the app's protocol and kinds. Other attributes
+/// are on the page of the service account.
 pub(super) fn section(
     visit: &Visit,
     reader: &Reader,
@@ -34,9 +35,11 @@ pub(super) fn section(
                 .iter()
                 .any(|kind| option.kinds.contains(kind))
     });
+    // Create inputs for all attributes, then pick those of the options, in the order of `OPTIONS`.
+    // The first input of each group of options gets the heading of that group.
     let mut inputs = fields::fields(reader, &visit.zone, app, editable, submitted)?;
     let mut ordered = Vec::new();
-    let mut section = None;
+    let mut current_group = None;
     for option in options {
         let Some(row) = reader.schema().by_number(option.attribute) else {
             continue;
@@ -47,8 +50,8 @@ pub(super) fn section(
         };
         let mut input = fields::as_app_option(row, inputs.swap_remove(position));
         input.is_required |= option.attribute == REDIRECT_URI && parsed.kind == Kind::App;
-        if section != Some(option.section) {
-            section = Some(option.section);
+        if current_group != Some(option.section) {
+            current_group = Some(option.section);
             input.legend = Some(option.section.title());
         }
         ordered.push(input);

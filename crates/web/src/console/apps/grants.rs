@@ -1,4 +1,7 @@
 //! The scopes of an API and the roles of an app, with the groups that grant them.
+//!
+//! A group grants one by having the value `APP:NAME` in its attribute `grants`. `NAME` is a scope
+//! if the API declares it, and a role otherwise.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -44,12 +47,13 @@ pub(super) async fn sections(
 
     let scopes = app.values(API_SCOPE).iter().map(ToString::to_string);
     let scopes: Vec<_> = scopes.collect();
-    let values = scopes
+    let scope_values = scopes
         .iter()
         .map(|scope| grant_value(app.username(), scope));
-    let values: Vec<_> = values.collect();
+    let scope_values: Vec<_> = scope_values.collect();
+    // Each scope gets a row for each group that grants it, or one row that says "none".
     let mut scope_rows = Vec::new();
-    for (scope, value) in scopes.iter().zip(&values) {
+    for (scope, value) in scopes.iter().zip(&scope_values) {
         let granting = grants.iter().filter(|grant| grant.value == *value);
         let mut rows: Vec<_> = granting.map(|grant| row(app, scope, grant)).collect();
         if rows.is_empty() {
@@ -58,14 +62,16 @@ pub(super) async fn sections(
         }
         scope_rows.extend(rows);
     }
-    let role_grants = grants.iter().filter(|grant| !values.contains(&grant.value));
+    let role_grants = grants
+        .iter()
+        .filter(|grant| !scope_values.contains(&grant.value));
 
     let kinds = App::parse(app).kinds();
     let rows = role_grants.map(|grant| row(app, &grant.value[prefix.len()..], grant));
     let has_roles = kinds.iter().any(|kind| *kind != Kind::Machine);
-    let roles = has_roles.then(|| roles(visit, app, picker, rows));
+    let roles = has_roles.then(|| roles_section(visit, app, picker, rows));
     let is_api = kinds.contains(&Kind::Api);
-    let scopes = is_api.then(|| self::scopes(visit, app, picker, &scopes, scope_rows));
+    let scopes = is_api.then(|| scopes_section(visit, app, picker, &scopes, scope_rows));
     Ok((scopes, roles))
 }
 
@@ -82,7 +88,7 @@ fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCel
     ]
 }
 
-fn scopes(
+fn scopes_section(
     visit: &Visit,
     api: &DirectoryObject,
     picker: &GroupPicker,
@@ -106,7 +112,7 @@ fn scopes(
         .form(form(visit, api, picker, scope, "Grant scope"))
 }
 
-fn roles(
+fn roles_section(
     visit: &Visit,
     app: &DirectoryObject,
     picker: &GroupPicker,
@@ -128,7 +134,8 @@ fn form(
     granted: HtmlFormField,
     submit: &'static str,
 ) -> PageForm {
-    // The names differ, because they are also ids and one page can have both forms.
+    // The group field is named `scope-group` or `role-group`, because the name is also an HTML id
+    // and one page can have both forms.
     let name = format!("{}-group", granted.name);
     let group = picker.field(&name, "For the group", visit.form.get(&name));
     PageForm::new(Url::Grants(app.id), submit)

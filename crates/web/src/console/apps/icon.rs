@@ -76,6 +76,7 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     let file = file
         .map(|file| file.content.to_vec())
         .filter(|content| !content.is_empty());
+    // An empty image removes the icon. An uploaded file takes precedence over the checkbox.
     let image = file.or(visit.form.find("remove").map(|_| Vec::new()));
     let Some((id, image)) = app_id(&visit).zip(image) else {
         let text = "Nothing was changed: choose an image file.";

@@ -1,4 +1,8 @@
 //! Forms that create an app, an API or an M2M application: the step after the [`catalog`].
+//!
+//! A *preset* is an entry of the catalog, which supplies the settings of a known application. A
+//! submitted form becomes an [`AppSpec`], and a [`Plan`] compares that with the directory and sends
+//! the requests.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -55,10 +59,17 @@ struct Form {
     attributes: &'static [&'static str],
     /// Attribute that makes a service account one of this kind, and the error if it is missing.
     required: (AttributeNumber, &'static str),
-    /// Name, label and help text of the field that names groups.
-    groups: [&'static str; 3],
+    groups: GroupsField,
     /// The flows that are selected at first.
     flows: &'static [Flow],
+}
+
+/// The field that names groups: those with access to an app, those that grant the scopes of an API,
+/// or those that an M2M application joins.
+struct GroupsField {
+    name: &'static str,
+    label: &'static str,
+    help: &'static str,
 }
 
 const APP: Form = Form {
@@ -76,7 +87,11 @@ const APP: Form = Form {
         "asks_consent",
     ],
     required: (REDIRECT_URI, "Enter at least one redirect URI."),
-    groups: ["groups", "Assigned groups", "Group names, one per line."],
+    groups: GroupsField {
+        name: "groups",
+        label: "Assigned groups",
+        help: "Group names, one per line.",
+    },
 };
 
 const SAML_APP: Form = Form {
@@ -97,11 +112,11 @@ const API: Form = Form {
     flows: &[Flow::TokenExchange],
     attributes: &["app_name", "login_name", "api_address"],
     required: (API_ADDRESS, "Enter the URL of the API."),
-    groups: [
-        "scopes",
-        "Scopes",
-        "One scope per line, with the group that grants it, such as billing:read=staff. You can add the group later.",
-    ],
+    groups: GroupsField {
+        name: "scopes",
+        label: "Scopes",
+        help: "One scope per line, with the group that grants it, such as billing:read=staff. You can add the group later.",
+    },
 };
 
 const MACHINE: Form = Form {
@@ -118,12 +133,12 @@ const MACHINE: Form = Form {
         "workload",
     ],
     required: (CALLS_API, "Enter at least one API to call."),
-    groups: [
-        "groups",
-        "Groups",
-        "Group names, one per line. The app is added to these groups, and gets the scopes \
+    groups: GroupsField {
+        name: "groups",
+        label: "Groups",
+        help: "Group names, one per line. The app is added to these groups, and gets the scopes \
          granted to them.",
-    ],
+    },
 };
 
 impl Form {
@@ -185,7 +200,8 @@ async fn form_page(
     let form = Form::for_kind(visit, kind);
     let preset = preset_for(visit, kind);
     let saml_preset = saml_preset_for(visit, kind);
-    // A web server preset protects some other app, so it suggests no names.
+    // The suggested names. A preset for a web server has no title and suggests none, because it
+    // protects some other app.
     let (name, title) = preset
         .map(|preset| (preset.name, preset.title))
         .or(saml_preset.map(|preset| (preset.name, preset.title)))
@@ -218,8 +234,8 @@ async fn form_page(
         form_fields.push(tenant.with_help(help).required());
     }
     form_fields.extend(attributes.iter().filter_map(attribute_field));
-    let has_metadata = needs_metadata(visit, kind);
-    form_fields.extend(has_metadata.then(|| saml::metadata_field(visit)));
+    let takes_metadata = needs_metadata(visit, kind);
+    form_fields.extend(takes_metadata.then(|| saml::metadata_field(visit)));
     let some_users = if kind == Kind::Api {
         "Groups with a scope"
     } else {
@@ -229,7 +245,11 @@ async fn form_page(
         HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
             .with_choices([(SOME_USERS, some_users), (ALL_USERS, "All users")])
     }));
-    let [field, label, help] = form.groups;
+    let GroupsField {
+        name: field,
+        label,
+        help,
+    } = form.groups;
     form_fields.push(HtmlFormField {
         help: Some(help.to_owned()),
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
@@ -237,18 +257,19 @@ async fn form_page(
         ..HtmlFormField::lines(field, label, visit.form.get(field))
     });
     let flows = flows_field(visit, &reader, form, errors);
-    // A preset's form has no flow checkboxes, so this field gives it the default flows.
+    // `HAS_FLOWS` makes `spec` use the default flows if none is selected. So it is also sent by a
+    // preset's form, which has no flow checkboxes.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
     if preset.is_none() {
         form_fields.extend(flows);
     }
     form_fields.extend(confirmation::field(visit));
     let chosen = preset_names(visit, kind);
-    let inputs = PageForm {
+    let page_form = PageForm {
         id: Some("new-app"),
         hidden: chosen
             .map(|(name, _)| ("preset", name.to_owned()))
-            .or(has_metadata.then(|| ("protocol", "saml".to_owned())))
+            .or(takes_metadata.then(|| ("protocol", "saml".to_owned())))
             .into_iter()
             .chain(has_flows)
             .collect(),
@@ -262,7 +283,7 @@ async fn form_page(
     Ok(page
         .lead(form.lead)
         .link("Back to the catalog", Url::NewApp)
-        .form(inputs))
+        .form(page_form))
 }
 
 /// The checkboxes for the flows, unless this kind of app has none.
@@ -309,6 +330,7 @@ fn preset_names(visit: &Visit, kind: Kind) -> Option<(&'static str, &'static str
     oidc.or(saml_preset_for(visit, kind).map(|preset| (preset.name, preset.title)))
 }
 
+/// Whether the form is for a custom SAML app, whose metadata the admin pastes.
 fn needs_metadata(visit: &Visit, kind: Kind) -> bool {
     kind == Kind::App && saml::is_chosen(visit)
 }
@@ -350,6 +372,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
         let text = problem::sentence(&text);
         return Err(CreateError::Other(StatusCode::CONFLICT, text));
     }
+    // Resolve the groups before anything is created, so that an unknown name creates nothing.
     let mut groups_to_join = Vec::new();
     if kind == Kind::Machine {
         let reader = visit.reader().await?;
@@ -371,7 +394,8 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
         .parse()
         .map_err(|why| ServiceError::from(Fault::new("reading an id", why)))?;
     let selector = ObjectSelector::AccountId(id);
-    // The secret is shown in any case, so a membership that fails is only a warning.
+    // The app exists now, and an error page would lose its client secret. So a failure to join a
+    // group is only a warning.
     let mut warnings = plan.warnings;
     for group in groups_to_join {
         let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), selector.clone());
@@ -398,7 +422,9 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     Ok(Reply::Page(page.with_warnings(&warnings)))
 }
 
-/// Reads the form. Its fields check the syntax of each value, and the spec checks all else.
+/// Converts the form to a spec. The fields check the syntax of each value, and `AppSpec::check`
+/// checks the rest later. A spec only refers to client keys and metadata, so their text is added to
+/// `pasted`.
 fn spec(
     visit: &Visit,
     reader: &Reader,
@@ -415,9 +441,9 @@ fn spec(
     let value = |attribute| values(attribute)?.pop();
     let flag = |attribute| Some((attribute, is_true(&value(attribute)?)));
     let preset = preset_names(visit, kind);
-    let has_metadata = needs_metadata(visit, kind);
+    let takes_metadata = needs_metadata(visit, kind);
     let (required, if_missing) = form.required;
-    if preset.is_none() && !has_metadata && values(required).is_none() {
+    if preset.is_none() && !takes_metadata && values(required).is_none() {
         return Err(CreateError::Fields(
             [(required, if_missing.to_owned())].into(),
         ));
@@ -441,11 +467,12 @@ fn spec(
         calls: values(CALLS_API),
         keys: values(CLIENT_KEY).map(|keys| keys.iter().map(|key| pasted.add(key)).collect()),
         workloads: values(WORKLOAD),
-        metadata: has_metadata.then(|| pasted.add(visit.form.get("metadata"))),
+        metadata: takes_metadata.then(|| pasted.add(visit.form.get("metadata"))),
         ..AppSpec::default()
     };
     let lines = group_lines(visit, kind);
     let is_for_all = visit.form.get(ACCESS) == ALL_USERS;
+    // The choice in `ACCESS` must agree with the groups field: all users, or at least one line.
     let conflict = match (kind, is_for_all, lines.is_empty()) {
         (Kind::App, false, true) => Some("Enter at least one group, or choose All users."),
         (Kind::App, true, false) => Some("Remove the groups, or choose Selected groups."),
@@ -461,6 +488,7 @@ fn spec(
         _ if lines.is_empty() => {}
         Kind::App => spec.groups = Some(lines.into_iter().map(str::to_owned).collect()),
         Kind::Api => spec.scopes = Some(lines.into_iter().map(scope).collect()),
+        // `write` adds an M2M application to its groups after creating it.
         Kind::Machine => {}
     }
     Ok(spec)
@@ -468,7 +496,7 @@ fn spec(
 
 /// The lines of the field that names groups.
 fn group_lines(visit: &Visit, kind: Kind) -> Vec<&str> {
-    let [name, ..] = Form::for_kind(visit, kind).groups;
+    let name = Form::for_kind(visit, kind).groups.name;
     let lines = visit.form.get(name).lines().map(str::trim);
     lines.filter(|line| !line.is_empty()).collect()
 }

@@ -23,7 +23,8 @@ use crate::{
 /// Maximum number of entries in the diagram.
 const ENTRIES_MAX: usize = 40;
 
-/// `None` for a visitor who may not read the access report, and for a service account.
+/// Creates the diagram that leads from a user through their groups to their apps and roles. `None`
+/// for a visitor who may not read the access report, and for a service account.
 pub(super) async fn section(
     visit: &Visit,
     user: &DirectoryObject,
@@ -66,7 +67,8 @@ pub(super) async fn section(
         ));
     }
     let reader = visit.reader().await?;
-    // The empty path stands for the apps that all users have.
+    // Group the apps and roles by path: the chain of groups through which the user gets them. The
+    // empty path stands for those that all users have.
     let mut by_path = BTreeMap::<Vec<String>, Vec<Node>>::new();
     for entry in entries.into_iter().take(ENTRIES_MAX) {
         let resource = entry.resource.unwrap_or_default();
@@ -74,6 +76,7 @@ pub(super) async fn section(
             Ok(id) => reader.find(&ObjectSelector::AccountId(id))?,
             Err(_) => None,
         };
+        // An entry that names no app is a role.
         let node = || match &app {
             Some(app) => Node::new(apps::display_name(app), apps::avatar(visit, app)),
             None => {
@@ -95,8 +98,9 @@ pub(super) async fn section(
         let group = Node::new(&name, Avatar::with_icon(&name, Icon::Group));
         (group, apps)
     });
-    let names = ["frame-users", "frame-groups", "frame-applications"].map(|id| language.text(id));
+    let column_titles =
+        ["frame-users", "frame-groups", "frame-applications"].map(|id| language.text(id));
     let user = Node::new(user.name(), subject::avatar(user));
-    section.map = Some(AccessMap::new(names, user, groups.collect()));
+    section.map = Some(AccessMap::new(column_titles, user, groups.collect()));
     Ok(Some(section))
 }

@@ -49,7 +49,7 @@ pub(super) async fn read(
     let is_user = account.kind == ObjectKind::User;
     let mut activity = Activity::default();
     if is_user && (allowed.logins || !visit.visitor.roles.is_empty()) {
-        activity.methods = Some(credentials(visit, account).await?);
+        activity.methods = Some(sign_in_methods(visit, account).await?);
         let links = providers::links_section(visit, subject).await?;
         activity.security.extend(links);
     }
@@ -73,14 +73,10 @@ pub(super) async fn read(
     }
     let rows = sessions.iter().map(|session| session_row(visit, session));
     let head = ["sessions-browser", "sessions-since", "sessions-last-use"];
-    let table = HtmlTable::new(
-        &head.map(|id| language.text(id)),
-        language.text("desk-no-sessions"),
-        rows,
-    );
-    activity
-        .security
-        .push(table_section(language, "sessions-title", table));
+    let head = head.map(|id| language.text(id));
+    let empty = language.text("desk-no-sessions");
+    let section = table_section(language, "sessions-title", &head, empty, rows);
+    activity.security.push(section);
     if apps.is_empty() {
         activity.apps = Some(former_apps(visit, account).await?);
         return Ok(activity);
@@ -94,8 +90,7 @@ pub(super) async fn read(
         ]
     });
     let head = ["desk-app", "desk-last-login"].map(|id| language.text(id));
-    let table = HtmlTable::new(&head, "", rows);
-    activity.apps = Some(table_section(language, "desk-apps", table));
+    activity.apps = Some(table_section(language, "desk-apps", &head, "", rows));
     Ok(activity)
 }
 
@@ -121,6 +116,7 @@ async fn former_apps(
         }
     };
     let rows = apps.iter().map(|app| {
+        // `told` means that the app gets a back-channel logout.
         let status = if app.told {
             "desk-app-told"
         } else {
@@ -132,14 +128,21 @@ async fn former_apps(
         ]
     });
     let head = ["desk-app", "desk-access-ended"].map(|id| language.text(id));
-    let table = HtmlTable::new(&head, language.text("desk-no-apps"), rows);
-    Ok(table_section(language, "desk-apps", table))
+    let empty = language.text("desk-no-apps");
+    Ok(table_section(language, "desk-apps", &head, empty, rows))
 }
 
-/// Creates a section with the first rows of a table. `title` is the id of a message.
-fn table_section(language: Language, title: &'static str, mut table: HtmlTable) -> PageSection {
-    let count = table.rows.len();
-    table.rows.truncate(ROWS_MAX);
+/// Creates a section with the first `ROWS_MAX` rows of a table; later rows are never formatted.
+/// `title` is the id of a message, and `empty` the text for a table without rows.
+fn table_section(
+    language: Language,
+    title: &'static str,
+    head: &[&'static str],
+    empty: &'static str,
+    rows: impl ExactSizeIterator<Item = Vec<HtmlTableCell>>,
+) -> PageSection {
+    let count = rows.len();
+    let table = HtmlTable::new(head, empty, rows.take(ROWS_MAX));
     let section = PageSection::new(language.text(title)).table(table);
     if count <= ROWS_MAX {
         return section;
@@ -162,7 +165,8 @@ fn session_row(visit: &Visit, session: &AccountToken) -> Vec<HtmlTableCell> {
     ]
 }
 
-async fn credentials(
+/// Creates the section with a user's password, MFA methods and pending invitation.
+async fn sign_in_methods(
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {

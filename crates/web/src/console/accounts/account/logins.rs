@@ -53,6 +53,7 @@ pub(super) async fn section(
         );
     }
     let has_addresses = recent.entries.iter().any(|entry| entry.address.is_some());
+    // The last column, the IP address, is left out if no entry has one.
     let columns = if has_addresses { 5 } else { 4 };
     let head = &[
         language.text("desk-time"),
@@ -116,6 +117,7 @@ pub(crate) fn login_row(
     ]
 }
 
+/// Id of the message that names a sign-in method.
 fn method_message(way: LoginWay) -> &'static str {
     match way {
         LoginWay::Password => "desk-by-password",
@@ -132,6 +134,7 @@ fn method_message(way: LoginWay) -> &'static str {
     }
 }
 
+/// Id of the message that says why a login failed.
 fn failure_message(failure: LoginFailure) -> &'static str {
     match failure {
         LoginFailure::WrongPassword => "desk-failed-wrong-password",

@@ -27,11 +27,15 @@ use crate::Web;
 pub(super) struct UploadedImportFile {
     pub(super) name: String,
     pub(super) content: Bytes,
+    /// Column mappings, each as `COLUMN=FIELD`.
     pub(super) maps: Vec<String>,
+    /// Names of the columns to ignore.
     pub(super) ignored: Vec<String>,
+    /// Whether all unknown columns are ignored.
     pub(super) ignores_others: bool,
     pub(super) encoding: Option<Encoding>,
-    /// Whether the visitor may import second factors, which a dry run does not check.
+    /// Whether the visitor may import TOTP seeds. The parser checks this, because a dry run does
+    /// not.
     pub(super) may_import_seeds: bool,
 }
 
@@ -39,6 +43,7 @@ pub(super) struct UploadedImportFile {
 pub(super) struct Lines {
     pub(super) schema: Schema,
     pub(super) accounts: Vec<ParsedImportLine>,
+    /// What an LDIF file has apart from accounts, such as groups. `None` for other formats.
     pub(super) others: Option<LdifRemainder>,
 }
 
@@ -66,6 +71,9 @@ impl UploadedImportFile {
         Ok(web.threads.run_in_pool(read).await?)
     }
 
+    /// Parses the file. `csv_columns_out` gets the columns of a CSV file even if parsing then
+    /// fails, so that the visitor can map them. It is cleared if reading a line fails, which no
+    /// mapping fixes.
     fn read(self, schema: &Schema, csv_columns_out: &mut Vec<ImportColumn>) -> Parsed {
         let open = || TextDecodingReader::open_as(&self.content[..], self.encoding);
         let mut text = open()?;
@@ -76,22 +84,26 @@ impl UploadedImportFile {
                 .unwrap_or(AccountFileFormat::Csv),
         };
         let maps = self.maps.iter().map(|text| columns::mapping(text));
-        let columns =
-            ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
-        let columns = columns.ignoring_others(self.ignores_others);
+        let rules = ImportColumnRules::new(
+            schema,
+            maps.collect::<Result<_, _>>()?,
+            self.ignored,
+            /* update */ false,
+        )?;
+        let rules = rules.ignoring_others(self.ignores_others);
         if format == AccountFileFormat::Csv {
-            let headers = csv_columns(open()?, &columns)?;
-            *csv_columns_out = mapping::columns(headers, &columns);
+            let headers = csv_columns(open()?, &rules)?;
+            *csv_columns_out = mapping::columns(headers, &rules);
         }
         let mut state = ImportProgress::new();
-        let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
+        let mut lines = AccountImportFileReader::open(text, format, rules.clone())?;
         if let Some((line, text)) = lines.remainder.as_ref().and_then(|others| others.warning) {
             state.remark(line, "", text);
         }
-        columns
+        rules
             .warnings()
             .for_each(|warning| state.remark(1, "", &warning));
-        let mut source = Lines {
+        let mut parsed = Lines {
             schema: schema.clone(),
             others: lines.remainder.take(),
             accounts: Vec::new(),
@@ -103,7 +115,7 @@ impl UploadedImportFile {
             match &line.content {
                 // Do not keep invalid lines, of which a file can have half a million. Only the
                 // groups of an LDIF file need them.
-                Err(invalid) if source.others.is_none() => {
+                Err(invalid) if parsed.others.is_none() => {
                     let rejected = RejectedImportLine::new(
                         line.number,
                         &invalid.login_name,
@@ -119,14 +131,14 @@ impl UploadedImportFile {
                         why,
                     ));
                 }
-                Ok(_) | Err(_) => source.accounts.push(line),
+                Ok(_) | Err(_) => parsed.accounts.push(line),
             }
         }
         for (line, text) in &lines.warnings {
             state.remark(*line, "", text);
         }
-        state.ignored = columns.ignored_others();
-        Ok((state, source))
+        state.ignored = rules.ignored_others();
+        Ok((state, parsed))
     }
 }
 

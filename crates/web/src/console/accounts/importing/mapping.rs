@@ -19,7 +19,8 @@ use crate::{
 /// Maximum number of columns in the form, whose page must stay small.
 const COLUMNS_MAX: usize = 60;
 const EXAMPLE_CHARS_MAX: usize = 40;
-/// Special choices. No field name contains these characters.
+/// Values of the choices that ignore a column, or map it by its name. No field name contains these
+/// characters.
 const IGNORED: &str = "-";
 const AUTOMATIC: &str = "=";
 
@@ -29,7 +30,8 @@ pub(super) struct ImportColumn {
     name: String,
     /// Value in the first record. Empty for a column that may have passwords.
     example: String,
-    /// Fields that the column provides without a choice. `None` if its name is not recognised.
+    /// Names of the fields that the column provides without a choice, separated by ", ". Empty if
+    /// the column is recognized but not imported, and `None` if it is not recognized.
     automatic: Option<String>,
     /// Value of the choice that is selected. Empty if the visitor has to choose.
     chosen: String,
@@ -59,8 +61,8 @@ pub(super) fn columns(
             (Some(field), _) => field.name(),
             _ if rules.ignores(&name) => IGNORED,
             (None, Some(_)) => AUTOMATIC,
-            // Ignoring such a column could give access to users who have left, so the visitor must
-            // decide.
+            // The column may say who must not log in. Ignoring it could give access to users who
+            // have left, so the visitor must decide.
             (None, None) if may_limit_logins(&name) => "",
             (None, None) => IGNORED,
         };
@@ -86,8 +88,8 @@ pub(super) fn columns(
     columns
 }
 
-/// Says which choices the columns still need. The messages of the file's reader name options of the
-/// command line instead.
+/// Says which choices the columns still need, if any. The page shows this instead of the error of
+/// the file's reader, which names options of the command line.
 pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     let undecided = columns.iter().filter(|column| column.is_undecided);
     let names: Vec<_> = undecided
@@ -138,7 +140,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
                     format!("automatic: {}", labels.join(", "))
                 }
             });
-        let first = match &automatic {
+        let default_choice = match &automatic {
             Some(label) => (AUTOMATIC, label.as_str()),
             None => ("", "choose"),
         };
@@ -154,7 +156,11 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         let labels: Vec<_> = names.iter().map(|name| label(schema, name)).collect();
         let names = names.into_iter().zip(labels.iter().map(String::as_str));
         HtmlFormField {
-            input: FormInputType::choice([first, (IGNORED, "ignore")].into_iter().chain(names)),
+            input: FormInputType::choice(
+                [default_choice, (IGNORED, "ignore")]
+                    .into_iter()
+                    .chain(names),
+            ),
             help: non_empty(help(column)),
             is_required: automatic.is_none(),
             ..HtmlFormField::new(

@@ -32,11 +32,11 @@ pub(super) fn page(visit: &Visit) -> Page {
     }
     match visit.web.imports.get(&visit.visitor.account.id) {
         Some(import) => import_page(page, visit, &import),
-        None => page.section(form()),
+        None => page.section(upload_section()),
     }
 }
 
-fn form() -> PageSection {
+fn upload_section() -> PageSection {
     let lead = "CSV with a header row, JSON, or LDIF, up to 1 MiB. You see a preview before \
                 anything is changed. Existing users stay as they are. A column called groups can \
                 name existing or new groups. To import larger files or update existing users, \
@@ -56,12 +56,13 @@ fn form() -> PageSection {
     PageSection::default().lead(lead).form(form)
 }
 
+/// Shows an import: the summary of its phase, then the lists and forms that this phase allows.
 fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
     let action_form =
         |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
-    let mut section = PageSection::new(&import.file);
+    let mut section = PageSection::new(&import.file_name);
     if !state.ignored.is_empty() {
         section = section.fact("Ignored columns", state.ignored.join(", "));
     }
@@ -96,7 +97,7 @@ fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
             .fact("Created", state.created),
     };
     if state.phase == ImportPhase::Planned && state.has_changes {
-        let form = action_form(Action::Bring, "Create them");
+        let form = action_form(Action::Start, "Create them");
         section = section.form(form.field(groups_field(&state.new_groups)));
     }
     page = page.section(section);
@@ -113,7 +114,7 @@ fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
         ("Remarks", &state.remarks),
     ] {
         if lines.count() > 0 {
-            page = page.section(list(title, lines));
+            page = page.section(lines_section(title, lines));
         }
     }
     if state.phase == ImportPhase::Planned && state.created > 0 {
@@ -128,7 +129,7 @@ fn import_page(mut page: Page, visit: &Visit, import: &ImportJob) -> Page {
         page = page.section(PageSection::new("Columns").form(form));
     }
     if state.phase != ImportPhase::Running {
-        let form = action_form(Action::Forget, "Choose another file").quiet();
+        let form = action_form(Action::Discard, "Choose another file").quiet();
         page = page.section(PageSection::new("Another file").form(form));
     }
     Page {
@@ -176,7 +177,7 @@ fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
     (count > 0).then(|| HtmlFormField::checkbox(CREATE_GROUPS, label, true).with_help(help))
 }
 
-fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
+fn lines_section(title: &str, lines: &RejectedImportLines) -> PageSection {
     let rows = lines.first().iter().map(|line| {
         let cells = [line.line.to_string(), line.name.clone(), line.why.clone()];
         cells.into_iter().map(HtmlTableCell::text).collect()

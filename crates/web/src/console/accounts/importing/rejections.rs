@@ -33,6 +33,8 @@ pub(super) struct RejectedImportLines {
 }
 
 impl RejectedImportLines {
+    /// Counts a line, and keeps it if it is among the `SHOWN_MAX` lowest line numbers. Lines may
+    /// arrive in any order.
     pub(super) fn push(&mut self, rejected: RejectedImportLine) {
         self.count += 1;
         let index = self

@@ -78,9 +78,11 @@ impl ImportJob {
         client: Client,
         creates_groups: bool,
     ) -> quorid_plans::Result {
+        // The preview has kept only the file, so it is parsed again.
         let read = upload.read_in_pool(web).await;
-        let (read, _) = read.map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
-        let (mut state, lines) = read.map_err(Error::input)?;
+        let (parsed, _columns) =
+            read.map_err(|error| Error::new(ErrorKind::Fault, error.to_string()))?;
+        let (mut state, lines) = parsed.map_err(Error::input)?;
         state.enter(ImportPhase::Running);
         *self.state.lock() = state;
         import(lines, client, creates_groups, &self.state).await
@@ -116,6 +118,7 @@ impl Report for Tally<'_> {
     fn done(&mut self, position: FilePosition, object: ImportResult) -> quorid_plans::Result {
         let mut state = self.0.lock();
         state.has_changes |= object.effect != Effect::Unchanged;
+        // The name of a group has the prefix `GROUP`; any other result is an account.
         match (object.name.strip_prefix(GROUP), object.effect) {
             (Some(group), Effect::Created) => {
                 state.new_groups.push((group.to_owned(), object.members))
@@ -170,7 +173,7 @@ mod tests {
     #[tokio::test]
     async fn import_stops_after_a_panic() {
         let import = ImportJob {
-            file: String::new(),
+            file_name: String::new(),
             state: Mutex::new(ImportProgress::new()),
         };
         import.state.lock().enter(ImportPhase::Running);

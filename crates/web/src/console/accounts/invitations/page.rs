@@ -1,4 +1,8 @@
 //! The page *Invitations*: progress, and pending invitations.
+//!
+//! An invitation is *waiting* until its email is sent, *deferred* after a temporary error, then
+//! *sent* or *failed*, and *answered* once the user has accepted it. The query parameter `state`
+//! limits the list to one of these stages.
 
 use http::StatusCode;
 use quorid_directory::{InvitationObstacle, InvitationStage, ObjectId, ObjectKind};
@@ -92,9 +96,10 @@ fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page
 
 /// Creates the row of counts, which link to their lists.
 fn progress(language: Language, counts: InvitationCounts) -> HtmlTable {
-    let open = [counts.waiting, counts.deferred, counts.sent, counts.failed];
-    let open = open.into_iter().zip(InvitationStage::UNANSWERED);
-    let mut cells: Vec<_> = open
+    // The counts are in the order of `InvitationStage::UNANSWERED`.
+    let unanswered = [counts.waiting, counts.deferred, counts.sent, counts.failed];
+    let unanswered = unanswered.into_iter().zip(InvitationStage::UNANSWERED);
+    let mut cells: Vec<_> = unanswered
         .map(|(count, stage)| HtmlTableCell::link(count.to_string(), url(Some(stage), &[])))
         .collect();
     cells.push(HtmlTableCell::text(counts.answered.to_string()));
