@@ -7,8 +7,8 @@ use quorid_service::SsoAvailability;
 
 use crate::{Web, html::forms::FormValues, login::session};
 
-/// Maximum number of nested parameters `next` on the way back to an app: a login, an enrolment, and
-/// the app's request.
+/// Maximum depth to which `next` parameters are followed. Each has a URL whose query may have
+/// another: from a login to an MFA enrolment, and from there to the app's request.
 const NESTING_MAX: usize = 3;
 
 impl Web {
@@ -54,6 +54,7 @@ impl Web {
     /// Every page of a login carries that request, as `request` or within `next`. A cookie would
     /// instead give the app's language to other tabs too.
     pub(crate) fn ui_locales(&self, parameters: &FormValues) -> String {
+        // Descend to the query of the innermost `next`.
         let mut nested;
         let mut parameters = parameters;
         for _ in 0..NESTING_MAX {

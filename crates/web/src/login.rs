@@ -1,5 +1,8 @@
 //! Login pages of the web console and of single sign-on: password or passkey first, then the second
 //! factor.
+//!
+//! The server stores nothing between the two pages. The second page's hidden field `verified`
+//! carries the service's proof that the first step has succeeded.
 
 pub(crate) mod browsers;
 pub(crate) mod enrolment;
@@ -117,7 +120,7 @@ impl<'a> LoginForms<'a> {
         self.password_page(name, false)
     }
 
-    fn password_page(&self, name: &str, stays: bool) -> Page {
+    fn password_page(&self, name: &str, stays_logged_in: bool) -> Page {
         let language = self.language;
         let factors = self.web.service.factors();
         let passkey = factors.passkey_login_prompt();
@@ -138,7 +141,7 @@ impl<'a> LoginForms<'a> {
         form.passkey = passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt));
         if factors.persistent_cookie_lifetime_ms().is_some() {
             let label = language.text("login-stay");
-            form = form.field(HtmlFormField::checkbox(STAY, label, stays));
+            form = form.field(HtmlFormField::checkbox(STAY, label, stays_logged_in));
         }
         let mut page = self.page("login-title");
         page.sections.extend(providers::for_login(self));
@@ -165,6 +168,7 @@ impl<'a> LoginForms<'a> {
     ) -> Result<Page, SecondFactorError> {
         let language = self.language;
         let prompt = self.web.service.factors().second_factor_prompt(verified)?;
+        // Message ids of the label and the help text, if the user can enter a code.
         let code = match (prompt.has_totp, prompt.has_recovery_codes) {
             (true, true) => Some(("login-code", "login-code-help")),
             (true, false) => Some(("login-code", "login-app-code-help")),
@@ -225,7 +229,8 @@ impl<'a> LoginForms<'a> {
         form: &FormValues,
     ) -> LoginFormOutcome {
         let mut caller = caller.clone();
-        // The login continues the browser's session, which a read lease may not cover.
+        // A login may continue the browser's existing session. A leased read can miss a session
+        // that was just created, so ask for a stronger read.
         if session::token(headers).is_some() {
             caller.freshness = Freshness::Committed;
         }
@@ -237,13 +242,16 @@ impl<'a> LoginForms<'a> {
             stays_logged_in: form.find(STAY).is_some(),
             ..self.browser(headers)
         };
-        let outcome = if verified.is_empty() && form.get("passkey").is_empty() {
+        let is_password_step = verified.is_empty() && form.get("passkey").is_empty();
+        let outcome = if is_password_step {
             self.check_password(caller, &browser, name, form.get("password"))
                 .await
         } else {
             self.with_factor(caller, &browser, form).await
         };
         outcome.unwrap_or_else(|error| {
+            // Show the error on the second page while `verified` is valid, and otherwise on the
+            // first.
             let second = self.second_page(verified, &browser);
             let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays_logged_in));
             // The usual advice about the app's clock does not help a user who has entered a
@@ -258,6 +266,8 @@ impl<'a> LoginForms<'a> {
         })
     }
 
+    /// Reads what the request's cookies and headers say about the browser. The choices that the
+    /// user makes in a form are left unset.
     pub(crate) fn browser(&self, headers: &HeaderMap) -> BrowserStateAtLogin {
         BrowserStateAtLogin {
             label: browsers::name(headers),
@@ -460,16 +470,18 @@ pub(crate) fn query(next: &str, again: bool) -> String {
 /// Returns the URL path at which the browser continues after a login. Only pages of the web console
 /// and of single sign-on are allowed, so that a link cannot lead to another web site.
 pub(crate) fn safe_next_path(next: &str) -> &str {
-    let rest = next.strip_prefix(CONSOLE);
-    let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
-    let rest = rest.or_else(|| next.strip_prefix(&Url::Device.with_query("")));
-    let rest = rest.or_else(|| next.strip_prefix(&Url::Resume.with_query("")));
+    let is_console_page = next
+        .strip_prefix(CONSOLE)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
+    let is_sso_page = next.starts_with(&Url::Device.with_query(""))
+        || next.starts_with(&Url::Resume.with_query(""));
     let is_plain = next
         .bytes()
         .all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-    match rest {
-        Some(_) if is_plain => next,
-        Some(_) | None => CONSOLE,
+    if (is_console_page || is_sso_page) && is_plain {
+        next
+    } else {
+        CONSOLE
     }
 }
 

@@ -58,7 +58,7 @@ use crate::{Web, html::forms::FormValues, url::CONSOLE};
 
 /// Time-out for a request to a single sign-on endpoint.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// Longest wait for the read barrier before the public keys are sent.
+/// Longest wait for this server to catch up with the leader before the public keys are sent.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
 /// Maximum size in bytes of a form from a browser or an app.
 const FORM_BYTES_MAX: usize = 64 * 1024;
@@ -189,6 +189,8 @@ impl SsoEndpoint {
         }
     }
 
+    /// How current the state must be for this endpoint. `Leased` reads are the cheapest, but may
+    /// miss a session or a grant that was just created.
     const fn freshness(self) -> Freshness {
         match self {
             // These report success even if they find nothing to revoke.
@@ -285,7 +287,8 @@ pub(super) fn has_route(path: &str) -> bool {
 /// Request to an endpoint of single sign-on.
 struct SsoHttpRequest {
     web: Arc<Web>,
-    /// The issuer at the arrival of the request, used for its URL and its appearance.
+    /// The issuer (the URL, keys and appearance of single sign-on) at the arrival of the request.
+    /// It may be stale, so tokens are signed and verified with [`keys`](Self::keys) instead.
     sso: Arc<Issuer>,
     /// The issuer and the client after the read barrier of this request.
     current: OnceLock<(CurrentIssuer, Caller)>,
@@ -350,7 +353,9 @@ impl SsoHttpRequest {
         self.service().sso().seal_authorization(&self.sso, pending)
     }
 
-    /// Waits for the read barrier, at most once per request.
+    /// Waits for the read barrier, at most once per request: afterwards this server's state is as
+    /// current as the endpoint requires. Returns the issuer at that point, and a caller whose later
+    /// steps need no further barrier.
     async fn barrier(&self) -> Result<&(CurrentIssuer, Caller), ServiceError> {
         if let Some(current) = self.current.get() {
             return Ok(current);
@@ -368,6 +373,7 @@ impl SsoHttpRequest {
 /// Handles a request of single sign-on: applies the limits, and records metrics and a trace.
 async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     let segments: Vec<_> = request.uri().path().trim_matches('/').split('/').collect();
+    // Apps of a migrated Keycloak realm still use its paths, which are aliases of the endpoints.
     let realm = keycloak::realm(&segments)
         .map(|realm| percent_decode_str(realm).decode_utf8_lossy().into_owned());
     let segments = keycloak::resolve(&segments).unwrap_or(segments);
@@ -467,6 +473,7 @@ async fn respond(
     } else {
         parts.uri.query().unwrap_or_default().as_bytes().to_vec()
     };
+    // Every endpoint needs single sign-on to be set up, and its secret to be on this server.
     let caller = remote.map(quorid_frontend::caller_without_certificate);
     let no_connection =
         || Fault::new("reading a request", "its connection details are missing").into();
@@ -510,14 +517,17 @@ async fn respond(
         is_post,
         parameters,
     };
+    // Some SAML apps send their logout messages to the login URL.
     let endpoint = if endpoint == SsoEndpoint::SamlLogin && saml_logout::is_logout(&request) {
         SsoEndpoint::SamlLogout
     } else {
         endpoint
     };
     request.caller.freshness = endpoint.freshness();
-    // The large futures are boxed, so that the frequent requests of proxies and APIs do not copy
-    // and wipe their memory.
+    // Endpoints that build their own response return early. The others yield a `BrowserReply`.
+    //
+    // The large futures are boxed. Otherwise they would enlarge this function's future, whose
+    // memory is copied and wiped for each of the frequent requests of proxies and APIs.
     let page = match endpoint {
         SsoEndpoint::Discovery => {
             let mut document = discovery(&request.sso.url, &request.sso.public_keys);

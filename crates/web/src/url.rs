@@ -22,7 +22,8 @@ macro_rules! urls {
             $($(#[$other_meta])* $other $(($other_type))?,)*
         }
 
-        /// A [`Url`] of the console without its id or name. One that has no route is dead code.
+        /// A [`Url`] of the console without its id or name. The route table constructs every
+        /// variant, so the compiler reports a path without a route as dead code.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub(crate) enum Path {
             $($name,)*

@@ -65,11 +65,13 @@ struct RouteRequest<'a> {
     name: &'a str,
     /// The id that matches `{id}`, or else the visitor's account id.
     id: ObjectId,
+    /// Selects the object with `id`: a group on the paths of a group, and an account on all others.
     selector: &'a ObjectSelector,
 }
 
-/// Declares `ROUTES`. Its first line names the fields of [`RouteRequest`], which each handler may
-/// use.
+/// Declares `ROUTES`. The first line of its input names the fields of [`RouteRequest`], which each
+/// handler may use. Each entry after it reads `PATH for VISITORS { METHOD: handler }`, with a
+/// variant of [`Path`] and one of [`Visitors`].
 macro_rules! routes {
     (
         $request:pat =>
@@ -93,7 +95,8 @@ macro_rules! routes {
 routes! {
     RouteRequest { visit, headers, name, id, selector } =>
 
-    // `respond` answers these before it asks for a session.
+    // `console::respond` answers these before it asks for a session. Their entries only make the
+    // paths known, so the handlers are placeholders.
     Style for Admitted { GET: not_found_page(visit) }
     Script for Admitted { GET: not_found_page(visit) }
     Forgotten for Admitted { GET | POST: not_found_page(visit) }
@@ -284,10 +287,12 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
             .into());
     }
     let pattern = route.path.pattern();
-    let id = match name.parse() {
-        _ if !pattern.contains("{id}") => visit.visitor.account.id,
-        Ok(id) => id,
-        Err(_) => return Ok(not_found_page(visit).into()),
+    let id = if !pattern.contains("{id}") {
+        visit.visitor.account.id
+    } else if let Ok(id) = name.parse() {
+        id
+    } else {
+        return Ok(not_found_page(visit).into());
     };
     let selector = if pattern.starts_with(Path::Group.pattern()) {
         ObjectSelector::GroupId(id)

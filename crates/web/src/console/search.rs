@@ -32,10 +32,12 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     }
     let reader = visit.reader().await?;
     let query = encode_query(&[("q", text)]);
-    let mut add = |title, head: &[&'static str], rows: Vec<_>, all: String| {
+    // `title` and `head` are message ids. A row beyond `RESULTS_MAX` is not shown: it only reveals
+    // that there are more results, which `all_url` lists.
+    let mut add_results = |title, head: &[&'static str], rows: Vec<_>, all_url: String| {
         if !rows.is_empty() {
             let more = (rows.len() > RESULTS_MAX)
-                .then(|| PageLink::new(language.text("desk-all-results"), all));
+                .then(|| PageLink::new(language.text("desk-all-results"), all_url));
             let head: Vec<_> = head.iter().map(|id| language.text(id)).collect();
             let table = HtmlTable::new(&head, "", rows.into_iter().take(RESULTS_MAX));
             page.sections
@@ -50,8 +52,8 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         vec![link(user), name, email]
     });
     let head = ["profile-login-name", "desk-name", "desk-mail"];
-    let all = Url::Accounts.with_query(&query);
-    add("frame-users", &head, rows.collect(), all);
+    let all_url = Url::Accounts.with_query(&query);
+    add_results("frame-users", &head, rows.collect(), all_url);
 
     let groups = by_text(&reader, ObjectKind::GROUPS, text, RESULTS_MAX + 1).await?;
     let rows = groups.iter().map(|group| {
@@ -59,8 +61,8 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         vec![link(group), HtmlTableCell::text(description)]
     });
     let head = ["desk-name", "profile-description"];
-    let all = Url::Groups.with_query(&query);
-    add("frame-groups", &head, rows.collect(), all);
+    let all_url = Url::Groups.with_query(&query);
+    add_results("frame-groups", &head, rows.collect(), all_url);
 
     if visit.has(Role::Auditor) {
         let words = WildcardTextPattern::search_words(text);
@@ -73,8 +75,8 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         });
         let rows = found.map(|app| vec![apps::link(visit, app), HtmlTableCell::text(&app.address)]);
         let head = ["desk-name", "desk-url"];
-        let all = Url::AllApps.to_string();
-        add("frame-applications", &head, rows.collect(), all);
+        let all_url = Url::AllApps.to_string();
+        add_results("frame-applications", &head, rows.collect(), all_url);
     }
     if page.sections.is_empty() {
         page = page.lead(language.text("desk-nothing-found"));

@@ -41,8 +41,8 @@ pub(super) fn secret_field(label: &str, is_stored: bool) -> HtmlFormField {
     }
 }
 
-/// Adds the field for a number that is 0 by default. For invalid input, a message is stored in
-/// `error`.
+/// Adds the field for a number, and reads a submitted one into `value`. An empty field stands for
+/// 0. For invalid input, a message is stored in `error`.
 pub(super) fn number(
     bound: &mut BoundFields<'_>,
     (name, label): (&str, &str),
@@ -62,8 +62,10 @@ pub(super) fn number(
     }
 }
 
-/// Saves a confirmed form. The inner error has the status and the text with which the form is
-/// rejected.
+/// Saves a settings form, which the visitor must have confirmed with their password or a recent
+/// login. If `invalid` has an error from reading the form, nothing is saved.
+///
+/// The inner error has the status and the text with which the form is shown again.
 pub(super) async fn save(
     visit: &Visit,
     request: &ChangeSiteRequest,
@@ -96,6 +98,7 @@ fn failure(error: SsoUpdateError) -> Result<(StatusCode, String), ServiceError> 
     Ok((problem::status(&error), problem::text(&error)))
 }
 
+/// Formats the message for a rejected form.
 fn unchanged(why: &str) -> String {
     format!("Nothing was changed. {}", problem::sentence(why))
 }

@@ -37,12 +37,13 @@ pub(super) fn parts<'b>(body: &'b [u8], boundary: &str) -> Option<Vec<MultipartF
     // In a multipart form, only the first delimiter has no line break before it.
     let mut rest = body.strip_prefix(delimiter.as_bytes().get(2..)?)?;
     let mut parts = Vec::new();
+    // The last delimiter is followed by `--`.
     while !rest.starts_with(b"--") {
         rest = rest.strip_prefix(b"\r\n")?;
         let header_window = &rest[..rest.len().min(HEADERS_BYTES_MAX)];
-        let end = find(header_window, b"\r\n\r\n")?;
-        let headers = String::from_utf8_lossy(&rest[..end]);
-        let content = &rest[end + 4..];
+        let headers_end = find(header_window, b"\r\n\r\n")?;
+        let headers = String::from_utf8_lossy(&rest[..headers_end]);
+        let content = &rest[headers_end + 4..];
         let length = find(content, delimiter.as_bytes())?;
         let mut headers = headers.lines();
         let disposition = headers.find_map(|line| {

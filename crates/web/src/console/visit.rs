@@ -95,7 +95,7 @@ impl Visit {
         !self.form.is_empty()
     }
 
-    /// Whether the form contains the CSRF token of the visitor's session.
+    /// Whether the form's field `seal` has the CSRF token of the visitor's session.
     pub(super) fn has_csrf_token(&self) -> bool {
         let sent = self.form.get("seal").as_bytes();
         sent.ct_eq(self.csrf_token.as_bytes()).into()
@@ -193,7 +193,7 @@ impl Visit {
 
     /// Whether the visitor has this role, or one that includes it.
     pub(super) fn has(&self, role: Role) -> bool {
-        self.visitor.roles.iter().any(|own| own.includes(role))
+        self.visitor.roles.iter().any(|held| held.includes(role))
     }
 
     /// Whether the visitor has a role for the admin pages, beyond their own account and apps.

@@ -39,7 +39,7 @@ impl BarChart {
             .rev()
             .position(|value| *value >= max)
             .unwrap_or(0);
-        let maximum = match minutes_ago {
+        let maximum_remark = match minutes_ago {
             _ if max <= 0.0 => "; none in the last hour".to_owned(),
             0 => ", the maximum in the last hour".to_owned(),
             1 => format!("; maximum {}, a minute ago", rounded(max)),
@@ -48,7 +48,7 @@ impl BarChart {
         let top = top_of_scale(max);
         Self {
             name,
-            summary: format!("{} {unit}{maximum}", rounded(now)),
+            summary: format!("{} {unit}{maximum_remark}", rounded(now)),
             bars: bars(values, MINUTES + 1, top),
             failures: String::new(),
             scale: scale(top),
@@ -68,7 +68,8 @@ fn scale(top: f64) -> [String; 3] {
     [top, top / 2.0, 0.0].map(rounded)
 }
 
-/// Draws the last values of a chart that has room for `slots` bars.
+/// Returns the SVG path of a bar for each value. The chart has room for `slots` bars, and fewer are
+/// aligned to the right. A bar with the value `top` has the full height.
 fn bars(values: &[f64], slots: usize, top: f64) -> String {
     let mut bars = String::new();
     let total_width = (MINUTES + 1) * STEP;

@@ -32,6 +32,8 @@ impl FormValues {
         self.0.is_empty()
     }
 
+    /// First value of a form field or query parameter. Unlike [`get`](Self::get), it tells a
+    /// missing one from an empty one.
     pub(crate) fn find(&self, name: &str) -> Option<&str> {
         let found = self.0.iter().find(|(key, _)| key == name);
         found.map(|(_, value)| value.as_str())

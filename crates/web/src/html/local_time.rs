@@ -1,4 +1,7 @@
 //! Times in the visitor's time zone: on pages, and in the pickers of forms.
+//!
+//! A picker is an HTML input of the type `datetime-local`, whose value has no time zone. The value
+//! of an attribute is a timestamp with an offset, such as `2026-12-31T18:00:00Z`.
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use quorid_directory::Time;

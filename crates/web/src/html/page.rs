@@ -71,7 +71,7 @@ pub(crate) struct Page {
     pub(crate) next: Option<String>,
     /// Organisation whose name, logo and colour the page shows.
     pub(crate) brand: Branding,
-    /// Whether the cluster is a restore drill.
+    /// Whether the cluster is a restore drill: a test of a backup, cut off from external systems.
     pub(crate) is_drill: bool,
     pub(crate) status: StatusCode,
     pub(crate) language: Language,
@@ -133,8 +133,8 @@ pub(crate) struct Fact {
     pub(crate) tone: Option<Tone>,
 }
 
-/// Link to an app, as a tile with its icon, that of a catalog application with its name, or the
-/// first letter of its name.
+/// Link to an app, shown as a tile. Its picture is the app's own icon, or else that of the catalog
+/// application with the same name, or else the initials of the name.
 #[derive(Debug, Default)]
 pub(crate) struct AppLinkTile {
     pub(crate) name: String,
@@ -167,6 +167,7 @@ impl AppLinkTile {
 pub(crate) struct PageLink {
     pub(crate) name: String,
     pub(crate) to: String,
+    /// Whether the link leads to the page or tab that is shown.
     pub(crate) is_here: bool,
     /// Whether the link is the main action of its page.
     pub(crate) is_primary: bool,
@@ -192,6 +193,7 @@ impl PageSection {
         })
     }
 
+    /// Adds a labelled value.
     pub(crate) fn fact(mut self, name: &str, value: impl ToString) -> Self {
         self.push_fact(name, value.to_string());
         self
@@ -453,7 +455,8 @@ impl PageTemplate<'_> {
         }
     }
 
-    /// Class of the body.
+    /// CSS class of the body: `console` for visitors with a role for the admin pages, `portal` for
+    /// other users, and `card` for pages without navigation.
     fn layout(&self) -> &'static str {
         match &self.frame {
             Some(frame) if frame.is_staff => "console",
@@ -474,7 +477,8 @@ impl PageTemplate<'_> {
         self.layout() == "console" && self.page.links.len() + self.page.buttons.len() > ACTIONS_MAX
     }
 
-    /// The first tasks of a section, and the others with the label that unfolds them.
+    /// Splits the tasks of a section into those that are shown at once and the folded rest. The
+    /// rest comes with the label that unfolds it. Empty lists are left out.
     fn step_lists<'s>(&self, section: &'s PageSection) -> Vec<(&'s [Step], Option<String>)> {
         let (first, rest) = section.steps.split_at(section.steps.len().min(STEPS_SHOWN));
         let language = self.page.language;

@@ -83,6 +83,7 @@ pub(crate) fn text_in(language: Language, error: &ServiceError) -> String {
     clippy::wildcard_enum_match_arm,
     reason = "the other rejections get the message for their status"
 )]
+/// Returns the id of the translated message for a rejection, if it has one of its own.
 fn rejection_id(rejection: &Rejection) -> Option<&'static str> {
     Some(match rejection {
         Rejection::VersionMismatch { .. } => "problem-conflict",
@@ -178,8 +179,8 @@ pub(crate) fn text(error: &ServiceError) -> String {
     format!("{message} {advice}").trim_end().to_owned()
 }
 
-/// Returns the status and the text for the error of a plan. Fails if the visitor's session has
-/// ended.
+/// Returns the status and the text for the error of a plan, which is a change that takes several
+/// API requests. Fails if the visitor's session has ended.
 pub(crate) fn plan_failure(
     error: &quorid_plans::Error,
 ) -> Result<(StatusCode, String), ServiceError> {
@@ -213,6 +214,8 @@ pub(crate) fn plan_failure(
     clippy::wildcard_enum_match_arm,
     reason = "the other codes mean a fault"
 )]
+/// Returns the status for a request that the API rejected. Fails if the visitor's session has
+/// ended.
 fn api_error_status(rejected: &Rejected) -> Result<StatusCode, AccessDenied> {
     if [Reason::LoginNeeded, Reason::WrongToken].contains(&rejected.reason) {
         return Err(AccessDenied::WrongToken);
@@ -296,7 +299,7 @@ pub(crate) fn plain_sentence(message: &str) -> String {
 
 pub(crate) fn status(error: &ServiceError) -> StatusCode {
     match error {
-        ServiceError::Rejected { rejection, .. } => rejected(rejection),
+        ServiceError::Rejected { rejection, .. } => rejection_status(rejection),
         ServiceError::Denied(_) => StatusCode::FORBIDDEN,
         ServiceError::TooManyFailures { .. } => StatusCode::TOO_MANY_REQUESTS,
         ServiceError::Password(PasswordHashingError::Weak(_)) => StatusCode::UNPROCESSABLE_ENTITY,
@@ -318,7 +321,7 @@ pub(crate) fn status(error: &ServiceError) -> StatusCode {
     }
 }
 
-fn rejected(rejection: &Rejection) -> StatusCode {
+fn rejection_status(rejection: &Rejection) -> StatusCode {
     match (rejection, rejection.class()) {
         (Rejection::CodesLocked { .. }, _) => StatusCode::TOO_MANY_REQUESTS,
         (Rejection::NotReserved { .. }, _) => StatusCode::NOT_FOUND,

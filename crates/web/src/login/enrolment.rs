@@ -1,4 +1,8 @@
 //! Guides a user who needs MFA to the pages that add or confirm an MFA method.
+//!
+//! Whoever knows the password can add a method, so an *unconfirmed* method counts as MFA only at
+//! apps that themselves require MFA. A user gets a confirmed one with the help of a password reset
+//! link.
 
 use quorid_directory::has_second_factor;
 use quorid_languages::Language;
@@ -36,14 +40,14 @@ pub(crate) fn confirmation_advice(
         .working_methods(&user.account.id)
         .is_ok_and(|methods| methods.reset_email);
     let source = web.service.sources().password_source(&user.account);
-    let has_source = source.is_ok_and(|source| source.is_some());
-    let get_link = match (has_source, gets_email) {
+    let has_ldap_password = source.is_ok_and(|source| source.is_some());
+    let get_link = match (has_ldap_password, gets_email) {
         (false, true) => "factors-confirm-by-mail",
         (false, false) => "factors-confirm-by-administrator",
         (true, true) => "factors-confirm-source-by-mail",
         (true, false) => "factors-confirm-source-by-administrator",
     };
-    let open_link = if has_source {
+    let open_link = if has_ldap_password {
         "factors-confirm-source-open"
     } else {
         "factors-confirm-open"

@@ -1,5 +1,10 @@
 //! Code shared by all pages with identity providers: login buttons, the cookies of login attempts,
 //! and the error page.
+//!
+//! An *attempt* is the state of a login while the browser is at the provider. The browser keeps it,
+//! encrypted, in a cookie. It includes `next`, the URL path at which the browser continues
+//! afterwards. A path that is too long for that cookie is split over further cookies, as
+//! `long_next`.
 
 use http::{HeaderMap, StatusCode};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -108,31 +113,34 @@ pub(crate) fn set_cookies(
         .as_bytes()
         .chunks(PART_BYTES)
         .map(String::from_utf8_lossy);
-    let mut new: Vec<_> = (0..)
+    let mut to_set: Vec<_> = (0..)
         .zip(parts)
         .map(|(number, part)| (format!("{NEXT_COOKIE}{number}"), part))
         .collect();
-    // Browsers send older cookies first.
+    let has_long_next = !to_set.is_empty();
+    // A new `long_next` overwrites the previous one, so no earlier attempt is kept with it.
+    // Otherwise the newest ones are kept. Browsers send older cookies first.
     let earlier: Vec<_> = cookie_names_with_prefix(COOKIE, headers).collect();
-    let keep_count = if new.is_empty() { EARLIER_MAX } else { 0 };
+    let keep_count = if has_long_next { 0 } else { EARLIER_MAX };
     let mut to_delete: Vec<_> = earlier.into_iter().rev().skip(keep_count).collect();
-    if !new.is_empty() {
+    if has_long_next {
+        // Delete the parts of the previous path that the new parts do not overwrite.
         to_delete.extend(
             cookie_names_with_prefix(NEXT_COOKIE, headers)
-                .filter(|old| new.iter().all(|(name, _)| name != old)),
+                .filter(|old| to_set.iter().all(|(name, _)| name != old)),
         );
     }
-    new.push((
+    to_set.push((
         format!("{COOKIE}{}", departure.state),
         departure.attempt.as_str().into(),
     ));
-    let new = new
+    let to_set = to_set
         .iter()
         .map(|(name, value)| cookies::set_for(name, value, Attempt::LIFETIME_MS));
     Ok(to_delete
         .into_iter()
         .map(cookies::delete)
-        .chain(new)
+        .chain(to_set)
         .collect())
 }
 
@@ -165,6 +173,7 @@ pub(crate) fn attempt(
         .providers()
         .attempt(keys, sealed, long_next.clone(), state)?;
     let mut deletions: Vec<String> = Vec::new();
+    // Delete the parts only if they belong to this attempt, and not to that of another tab.
     if attempt.next == long_next {
         deletions.extend(cookie_names_with_prefix(NEXT_COOKIE, headers).map(cookies::delete));
     }
@@ -186,6 +195,7 @@ pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) 
         status(error) == StatusCode::FAILED_DEPENDENCY || status(error).is_server_error();
     web.metrics
         .provider_login(if is_fault { "failed" } else { "refused" });
+    // These errors come from this server's own part of the login, not from the provider.
     if matches!(error, Error::SecondFactor(_) | Error::Service(_)) {
         return;
     }
@@ -229,8 +239,8 @@ pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
     page.error(status(error), language.text(id)).section(cause)
 }
 
-/// A provider's failure is not reported as 502, which a load balancer would count against this
-/// server.
+/// Returns the status for a failure. A failure of the provider is 424 instead of 502, which a load
+/// balancer would count against this server.
 fn status(error: &Error) -> StatusCode {
     match error {
         Error::Unknown => StatusCode::NOT_FOUND,

@@ -63,7 +63,8 @@ pub(crate) fn remembered_devices(headers: &HeaderMap) -> Vec<PresentedToken> {
     tokens.collect()
 }
 
-/// Returns the browser's receipt for a password link, not verified yet. Empty if it has none.
+/// Returns the browser's receipt: its proof that it has used a password reset link. The receipt is
+/// not verified yet. Empty if there is none.
 pub(crate) fn receipt(headers: &HeaderMap) -> &str {
     cookies::get(headers, RECEIPT_COOKIE).unwrap_or_default()
 }

@@ -48,7 +48,7 @@ pub(super) fn report(
         LoginRefusal::Api(_) => LoginFailure::NoApiAccess,
     };
     request.record_login(user, app, Some(failure));
-    let why = match refusal {
+    let api_reason = match refusal {
         LoginRefusal::Api(why) => why.to_string(),
         LoginRefusal::App(_) => String::new(),
     };
@@ -56,10 +56,11 @@ pub(super) fn report(
     let values = [
         ("name", account.username()),
         ("app", name),
-        ("reason", &why),
+        ("reason", &api_reason),
     ];
     let text = language.format(message_id, &values);
     let page = Page::translated(language, "refusal-title").error(StatusCode::FORBIDDEN, text);
+    // If a group that the user may request would give access, offer to request it.
     if request.web.console
         && matches!(refusal, LoginRefusal::App(Refusal::NotInGroup))
         && let Ok(groups) = request

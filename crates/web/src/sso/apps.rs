@@ -23,7 +23,8 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     let answer = async {
         let params = parsed?;
         let sso = request.service().sso();
-        // Only a deliberate bug for the simulation has keys without the read barrier.
+        // `planted` is `None` in production. The simulation can plant a bug that skips the read
+        // barrier, to prove that its checks find it.
         let planted = sso.planted_issuer();
         let keys = match &planted {
             Some(keys) if params.client.secret.is_some() => keys,
@@ -36,7 +37,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     let answer = answer.await;
     let result = answer.as_ref().map_or_else(errors::name, |_| "ok");
     request.web.metrics.token_requested(grant, result);
-    let audit = |error: &_| {
+    let audit_error = |error: &_| {
         let is_exchange = request.parameter("grant_type").ends_with(":token-exchange");
         let action = if is_exchange {
             "exchange_token"
@@ -45,7 +46,7 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
         };
         audit(request, action, &client_id, error);
     };
-    answer.inspect_err(audit)
+    answer.inspect_err(audit_error)
 }
 
 /// Writes a denied request to the audit log. Server failures and the polls of a device are not
@@ -169,8 +170,9 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
             path: USERINFO_PATH,
             access_token: Some(token.expose()),
         };
-        let headers = dpop_proofs(request);
-        sso.check_holder(&keys, &verified, is_dpop.then_some((&headers, target)))?;
+        let proofs = dpop_proofs(request);
+        // A token that is bound to a key needs a DPoP proof. Any other must be a bearer token.
+        sso.check_holder(&keys, &verified, is_dpop.then_some((&proofs, target)))?;
         sso.user_info(&verified).await.map(Json::Object)
     };
     let user = user.await;
@@ -231,6 +233,8 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError>
     let revoked = revoked.await;
     revoked
         .inspect_err(|error| audit(request, "revoke_tokens", &params.client.client_id, error))?;
+    // A revocation also succeeds if it finds nothing to revoke. Answer only once no server can
+    // still accept the token under its read lease.
     request.service().await_settled().await;
     Ok(Json::Null)
 }

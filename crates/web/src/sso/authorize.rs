@@ -1,4 +1,12 @@
 //! Authorization endpoint: a browser comes from an app, and returns to it with a code or an error.
+//!
+//! SAML logins take the same path. [`begin`] validates the request, and [`proceed`] checks the
+//! login, the user's access and the consent. Whenever the user must act first, the browser carries
+//! the encrypted `PendingAuthorization`, and comes back to [`resume`].
+//!
+//! A *level* is a named strength of authentication (an `acr` value) that an app can request. An MFA
+//! method is *confirmed* if it counts at every app. An unconfirmed one, which anyone with the
+//! password could have added, counts only at apps that themselves require MFA.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -33,7 +41,7 @@ use crate::{
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let parsed = match OauthAuthorizationRequest::parse(request.parameters()) {
         Ok(parsed) => parsed,
-        Err(cause) => return Ok(error_reply(request, &cause)),
+        Err(cause) => return Ok(invalid_request_reply(request, &cause)),
     };
     // The read barrier makes an app visible that was just registered at another server.
     request.barrier().await?;
@@ -44,7 +52,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
             return Ok(page);
         }
         let cause = NonRedirectableError::UnknownClient { client_id };
-        return Ok(error_reply(request, &cause));
+        return Ok(invalid_request_reply(request, &cause));
     };
     if let Some(uri) = parsed.pushed_uri() {
         return Box::pin(begin_pushed(request, &app, uri)).await;
@@ -65,8 +73,9 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     }
 }
 
-/// Records the redirect URI that a migrated client without one has sent. Returns an error page if
-/// the URI was recorded.
+/// Records the redirect URI that a migrated client has sent, so that an admin can approve it. Such
+/// a client is not found as an app while it has no redirect URI. Returns an error page if the URI
+/// now awaits approval.
 pub(super) async fn record_first_redirect_uri(
     request: &SsoHttpRequest,
     client_id: &str,
@@ -86,7 +95,7 @@ pub(super) async fn record_first_redirect_uri(
     let language = request.language(None);
     let advice = PageSection::default().lead(language.text("refusal-invalid-address-advice"));
     Ok(Some(BrowserReply::Page(
-        refusal(language, &cause).section(advice),
+        invalid_request_page(language, &cause).section(advice),
     )))
 }
 
@@ -102,8 +111,9 @@ async fn begin_pushed(
     else {
         let cause = NonRedirectableError::UnknownRequestUri;
         request.audit_denial("issue_token", &app.registration.client_id, &cause);
-        return Ok(error_reply(request, &cause));
+        return Ok(invalid_request_reply(request, &cause));
     };
+    // Use up the `request_uri`, which works only once.
     match sso.use_pushed_request(&request.caller, app, &pushed).await {
         // The `request_uri` is now used up, so continue at a URL that the user can reload.
         Ok(()) => {
@@ -158,7 +168,7 @@ pub(super) async fn accept(
 /// Resumes an app's authorization request after the user has logged in.
 pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
-    match pending(request)? {
+    match open_pending(request)? {
         // The app has probably forgotten a stale request and would reject the response. Its start
         // page begins a new login.
         Ok((pending, app)) if pending.is_stale(request.now_ms()) && !app.address.is_empty() => {
@@ -172,23 +182,24 @@ pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
 /// Handles the consent form, with which a user allows or denies an app access to their data.
 pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
-    let (pending, app) = match pending(request)? {
+    let (pending, app) = match open_pending(request)? {
         Ok(known) => known,
         Err(page) => return Ok(page),
     };
+    // If the login no longer suffices or the CSRF check fails, ignore the answer and start over.
     let visitor = match accepted_visitor(request, &pending, &app).await? {
-        Ok(visitor) if login::has_valid_csrf_token(request, &visitor.csrf_token) => visitor,
+        Ok(visitor) if login::passes_csrf_check(request, &visitor.csrf_token) => visitor,
         Ok(_) | Err(_) => return Ok(BrowserReply::Next(resume_path(request, &pending))),
     };
     let reply = if request.parameter("answer") == "allow" {
         let sso = request.service().sso();
         match sso.admit_request(&app, &pending.request, &visitor.user.account)? {
             Ok(apis) => grant(request, &pending, &app, &visitor, apis).await?,
-            Err(refusal) => report(request, &pending, &admission::error(refusal)),
+            Err(refusal) => send_error(request, &pending, &admission::error(refusal)),
         }
     } else {
         let text = "The user denied access.";
-        failure(request, &pending, OauthErrorCode::AccessDenied, text)
+        send_error_code(request, &pending, OauthErrorCode::AccessDenied, text)
     };
     Ok(reply.after_form())
 }
@@ -202,7 +213,7 @@ pub(super) fn resume_path(request: &SsoHttpRequest, pending: &PendingAuthorizati
 
 /// Decrypts the pending authorization request in the parameter `request`, and finds its app. The
 /// inner `Err` is the error page for an invalid request.
-pub(super) fn pending(
+pub(super) fn open_pending(
     request: &SsoHttpRequest,
 ) -> Result<Result<(PendingAuthorization, SsoApp), BrowserReply>, ServiceError> {
     let sealed = request.parameter("request");
@@ -221,6 +232,7 @@ pub(super) fn pending(
         Some(_) => saml::find_app(request, &pending.request.client_id)?,
         None => sso.app(&pending.request.client_id)?,
     };
+    // The registration may have changed since the request was validated.
     let app = app.filter(|app| pending.request.is_allowed_by(&app.registration));
     Ok(app.map(|app| (pending, app)).ok_or_else(|| {
         let language = request.language(None);
@@ -231,14 +243,14 @@ pub(super) fn pending(
     }))
 }
 
-/// Like [`report`], for an error code and its description.
-fn failure(
+/// Like [`send_error`], for an error code and its description.
+fn send_error_code(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     code: OauthErrorCode,
     text: &str,
 ) -> BrowserReply {
-    report(request, pending, &OauthError::new(code, text))
+    send_error(request, pending, &OauthError::new(code, text))
 }
 
 /// Returns the browser to an OpenID Connect app with an error.
@@ -250,8 +262,9 @@ fn error_for_app(
     BrowserReply::response(target.failure(&request.sso.url, error))
 }
 
-/// Sends an error to the app. With SAML, the user gets it instead, unless the request was passive.
-fn report(
+/// Sends an error to the app. With SAML, the user sees it instead, unless the request was passive
+/// (it forbids interaction with the user).
+fn send_error(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
     error: &OauthError,
@@ -269,11 +282,13 @@ pub(super) async fn accepted_visitor(
     pending: &PendingAuthorization,
     app: &SsoApp,
 ) -> Result<Result<Visitor, BrowserReply>, ServiceError> {
-    let login_required = |text| failure(request, pending, OauthErrorCode::LoginRequired, text);
+    let login_required =
+        |text| send_error_code(request, pending, OauthErrorCode::LoginRequired, text);
     let is_recent_enough =
         |visitor: &Visitor| pending.accepts_login(visitor.logged_in_ms(), request.now_ms());
     let visitor = login::visitor(request).await?.filter(is_recent_enough);
-    // After a silent login, the login page must ask the provider to re-authenticate the user.
+    // A login is silent if an identity provider remembered the user instead of authenticating them.
+    // After one, the login page must ask the provider to re-authenticate the user.
     let was_silent = visitor
         .as_ref()
         .is_some_and(|visitor| visitor.user.login.is_silent());
@@ -281,14 +296,16 @@ pub(super) async fn accepted_visitor(
         Some(visitor) => unmet_requirement(request, pending, app, visitor)?,
         None => None,
     };
-    let is_stale = matches!(unmet, Some((LoginRequirement::FreshLogin, _)));
-    let visitor = if is_stale { None } else { visitor };
-    let is_silent = pending.request.prompt.contains(&OidcPromptParameter::None);
+    // A user who must log in again is treated as not logged in.
+    let must_log_in_again = matches!(unmet, Some((LoginRequirement::FreshLogin, _)));
+    let visitor = if must_log_in_again { None } else { visitor };
+    // With `prompt=none`, the app gets an error wherever the user would get a page.
+    let is_passive = pending.request.prompt.contains(&OidcPromptParameter::None);
     Ok(match visitor {
         Some(visitor) if is_expected_user(request.keys().await?, pending, app, &visitor) => {
             match unmet {
                 None => Ok(visitor),
-                Some(_) if is_silent => Err(login_required("The user must set up MFA.")),
+                Some(_) if is_passive => Err(login_required("The user must set up MFA.")),
                 Some((_, required_by)) => Err(second_factor_needed(
                     request,
                     pending,
@@ -307,7 +324,7 @@ pub(super) async fn accepted_visitor(
                 "The user who logged in does not match the id_token_hint."
             }))
         }
-        Some(_) | None if is_silent => Err(login_required("The user must log in.")),
+        Some(_) | None if is_passive => Err(login_required("The user must log in.")),
         Some(_) | None => Err(BrowserReply::To(login::path(request, pending, was_silent))),
     })
 }
@@ -332,6 +349,8 @@ fn unmet_requirement(
     if needs_fresh_login(request, pending, app, visitor)? {
         return Ok(Some((LoginRequirement::FreshLogin, app.clone())));
     }
+    // A request for a passkey is left to `needs_fresh_login` above, and to the check of the level
+    // in `grant`.
     let needs_any_factor =
         pending.request.wants_second_factor() && !app.needs_passkey(&pending.request);
     // An API decides for its own tokens whether a factor counts.
@@ -394,7 +413,8 @@ fn satisfies_mfa(
     Ok(user.login.is_multi_factor() && factors.count_as_mfa(app, &user.account.id)?)
 }
 
-/// Whether to offer the visitor to add an MFA method for the app or API that requires one.
+/// Whether to offer the visitor to add an MFA method for the app or API that requires one. That
+/// helps only if the visitor must add one anyway, or if the new method would count there.
 fn may_enroll(
     request: &SsoHttpRequest,
     app: &SsoApp,
@@ -408,6 +428,8 @@ fn may_enroll(
     if has_second_factor(account) {
         return Ok(false);
     }
+    // The receipt proves that this browser has recently used the user's password reset link, which
+    // makes a first method a confirmed one.
     let receipt = session::receipt(&request.headers);
     service.factors().is_receipt_of(receipt, &account.id)
 }
@@ -425,6 +447,8 @@ fn second_factor_needed(
     let language = visitor.language(request);
     let failure = Some(LoginFailure::SecondFactorNeeded);
     request.record_login(&visitor.user, app, failure);
+    // Without the console, `add_second_factor` shows an error page, and the advice below could not
+    // be followed.
     if may_enroll(request, required_by, visitor)? || !request.web.console {
         return Ok(login::add_second_factor(request, language, &next));
     }
@@ -458,10 +482,10 @@ fn is_expected_user(
     {
         // Some apps identify the user by email address, regardless of the `NameID` that they
         // receive.
-        let own = app.subject(account);
+        let name_id = app.subject(account);
         return account
             .texts(MAIL)
-            .chain(own.as_deref())
+            .chain(name_id.as_deref())
             .any(|known| known.eq_ignore_ascii_case(name));
     }
     let Some(text) = &pending.request.id_token_hint else {
@@ -484,8 +508,8 @@ async fn proceed(
 ) -> Result<BrowserReply, ServiceError> {
     let service = request.service();
     let authorization = &pending.request;
-    let is_silent = authorization.prompt.contains(&OidcPromptParameter::None);
-    let fail = |code, text| failure(request, pending, code, text);
+    let is_passive = authorization.prompt.contains(&OidcPromptParameter::None);
+    let fail = |code, text| send_error_code(request, pending, code, text);
     let visitor = match accepted_visitor(request, pending, app).await? {
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
@@ -498,14 +522,15 @@ async fn proceed(
         Err(refusal) => {
             let page = admission::report(refusal, request, app, &visitor.user);
             let error = admission::error(refusal);
-            return Ok(if is_silent {
-                report(request, pending, &error)
+            return Ok(if is_passive {
+                send_error(request, pending, &error)
             } else {
                 with_exit_links(page, request, pending, app, &error)
             });
         }
     };
     let user_id = &visitor.user.account.id;
+    // Any software can use the client id of an agent, so an earlier consent does not count for it.
     let always_asks = authorization.prompt.contains(&OidcPromptParameter::Consent) || app.is_agent;
     let sso = service.sso();
     let must_ask = always_asks
@@ -514,7 +539,7 @@ async fn proceed(
                 .has_consented(app, user_id, authorization.scopes, &apis)
                 .await?);
     if must_ask {
-        return Ok(if is_silent {
+        return Ok(if is_passive {
             fail(
                 OauthErrorCode::ConsentRequired,
                 "The user must allow access.",
@@ -571,7 +596,7 @@ fn unmet_level(
     }
     let text = "The login meets none of the requested authentication levels.";
     request.audit_denial("issue_token", &authorization.client_id, &text);
-    failure(
+    send_error_code(
         request,
         pending,
         OauthErrorCode::UnmetAuthenticationRequirements,
@@ -602,7 +627,7 @@ fn with_exit_links(
 }
 
 /// Error page for an authorization request whose redirect URI cannot be trusted.
-fn error_reply(request: &SsoHttpRequest, cause: &NonRedirectableError) -> BrowserReply {
+fn invalid_request_reply(request: &SsoHttpRequest, cause: &NonRedirectableError) -> BrowserReply {
     let language = request.language(None);
     let advice = language.text("refusal-invalid-request-advice");
     let mut section = PageSection::default().lead(advice);
@@ -613,10 +638,10 @@ fn error_reply(request: &SsoHttpRequest, cause: &NonRedirectableError) -> Browse
             "quorid app create NAME --document URL --calls API --group GROUP",
         );
     }
-    BrowserReply::Page(refusal(language, cause).section(section))
+    BrowserReply::Page(invalid_request_page(language, cause).section(section))
 }
 
-fn refusal(language: Language, cause: &NonRedirectableError) -> Page {
+fn invalid_request_page(language: Language, cause: &NonRedirectableError) -> Page {
     Page::translated(language, "refusal-invalid-request").error(
         StatusCode::BAD_REQUEST,
         problem::sentence(&cause.to_string()),
@@ -643,11 +668,11 @@ pub(super) async fn refused_with_advice(
     } else {
         request.language(visitor.as_ref().map(|visitor| &visitor.user.account))
     };
-    let mut page = refusal(language, cause);
+    let mut page = invalid_request_page(language, cause);
     if is_admin {
-        let client_id = &app.login_name;
+        let app_name = &app.login_name;
         let mut section = PageSection::new("For admins");
-        section = section.fact("App", client_id);
+        section = section.fact("App", app_name);
         for uri in &app.registration.redirect_uris {
             section = section.fact("Registered", uri);
         }
@@ -656,7 +681,7 @@ pub(super) async fn refused_with_advice(
             if let Some(difference) = cause.difference() {
                 section = section.fact("Difference", difference);
             }
-            let command = format!("quorid modify {client_id} --add redirect_uri={sent}");
+            let command = format!("quorid modify {app_name} --add redirect_uri={sent}");
             section = section.setting("To allow it", command);
             if let Some(visitor) = visitor
                 && is_registered_host(app, sent)

@@ -53,8 +53,8 @@ pub(super) fn page(
     BrowserReply::Page(page)
 }
 
-/// Describes where the code is sent. Any application can use an agent's client id, so only the
-/// redirect URI identifies it.
+/// Describes where the code is sent. An agent is an app whose client id any software can use, so
+/// only the redirect URI tells the user who gets access.
 fn destination(language: Language, redirect_uri: &str) -> String {
     let local_app =
         |address: &str| language.format("consent-local-program", &[("address", address)]);

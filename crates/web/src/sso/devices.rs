@@ -65,6 +65,8 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     };
     let service = request.service();
     let keys = request.keys().await?;
+    // Find the login that waits for this code, and check that the user has access to its app and
+    // API.
     let Some(device) = service
         .sso()
         .waiting_device(&visitor.caller, keys, &visitor.user, &code)
@@ -87,6 +89,8 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             return Ok(BrowserReply::Page(page));
         }
     };
+    // The app and its API may each require a fresh login or MFA. The first unmet requirement
+    // counts.
     let mut unmet = None;
     let factors = service.factors();
     let api_app = api.as_ref().map(|api| &api.api);
@@ -103,10 +107,11 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
         None => {}
     }
     let values = [("app", device.app.registration.name.as_str())];
+    // Record the user's decision if this request is the submitted form. Otherwise ask for it.
     let answer = request.parameter("answer");
     if request.is_post
         && !answer.is_empty()
-        && login::has_valid_csrf_token(request, &visitor.csrf_token)
+        && login::passes_csrf_check(request, &visitor.csrf_token)
     {
         let allow = answer == "allow";
         service
@@ -147,6 +152,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
             language.text("device-asked"),
             zone.format_in(language, device.token.created.time),
         );
+    // The label of a device's token holds its scopes.
     for scope in OauthScopeSet::parse(device.token.label.as_str())
         .iter()
         .filter(|scope| *scope != OauthScope::Openid)

@@ -5,6 +5,10 @@
 //! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same URL with
 //! status 401. The browser logs in like at any other app, and returns to a path of the application
 //! that the proxy sends here too.
+//!
+//! That path is the *callback*. There the code is redeemed for a grant, whose encrypted id the
+//! browser keeps in a cookie. A login in progress is not stored: its nonce and PKCE verifier are
+//! derived from the `state` and from a secret in another cookie of the browser.
 
 mod target;
 
@@ -139,8 +143,8 @@ fn begin(
 ) -> Response {
     // An nginx configuration without `scripts=401` turns every 401 into a redirect, so it always
     // needs a `Location`.
-    let forwards_401 = target.passes_redirects || request.parameter("scripts") == "401";
-    if forwards_401 && !is_navigation(&request.headers) {
+    let accepts_plain_401 = target.passes_redirects || request.parameter("scripts") == "401";
+    if accepts_plain_401 && !is_navigation(&request.headers) {
         return (StatusCode::UNAUTHORIZED, "Log in first.\n").into_response();
     }
     // Reuse the secret: a new one would break the logins in progress in other tabs.
@@ -149,7 +153,8 @@ fn begin(
         str::to_owned,
     );
     let forward_auth = request.service().sso().forward_auth(keys);
-    // Without a state, the login ends at the app's start page.
+    // `state` carries the URL to return to. If the URL is too long, `state` is empty, and the login
+    // ends at the app's start page.
     let state = forward_auth
         .seal_state(target.url(), &secret)
         .unwrap_or_default();
@@ -221,6 +226,8 @@ async fn finish(
         StatusCode::FOUND,
         [(header::LOCATION, address.into_bytes())],
     );
+    // The nonce binds the code to the browser that began the login, so that nobody can have a
+    // victim complete their login.
     let expected_nonce = Some(forward_auth.nonce(secret, &state));
     let code = sso.verify_code(
         keys,
@@ -234,7 +241,8 @@ async fn finish(
         // each gets a different secret.
         return Ok(redirect.into_response());
     };
-    // Another tab was faster, or the user went back. Redeeming a code again would revoke its grant.
+    // If the browser already has a grant from the same session, another tab was faster or the user
+    // went back. Redeeming a code again would revoke its grant.
     if find_active_grant(request, keys, app)
         .await?
         .is_some_and(|active| active.grant.session.to_string() == code.session_id)

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use super::{SsoHttpRequest, apps, errors::for_app, pages};
 use crate::{login::session, url::Url};
 
-/// Keycloak's paths below a realm that stand for endpoints here.
+/// Pairs of a Keycloak path below `/realms/{realm}/` and the path of the endpoint that serves it.
 pub(super) const ALIASES: [(&str, &str); 10] = [
     (
         ".well-known/openid-configuration",
@@ -29,8 +29,8 @@ pub(super) const ALIASES: [(&str, &str); 10] = [
     ("protocol/openid-connect/userinfo", "oauth2/userinfo"),
 ];
 
-/// The script of the frame that reports changes of the session. It asks at most every 15 s, while
-/// the library asks every 5 s.
+/// The script of the iframe that tells keycloak-js whether the session has changed. keycloak-js
+/// asks every 5 s, and the script reuses the server's answer for 15 s.
 const SESSION_SCRIPT: &str = r#"
 let last = {};
 addEventListener("message", async ({ source, origin, data }) => {
@@ -60,7 +60,7 @@ pub(super) fn resolve(segments: &[&str]) -> Option<Vec<&'static str>> {
     Some(ALIASES.iter().find(is_alias)?.1.split('/').collect())
 }
 
-/// Tells the library whether frames get the session's cookie, which browsers send only within a
+/// Tells keycloak-js whether frames get the session's cookie, which browsers send only within a
 /// site. If they do not, it checks for a session by a redirect instead.
 pub(super) fn cookie_check(headers: &HeaderMap) -> Response {
     let site = headers.get("sec-fetch-site");
@@ -73,7 +73,8 @@ pub(super) fn cookie_check(headers: &HeaderMap) -> Response {
     frame(&format!(r#"parent.postMessage("{answer}", "*");"#))
 }
 
-/// The frame that watches the session, or the answer to its script.
+/// Without a query, returns the iframe that watches the session. With one, answers that iframe's
+/// script: `unchanged`, `changed`, or `error` for an unknown app or origin.
 pub(super) async fn session_check(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     if request.uri.query().is_none() {
         return Ok(frame(SESSION_SCRIPT));
@@ -143,6 +144,7 @@ pub(super) async fn log_out(request: &SsoHttpRequest) -> Response {
 
 async fn log_out_by_refresh_token(request: &SsoHttpRequest) -> Result<(), GrantError> {
     const ACTION: &str = "logout_request";
+    // Apart from the name of this field, the form is that of a revocation request.
     let form = request.parameters().map(|(name, value)| {
         if name == "refresh_token" {
             ("token".into(), value)

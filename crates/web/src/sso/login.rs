@@ -40,8 +40,9 @@ impl Visitor {
     }
 }
 
-/// CSRF check: whether the submitted form has the session's token and comes from the same origin.
-pub(super) fn has_valid_csrf_token(request: &SsoHttpRequest, csrf_token: &str) -> bool {
+/// Whether the submitted form has the session's CSRF token in its field `seal`, and comes from the
+/// same origin.
+pub(super) fn passes_csrf_check(request: &SsoHttpRequest, csrf_token: &str) -> bool {
     let sent = request.parameter("seal");
     let has_form_token: bool = sent.as_bytes().ct_eq(csrf_token.as_bytes()).into();
     has_form_token && forms::is_same_origin(&request.headers, &request.uri)
@@ -85,7 +86,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let parameters = FormValues::parse(&request.parameters);
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in
     // meanwhile.
-    let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
+    let may_skip_login = !request.is_post && parameters.find(AGAIN).is_none();
     // A device login, or a login via an identity provider, carries the URL to continue at in
     // `next`.
     let next = request.parameter("next");
@@ -94,7 +95,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             to: Url::Login,
             ..LoginForms::from_parameters(&request.web, language, &parameters)
         };
-        if may_skip && visitor(request).await?.is_some() {
+        if may_skip_login && visitor(request).await?.is_some() {
             return Ok(BrowserReply::To(forms.next));
         }
         return Ok(page_or_login(request, forms, &parameters, "").await);
@@ -107,12 +108,13 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             BrowserReply::Page(Page::translated(language, "login-title").lead(text))
         });
     }
-    let (pending, app) = match authorize::pending(request)? {
+    // The login is for an app, whose encrypted authorization request is in the parameter `request`.
+    let (pending, app) = match authorize::open_pending(request)? {
         Ok(known) => known,
         Err(page) => return Ok(page),
     };
     let next = authorize::resume_path(request, &pending);
-    if may_skip
+    if may_skip_login
         && authorize::accepted_visitor(request, &pending, &app)
             .await?
             .is_ok()

@@ -27,6 +27,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         Ok(params) => params,
         Err(error) => return Ok(bad_request(error.description())),
     };
+    // Identify the app, by the ID token in `id_token_hint` or else by `client_id`.
     let hint = match &params.id_token_hint {
         Some(text) => request.keys().await?.verify_id_token_hint(text),
         None => None,
@@ -43,6 +44,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         Some(client_id) => request.service().sso().app(client_id)?,
         None => None,
     };
+    // Decide where the browser returns to. An error here prevents only the return, not the logout.
     let next = if params.id_token_hint.is_some() && hint.is_none() {
         Err(Refusal::InvalidHint)
     } else {
@@ -54,7 +56,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         sso.record_rejected_url(&request.caller, &client_id, AddressKind::Logout, address)
             .await?;
     }
-    let audit = || {
+    let audit_refusal = || {
         if let Err(refusal) = &next {
             let reason = refusal.text(Language::ENGLISH);
             request.audit_denial("logout_request", &client_id, &reason);
@@ -72,7 +74,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let cookie = session::token(&request.headers);
     if cookie.is_none() && hinted_session_id.is_none() {
         let page = Page::translated(request.language(None), "logout-no-session");
-        audit();
+        audit_refusal();
         return Ok(logged_out_response(page, next, app.as_ref()));
     }
     let service = request.service();
@@ -81,13 +83,14 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let user = cookie.map(|(cookie, _)| service.sessions().local_user(&cookie));
     let user = user.transpose()?.flatten();
     let language = request.language(user.as_ref().map(|user| &user.account));
+    // The service adds the SAML apps that the browser must visit to `logout`.
     let mut logout = SamlLogout::default();
     logout.next = next.as_ref().ok().cloned().flatten();
     let browser_session = session::stored(service, &request.headers)?;
-    if let Some(((_, text), session)) = cookie.zip(browser_session.as_ref()) {
-        let csrf_token = forms::csrf_token(text);
-        if hinted_session_id != Some(session.id)
-            && !login::has_valid_csrf_token(request, &csrf_token)
+    if let Some(((_, cookie_text), session)) = cookie.zip(browser_session.as_ref()) {
+        let csrf_token = forms::csrf_token(cookie_text);
+        // Without an ID token of this very session, only the user's confirmation may end it.
+        if hinted_session_id != Some(session.id) && !login::passes_csrf_check(request, &csrf_token)
         {
             let lead = match (&app, &user) {
                 (Some(app), _) => {
@@ -114,7 +117,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             &mut logout,
         )
         .await?;
-    audit();
+    audit_refusal();
     if logout.has_apps() {
         return saml_logout::proceed(request, logout).await;
     }

@@ -22,6 +22,9 @@ use crate::{
 /// Directive of the Content Security Policy with which a page sends forms to this server only.
 const OWN_FORMS: &str = "form-action 'self'; ";
 
+/// Omits that directive, for a page whose form is posted to an app.
+const ANY_FORMS: &str = "";
+
 /// Response of a single sign-on endpoint to a browser.
 pub(super) enum BrowserReply {
     Page(Page),
@@ -66,7 +69,8 @@ impl BrowserReply {
         Self::WithCookies(Box::new(self), cookies.into_iter().collect())
     }
 
-    /// Like [`with_cookies`](Self::with_cookies), but the reply's own cookies win.
+    /// Like [`with_cookies`](Self::with_cookies), but sends `cookies` before those that the reply
+    /// already has, so that the reply's cookies override any with the same name.
     pub(super) fn after_cookies(self, mut cookies: Vec<String>) -> Self {
         if let Self::WithCookies(inner, own) = self {
             cookies.extend(own);
@@ -75,7 +79,8 @@ impl BrowserReply {
         self.with_cookies(cookies)
     }
 
-    /// Makes this the reply to a form that the user has submitted.
+    /// Adapts the reply to follow a submitted form: replaces a redirect, which the CSP might block,
+    /// with a forwarding page.
     pub(super) fn after_form(self) -> Self {
         if let Self::To(location) = self {
             return Self::Next(location);
@@ -88,7 +93,7 @@ impl BrowserReply {
         let forward_to = |url| forwarding_page(request.language(None), url);
         match self {
             Self::Page(page) => render(page, web, OWN_FORMS),
-            Self::PageWithAppForm(page) => render(page, web, ""),
+            Self::PageWithAppForm(page) => render(page, web, ANY_FORMS),
             Self::To(url) => redirect(&url),
             Self::Next(url) => render(forward_to(url), web, OWN_FORMS),
             Self::AppForm { action, fields } => {
@@ -104,7 +109,7 @@ impl BrowserReply {
                 render(
                     Page::translated(language, "login-moment").section(section),
                     web,
-                    "",
+                    ANY_FORMS,
                 )
             }
             Self::LoggedIn { session, next } => {
@@ -122,7 +127,7 @@ impl BrowserReply {
     }
 }
 
-/// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
+/// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or [`ANY_FORMS`].
 fn render(page: Page, web: &Web, form_policy: &str) -> Response {
     let page = page.with_branding(web);
     let html = match page.html(None, None) {

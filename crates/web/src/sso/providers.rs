@@ -41,6 +41,8 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> BrowserReply {
     }
 }
 
+/// Handles the browser's return from the provider. `attempt` is the state of the login, which the
+/// browser has kept in a cookie meanwhile.
 pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     if request.is_post {
         return Ok(BrowserReply::To(as_query(request)));
@@ -55,6 +57,7 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
         web.metrics.provider_login("refused");
         return Ok(BrowserReply::Page(unknown_attempt(request)));
     };
+    // Use the language that the app asked for. Its request is within `attempt.next`.
     let mut parameters = FormValues::default();
     parameters.put("next", &attempt.next);
     let language = web.choose_language(&web.ui_locales(&parameters), None, &request.headers);
@@ -64,6 +67,7 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
     };
     providers::report(web, &request.caller, name(request), &error);
     let mut page = providers::failure(language, &error, &attempt.next);
+    // Offer another account at the provider, unless the attempt was to link one.
     if attempt.is_plain_login() && providers::concerns_account(&error) {
         let query = login::query(&attempt.next, attempt.is_fresh());
         let other = Url::ProviderLogin(name(request))
@@ -114,6 +118,8 @@ async fn finish(
     );
     let reply = match outcome.await? {
         Outcome::Repeat(departure) => {
+            // The provider rejected the code, perhaps because it was redeemed just before a
+            // failover. Send the browser there once more.
             let cookies = providers::set_cookies(&departure, &request.headers)?;
             return Ok(BrowserReply::To(departure.url).with_cookies(cookies));
         }

@@ -29,6 +29,7 @@ const ENTITY_ID_CHARS_MAX: usize = 200;
 pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let name = request.parameter("app");
     let mut app = find_app(request, &name)?;
+    // The app may just have been created at another server, so catch up and look again.
     if app.is_none() && !name.is_empty() {
         request.barrier().await?;
         app = find_app(request, &name)?;
@@ -62,6 +63,7 @@ pub(super) fn certificate(request: &SsoHttpRequest) -> Response {
     document("text/plain", pem)
 }
 
+/// The signing certificates, oldest first, or only the one that the parameter `key` names.
 fn certificates(request: &SsoHttpRequest) -> Vec<&Certificate> {
     let id = request.parameter("key");
     request
@@ -124,11 +126,11 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     let registered = &app.registration.redirect_uris;
     if !registered.contains(&consumer) {
         let closest = closest_redirect_uri(registered, &consumer).map(str::to_owned);
-        let fault = NonRedirectableError::UnregisteredRedirectUri {
+        let cause = NonRedirectableError::UnregisteredRedirectUri {
             sent: consumer,
             closest,
         };
-        return authorize::refused_with_advice(request, &app, &fault).await;
+        return authorize::refused_with_advice(request, &app, &cause).await;
     }
     let relay_state = request.parameter("RelayState");
     if relay_state.len() > STATE_BYTES_MAX {
@@ -170,6 +172,8 @@ pub(super) fn find_app(
     })
 }
 
+/// Converts an `AuthnRequest` to an authorization request, and hands it to `authorize`. `consumer`
+/// is the URL of the app's assertion consumer service.
 async fn log_in(
     request: &SsoHttpRequest,
     app: &SsoApp,
@@ -177,6 +181,8 @@ async fn log_in(
     consumer: String,
     relay_state: String,
 ) -> Result<BrowserReply, ServiceError> {
+    // If the request cannot be met, `authorization` is still built, with default demands, because
+    // the error response needs it.
     let negotiated = app.saml().meet(authn_request);
     let demands = negotiated.clone().unwrap_or_default();
     let saml = SamlLogin {
@@ -187,12 +193,11 @@ async fn log_in(
     };
     let mut authorization =
         AuthorizationRequest::for_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
-    let prompts = [
-        (authn_request.forces_login, OidcPromptParameter::Login),
-        (authn_request.is_passive, OidcPromptParameter::None),
-    ];
-    for (is_requested, prompt) in prompts {
-        authorization.prompt.extend(is_requested.then_some(prompt));
+    if authn_request.forces_login {
+        authorization.prompt.push(OidcPromptParameter::Login);
+    }
+    if authn_request.is_passive {
+        authorization.prompt.push(OidcPromptParameter::None);
     }
     if let Err(why) = negotiated {
         return Ok(unmet(request, app, &authorization, &why));
@@ -316,6 +321,7 @@ pub(super) fn unmet(
     BrowserReply::PageWithAppForm(page.section(advice).form(form))
 }
 
+/// Shows the error page for an invalid request. The app gets no response.
 pub(super) fn refused(request: &SsoHttpRequest, why: &str) -> BrowserReply {
     let page = Page::translated(request.language(None), "refusal-invalid-request");
     BrowserReply::Page(page.error(

@@ -32,6 +32,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
         return Ok(continue_by_get(request, &["SAMLResponse"]));
     }
     let keys = request.keys().await?;
+    // Continue the logout that the cookie has in progress. The browser comes with an app's
+    // response, or without one if the logout has just begun in the console.
     let logout = session::logout(&request.headers)
         .and_then(|sealed| request.service().sso().open_logout(keys, sealed));
     match logout.filter(|logout| logout.is_from_console || !response.is_empty()) {
@@ -92,6 +94,8 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     }
     let sso = service.sso();
     let caller = &request.caller;
+    // Only a request with a valid signature yields `verified_sessions`, which end without
+    // confirmation.
     let url = keys.url.url(request.uri.path());
     let verified_sessions =
         match sso.sessions_to_end(keys, &url, &app, &logout_request, signature.as_ref())? {
@@ -104,14 +108,16 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     }
     let mut logout = SamlLogout::answering(&app, &logout_request, relay_state);
     let browser_session = session::stored(service, &request.headers)?;
-    if let Some(((cookie, text), browser_session)) = cookie.zip(browser_session.as_ref())
+    // The browser's own session ends only if it is a verified one, or if the user has confirmed.
+    if let Some(((cookie, cookie_text), browser_session)) = cookie.zip(browser_session.as_ref())
         && verified_sessions
             .iter()
             .all(|session| session.id != browser_session.id)
     {
-        let csrf_token = forms::csrf_token(text);
-        if !login::has_valid_csrf_token(request, &csrf_token) {
-            // The confirmation is not signed, so the verified sessions end now.
+        let csrf_token = forms::csrf_token(cookie_text);
+        if !login::passes_csrf_check(request, &csrf_token) {
+            // The confirmation form repeats the request without its signature, so the verified
+            // sessions must end now.
             sso.log_out(caller, None, &verified_sessions, &mut logout)
                 .await?;
             let user = service.sessions().local_user(&cookie)?;
@@ -129,7 +135,8 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
         &mut logout,
     )
     .await?;
-    // Without a `SessionIndex`, only the cookie says which session is meant.
+    // The logout is denied if the session that the app means may still be active. Without a
+    // `SessionIndex`, only the cookie says which session that is.
     let is_unidentified = logout_request.sessions.is_empty() && cookie.is_none();
     logout.is_denied = is_unidentified || sso.names_active_session(keys, &app, &logout_request)?;
     if logout.is_denied {
@@ -181,7 +188,8 @@ pub(super) async fn proceed(
             ),
         },
     };
-    // The user may have logged in again since the logout began.
+    // Delete the session cookie only if its session is gone: the user may have logged in again
+    // since the logout began.
     let has_ended = session::token(&request.headers).is_some()
         && session::stored(request.service(), &request.headers)?.is_none();
     Ok(reply.with_cookies(

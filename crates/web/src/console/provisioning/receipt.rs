@@ -1,5 +1,9 @@
 //! The deprovisioning status of an account: which apps have confirmed its current state, and what
 //! is left to do manually.
+//!
+//! The status is a list of lines: one for each provisioning target, and one for each manual task.
+//! Once the user has left (is disabled, expired or deleted), a line that its app has not confirmed
+//! can be marked as done. `Confirmation::tick` records who did so.
 
 use std::time::Duration;
 
@@ -47,7 +51,7 @@ pub(crate) async fn account_section(
     if !visit.has(Role::UserManager) {
         return Ok(None);
     }
-    let status = read(visit, account.id).await?;
+    let status = read_status(visit, account.id).await?;
     if status.open_tasks() > 0 {
         let link = PageLink::new(visit.language.text("desk-show-tasks"), apps_url(account.id));
         page.problems
@@ -62,6 +66,7 @@ pub(crate) async fn account_section(
     Ok(has_lines.then(|| section.lead(lead)))
 }
 
+/// Says how many tasks are open, as a translated text.
 pub(crate) fn open_tasks(language: Language, status: &DeprovisioningStatus) -> String {
     language.plural("desk-open-tasks", status.open_tasks() as u64, &[])
 }
@@ -79,8 +84,9 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     let mut failure = None;
     if let Ok(action) = visit.form.get(ACTION).parse::<Action>() {
         if action == Action::Ask {
+            let asks_anew = true;
             deliveries
-                .deprovisioning_status(&visit.caller, &selector, Duration::ZERO, true)
+                .deprovisioning_status(&visit.caller, &selector, Duration::ZERO, asks_anew)
                 .await?;
         } else if let Ok(app) = visit.form.get("app").parse() {
             let line = (&selector, &ObjectSelector::AccountId(app));
@@ -98,7 +104,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
             return Ok(Reply::To(next.done("saved")));
         }
     }
-    let status = read(visit, account).await?;
+    let status = read_status(visit, account).await?;
     let page = Page::new(format!("Offboarding of {}", status.login_name))
         .section(section(visit, account, &status).await?);
     Ok(match failure {
@@ -107,7 +113,12 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     })
 }
 
-async fn read(visit: &Visit, account: ObjectId) -> Result<DeprovisioningStatus, ServiceError> {
+/// Reads the status. Right after a change, when the query has `done`, waits briefly for the apps
+/// that have not answered yet.
+async fn read_status(
+    visit: &Visit,
+    account: ObjectId,
+) -> Result<DeprovisioningStatus, ServiceError> {
     let wait = visit.query.find("done").map_or(Duration::ZERO, |_| WAIT);
     let selector = ObjectSelector::AccountId(account);
     Ok(visit
@@ -155,6 +166,7 @@ async fn section(
 }
 
 fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
+    // The obstacle is the reason why the line is still open. Manual tasks have no `protocol`.
     let obstacle = line.answer.obstacle().unwrap_or_default().to_owned();
     let (badge, details) = match (&line.answer, &line.tick) {
         (Answer::Confirmed(remark), _) => (Tone::Good.badge("confirmed"), remark.clone()),
@@ -189,6 +201,8 @@ fn row(visit: &Visit, app: &str, line: &Confirmation) -> Vec<HtmlTableCell> {
     ]
 }
 
+/// Creates the button that marks a line as done or reopens it. `None` if the app's answer leaves
+/// nothing to do.
 fn button(account: ObjectId, app: &str, line: &Confirmation) -> Option<ButtonForm> {
     let (name, action) = if line.tick.is_some() {
         ("Reopen", Action::Undo)

@@ -30,14 +30,15 @@ pub(crate) async fn log_out(
     everywhere: bool,
 ) -> Result<Reply, ServiceError> {
     let service = &web.service;
-    let own = session::stored(service, headers)?;
+    let browser_session = session::stored(service, headers)?;
+    // The service adds the SAML apps that the browser must visit to `logout`.
     let mut logout = SamlLogout::default();
     logout.next = Some(Url::ConsoleLogin.into());
     logout.is_from_console = true;
     let sso = service.sso();
-    match own.as_ref() {
-        Some(own) if everywhere => sso.log_out_everywhere(caller, own, &mut logout).await?,
-        own => sso.log_out(caller, own, &[], &mut logout).await?,
+    match browser_session.as_ref() {
+        Some(session) if everywhere => sso.log_out_everywhere(caller, session, &mut logout).await?,
+        session => sso.log_out(caller, session, &[], &mut logout).await?,
     }
     Ok(match web.issuer() {
         Some(issuer) if logout.has_apps() => {
@@ -141,6 +142,7 @@ pub(crate) async fn change_password(
     if !visit.has_password() {
         return Ok(Reply::To(next));
     }
+    // The old session does not survive the change, so log the visitor in with the new password.
     let forms = LoginForms::for_console(&visit.web, language, &next);
     let login_result =
         forms.with_password(&visit.caller, headers, account.username(), new.expose());
@@ -155,12 +157,12 @@ pub(crate) async fn change_password(
 pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let language = visit.language;
     let sessions = visit.service().sessions().list_own(&visit.caller).await?;
-    let own = session::token(headers).map(|(token, _)| token.id);
+    let current_id = session::token(headers).map(|(token, _)| token.id);
     let rows = sessions.into_iter().map(|session| {
         let label = browsers::translate(language, session.label.as_str());
         let mut lines = vec![label.clone()];
         lines.extend(
-            (Some(session.id) == own).then(|| language.text("sessions-this-one").to_owned()),
+            (Some(session.id) == current_id).then(|| language.text("sessions-this-one").to_owned()),
         );
         let began = session.created.time;
         let end = ButtonForm::new(Url::Sessions, language.text("sessions-end"))
@@ -197,7 +199,8 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
     )))
 }
 
-/// Revokes one web console session of the visitor, or all of them.
+/// Revokes the web console session that the form names. Naming the current session is a logout. A
+/// form without a valid session id logs the visitor out everywhere.
 pub(crate) async fn end_sessions(
     visit: &Visit,
     headers: &HeaderMap,

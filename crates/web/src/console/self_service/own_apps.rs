@@ -31,6 +31,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         .sso()
         .apps_to_open(caller, &account.id, APPS_MAX)
         .await?;
+    // An app is connected if it has an active OAuth grant from the visitor.
     let connected = service.sso().connected_apps(caller).await?;
     let has_apps = !assigned_apps.is_empty() || !connected.is_empty();
     let mut apps = tiles(visit, assigned_apps);
@@ -38,6 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::translated(language, "home-title");
     match done {
         "welcome" => {
+            // The greeting becomes the page's title, and the usual title moves down to the tiles.
             let greeting = language.format("home-welcome", &[("name", first_name(account))]);
             apps.title = Some(std::mem::replace(&mut page.title, greeting));
             page = page.lead(language.format("home-welcome-lead", &[("name", account.username())]));
@@ -64,7 +66,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         ];
         let rows = connected
             .iter()
-            .map(|(app, grants)| row(visit, app, grants));
+            .map(|(app, grants)| connected_app_row(visit, app, grants));
         let rows: Vec<_> = rows.collect::<Result<_, _>>()?;
         let empty = language.text("home-none-connected");
         let table = HtmlTable::new(&head.map(|id| language.text(id)), empty, rows);
@@ -127,7 +129,7 @@ fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     Ok(Some(section))
 }
 
-fn row(
+fn connected_app_row(
     visit: &Visit,
     app: &SsoApp,
     grants: &[Arc<ActiveGrant>],
@@ -151,7 +153,7 @@ fn row(
             to: non_empty(&app.address),
             ..HtmlTableCell::lines(lines)
         },
-        HtmlTableCell::lines(scope_lines.chain(apis(visit, grants)?).collect()),
+        HtmlTableCell::lines(scope_lines.chain(describe_apis(visit, grants)?).collect()),
         HtmlTableCell::text(
             first_login.map_or_else(String::new, |time| visit.translated_time(time)),
         ),
@@ -161,7 +163,7 @@ fn row(
 
 /// Describes each API that an app may call on the visitor's behalf, with the scopes of all its
 /// grants.
-fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
+fn describe_apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
     let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
     for access in grants.iter().flat_map(|active| active.token.apis()) {
         let allowed = scopes_by_api.entry(access.api).or_default();

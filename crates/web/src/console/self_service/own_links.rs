@@ -1,4 +1,7 @@
 //! The page *Linked accounts*, on which users add and remove their links to providers.
+//!
+//! A link ties the account to an account at an upstream identity provider, with which the user can
+//! then log in.
 
 use http::{HeaderMap, StatusCode, header};
 use quorid_directory::{Rejection, providers::Refusal};
@@ -13,12 +16,15 @@ use crate::{
     url::Url,
 };
 
+/// Shows the page, or handles its forms. The field `link` has the name of a provider to link, and
+/// `unlink` has the id of one to unlink.
 pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let language = visit.language;
     if !visit.is_form() {
         return page(visit).await.map(Reply::Page);
     }
+    // A link is a login method, so changing one needs a login as recent and strong as changing MFA.
     if !service.factors().may_begin_factor_change(&visit.visitor) {
         return Ok(Reply::To(login::path(
             &Url::OwnLinks.done("confirmed"),
@@ -26,7 +32,8 @@ pub(crate) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
         )));
     }
     let Ok(provider) = visit.form.get("unlink").parse() else {
-        // The provider's response arrives at the issuer's host, and needs the cookies of that host.
+        // The visitor adds a link. The provider's response will arrive at the issuer's host, and
+        // needs cookies that were set there. So a visitor on another host first moves to that one.
         let origin = headers
             .get(header::ORIGIN)
             .and_then(|origin| origin.to_str().ok());
@@ -78,6 +85,7 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let selector = profile::selector(visit);
     let links = providers.links(&visit.caller, &selector, ReadConsistency::Stale);
     let links = links.await?.value;
+    // A user who is bound to one provider is not offered further links.
     let is_bound = providers
         .sole_login_provider(&visit.visitor.account)?
         .is_some();

@@ -44,7 +44,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if !groups.is_empty() {
         details = details.fact(language.text("profile-groups"), groups.join(", "));
     }
-    let password = if visit.has_password() {
+    let password_label = if visit.has_password() {
         "profile-password"
     } else {
         "password-first"
@@ -57,7 +57,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         let text = language.text("password-at-source");
         details = details.fact(language.text("login-password"), text);
     } else if own::may_set_password(visit)? {
-        page = page.link(language.text(password), Url::OwnPassword);
+        page = page.link(language.text(password_label), Url::OwnPassword);
     }
     page = page
         .link(language.text("profile-factors"), Url::Factors)
@@ -104,10 +104,10 @@ pub(crate) async fn form_page(
     } = Subject::read(visit, &selector(visit)).await?;
     let language = visit.language;
     let schema = reader.schema();
-    let is_own = |row: &SchemaAttribute| row.changed_by == WriteAccess::Owner;
+    let is_owner_writable = |row: &SchemaAttribute| row.changed_by == WriteAccess::Owner;
     allowed
         .attributes
-        .retain(|attribute| schema.by_number(*attribute).is_some_and(is_own));
+        .retain(|attribute| schema.by_number(*attribute).is_some_and(is_owner_writable));
     let mut inputs = fields::fields(
         &reader,
         &visit.zone,

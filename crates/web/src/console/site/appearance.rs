@@ -45,8 +45,9 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     }
     let sso = visit.service().sso().availability()?;
     let cluster = visit.service().cluster().watch().borrow().clone();
-    if let (SsoAvailability::Off, false, Some(leader)) =
-        (&sso, cluster.leads(), cluster.leader_member())
+    if matches!(sso, SsoAvailability::Off)
+        && !cluster.leads()
+        && let Some(leader) = cluster.leader_member()
     {
         let name = &leader.server.name;
         let address = &leader.server.client_address;
@@ -165,8 +166,9 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         Ok(read) => read,
         Err(refusal) => return refusal,
     };
+    // The form has the field `issuer` only if saving it sets up single sign-on.
     let done = visit.form.find("issuer").map_or("saved", |_| "set-up");
-    let update = request(&visit, logo);
+    let update = parse_update(&visit, logo);
     save(&FORM, &visit, update, Url::Appearance.done(done)).await
 }
 
@@ -199,8 +201,11 @@ pub(crate) async fn save(
     }
 }
 
-fn request(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, InvalidInput> {
+/// Reads the main form or the form for the dark logo. Settings that the form lacks stay as they
+/// are.
+fn parse_update(visit: &Visit, logo: Option<UploadedFile>) -> Result<SsoUpdate, InvalidInput> {
     let form = &visit.form;
+    // `None` keeps the stored logo, and an empty file removes it.
     let file = logo.map(|file| file.content.to_vec());
     let removal = form.find("remove-logo").or(form.find("remove-dark-logo"));
     let file = file.or(removal.map(|_| Vec::new()));

@@ -92,6 +92,8 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
         "Recoverable until",
         "Problems",
     ];
+    // A gap is the reason why the backups would not suffice after the loss of a host. Without any
+    // location, the empty table already says so.
     let lead = match visit.web.backup_gap(places) {
         Some(_) if places.is_empty() => String::new(),
         Some(gap) => problem::sentence(gap),
@@ -126,10 +128,10 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if !visit.is_form() {
         return Ok(page.into());
     }
-    let key = generate_key.then(BackupPublicKey::generate);
+    let new_key_pair = generate_key.then(BackupPublicKey::generate);
     backups
         .recipients
-        .extend(key.iter().map(|(public, _)| public.to_string()));
+        .extend(new_key_pair.iter().map(|(public, _)| public.to_string()));
     let request = ChangeSiteRequest {
         backups: Some(backups),
         bucket_secret: visit.form.get(site::SECRET).trim().to_owned(),
@@ -138,7 +140,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if let Err((status, text)) = site::save(visit, &request, invalid).await? {
         return Ok(page.error(status, text).into());
     }
-    let Some((_, private)) = key else {
+    let Some((_, private)) = new_key_pair else {
         return Ok(Reply::To(Url::Backups.done("due")));
     };
     let lead = "Save this key in a password manager now. It is not stored on any server, and the \
@@ -151,6 +153,8 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         .into())
 }
 
+/// Creates the form's fields. If the form was submitted, also reads it into `backups` and
+/// `generate_key`, and stores an input error in `invalid`.
 fn fields(
     visit: &Visit,
     backups: &mut BackupSettings,
@@ -158,7 +162,7 @@ fn fields(
     invalid: &mut Option<String>,
 ) -> Vec<HtmlFormField> {
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
-    let has_key = !backups.access_key.is_empty();
+    let has_access_key = !backups.access_key.is_empty();
     site::number(
         &mut bound,
         ("every", "Minutes between backups (a day if empty)"),
@@ -186,7 +190,7 @@ fn fields(
         &mut backups.virtual_hosted,
     );
     bound.text("key-id", "Access key", &mut backups.access_key);
-    bound.add(site::secret_field("Secret key", has_key));
+    bound.add(site::secret_field("Secret key", has_access_key));
     bound.text("role", "IAM role", &mut backups.role)
         .help("To use a role instead of an access key, enter instance (on EC2) or web-identity (on Kubernetes).");
     if let Some(field) = confirmation::field(visit) {

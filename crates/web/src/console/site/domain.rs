@@ -1,5 +1,8 @@
 //! Web console page on which admins change the domain, and re-invite the users whom the change has
 //! locked out.
+//!
+//! Passkeys work only on the domain for which they were created. Users are *stranded* if none of
+//! their passkeys works on the domain, and *locked out* if they have no other MFA method either.
 
 use std::time::Duration;
 
@@ -92,6 +95,8 @@ async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans
 
 async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Result<Page> {
     let mut warnings = StrandedUsers::find(url, client).await?.warnings();
+    // `shared` has settings of this server's configuration file. A `url` there takes precedence,
+    // unless it comes from the table `fallback`.
     if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
         warnings.push("links keep the old domain until you remove the setting `url` from each server's configuration".to_owned());
     }
@@ -109,6 +114,7 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
     Ok(base_page().lead(lead).section(section))
 }
 
+/// Changes the domain to the form's `url`. The form without that field re-invites users instead.
 async fn submit(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
     let Some(url) = visit.form.find("url") else {
         return invite(visit, current, client).await;
@@ -159,6 +165,7 @@ async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError
     Ok(())
 }
 
+/// Resends the invitations that link to a previous domain, and re-invites locked-out users.
 async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
     let stranded = StrandedUsers::find(current, client).await?;
     let mut warnings = Vec::new();
@@ -174,11 +181,11 @@ async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_plans::
         }
     }
     let mut users = stranded.locked_out;
-    // The reset would end the visitor's session.
-    for own in users.extract_if(.., |user| user.id == visit.visitor.account.id.to_string()) {
+    // Inviting a user again resets their login methods, which would end the visitor's own session.
+    for visitor in users.extract_if(.., |user| user.id == visit.visitor.account.id.to_string()) {
         warnings.push(format!(
             "for yourself, run: quorid mfa reset {} --link",
-            own.login_name
+            visitor.login_name
         ));
     }
     let mut invited = 0;

@@ -89,6 +89,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(page.into());
     }
     let request = ChangeSiteRequest {
+        // An empty host turns email off, and clears the other settings too.
         mail: Some(if email.server.is_empty() {
             proto::MailSettings::default()
         } else {
@@ -103,6 +104,8 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     })
 }
 
+/// Creates the form's fields. If the form was submitted, also reads it into `email`, and stores an
+/// input error in `invalid`.
 fn form_fields(
     visit: &Visit,
     email: &mut proto::MailSettings,

@@ -1,4 +1,8 @@
 //! Pages on which admins see the sources of users, and sync, pause or remove them.
+//!
+//! A source is an LDAP directory or an HR file from which users and groups are synced. The leader
+//! syncs an LDAP source in the background, so these pages only request a sync, and later show its
+//! result. A preview is a sync that changes nothing.
 
 pub(crate) mod form;
 
@@ -202,13 +206,13 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
 
 /// Returns the last preview, unless a sync has succeeded since.
 fn unapplied_preview(source: &Source) -> Option<&SourceRun> {
-    let [previewed, synced] = [source.preview.as_ref()?.end_time, source.last_success_time]
-        .map(|time| time.map(|time| (time.seconds, time.nanos)));
-    if previewed > synced {
-        source.preview.as_ref()
-    } else {
-        None
-    }
+    let preview = source.preview.as_ref()?;
+    let previewed = preview.end_time.map(|time| (time.seconds, time.nanos));
+    let synced = source
+        .last_success_time
+        .map(|time| (time.seconds, time.nanos));
+    // `None`, for a source that was never synced, is less than any time.
+    (previewed > synced).then_some(preview)
 }
 
 /// Shows the consequences of removing a source, or removes it.
@@ -245,6 +249,7 @@ pub(crate) async fn remove(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     reply(Box::pin(removed).await, page, Url::Sources.done("removed"))
 }
 
+/// Finds a source by name. Its settings are moved out of it, and returned beside it.
 async fn find(visit: &Visit, name: &str) -> Result<Option<(Source, SourceSettings)>, ServiceError> {
     let sources = visit.web.sources(&visit.caller).await?.value.sources;
     Ok(sources.into_iter().find_map(|mut source| {

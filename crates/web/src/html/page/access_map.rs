@@ -42,12 +42,14 @@ impl Node {
 impl AccessMap {
     /// Lays out the groups of a user, each with its apps. Apps with the same name share a box.
     pub(crate) fn new(
-        names: [&'static str; 3],
+        [user_heading, groups_heading, apps_heading]: [&'static str; 3],
         user: Node,
         groups: Vec<(Node, Vec<Node>)>,
     ) -> Self {
-        let mut middle = Vec::new();
+        let mut group_nodes = Vec::new();
         let mut apps: Vec<Node> = Vec::new();
+        // Like `memberships` below, this has a pair of box positions for each line: left, then
+        // right.
         let mut grants = Vec::new();
         for (group, granted) in groups {
             for app in granted {
@@ -58,28 +60,30 @@ impl AccessMap {
                     None => apps.push(app),
                 }
                 apps[at].via += &group.name;
-                grants.push((middle.len(), at));
+                grants.push((group_nodes.len(), at));
             }
-            middle.push(group);
+            group_nodes.push(group);
         }
-        let rows = middle.len().max(apps.len()).max(1);
-        let memberships: Vec<_> = (0..middle.len()).map(|group| (0, group)).collect();
-        let to_groups = edges(&memberships, [1, middle.len()], rows);
-        let to_apps = edges(&grants, [middle.len(), apps.len()], rows);
+        let rows = group_nodes.len().max(apps.len()).max(1);
+        let memberships: Vec<_> = (0..group_nodes.len()).map(|group| (0, group)).collect();
+        let to_groups = edges(&memberships, [1, group_nodes.len()], rows);
+        let to_apps = edges(&grants, [group_nodes.len(), apps.len()], rows);
         let column = |name, nodes, edges| Column { name, nodes, edges };
         Self {
             columns: [
-                column(names[0], vec![user], String::new()),
-                column(names[1], middle, to_groups),
-                column(names[2], apps, to_apps),
+                column(user_heading, vec![user], String::new()),
+                column(groups_heading, group_nodes, to_groups),
+                column(apps_heading, apps, to_apps),
             ],
             rows,
         }
     }
 }
 
-/// Draws a curve for each pair of positions in two columns with these numbers of boxes.
+/// Draws a curve for each pair of box positions. `left` and `right` are the numbers of boxes in the
+/// two columns.
 fn edges(pairs: &[(usize, usize)], [left, right]: [usize; 2], rows: usize) -> String {
+    // The vertical centre of a box is (at + 0.5) * rows / count.
     let middle = |at: usize, count: usize| {
         let hundredths = (2 * at + 1) * rows * 50 / count;
         format!("{}.{:02}", hundredths / 100, hundredths % 100)

@@ -80,7 +80,8 @@ pub(crate) enum PasskeyFormAction {
     LogIn,
     /// A passkey is the second factor after a password.
     Confirm,
-    /// The same for a user who has no code. The form's own button asks for the passkey.
+    /// Like `Confirm`, for a user who has neither an authenticator app nor recovery codes. The
+    /// form's own button asks for the passkey.
     ConfirmAlone,
 }
 

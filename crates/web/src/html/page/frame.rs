@@ -15,7 +15,7 @@ pub(crate) struct NavigationBar {
     pub(crate) entries: Vec<NavigationEntry>,
     /// Links of the user menu.
     pub(crate) user_menu: Vec<PageLink>,
-    /// The pages that share an entry, if this page is one of them.
+    /// Links to all pages that share a navigation entry with this page, if there are several.
     pub(crate) tabs: Vec<PageLink>,
     /// The pages above this one.
     pub(crate) breadcrumb: Vec<PageLink>,

@@ -33,6 +33,7 @@ impl Page {
             if is_first {
                 continue;
             }
+            // Each form and button of the section sends the key of its tab as a hidden field.
             let forms = section.form.iter_mut().map(|form| &mut form.hidden);
             let cells = section
                 .table

@@ -57,8 +57,9 @@ impl Target {
         })
     }
 
-    /// Restores the host that a proxy in front of the issuer has replaced with its own, if the app
-    /// has only one.
+    /// Repairs the origin if it is that of the issuer: a proxy in front of this server has then
+    /// overwritten the forwarded host. That is possible only if all of the app's callbacks have the
+    /// same origin.
     pub(super) fn restore_host(&mut self, issuer: &str, redirect_uris: &[String]) {
         let mut origins = homes(redirect_uris).map(|(home, _)| home.origin);
         if Self::parse(issuer).is_some_and(|issuer| issuer.origin == self.origin)
@@ -74,6 +75,7 @@ impl Target {
     pub(super) fn callback<'a>(&self, redirect_uris: &'a [String]) -> Option<&'a str> {
         homes(redirect_uris)
             .filter(|(home, _)| home.origin == self.origin)
+            // `false` sorts first, so the start pages that are a prefix win.
             .min_by_key(|(home, _)| (!self.path.starts_with(&home.path), home.path.len()))
             .map(|(_, uri)| uri)
     }

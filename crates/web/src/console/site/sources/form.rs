@@ -119,7 +119,8 @@ fn ldap_fields(bound: &mut BoundFields<'_>, ldap: &mut LdapSourceSettings, has_s
         .text("ca", "CA certificates", &mut ca)
         .input(FormInputType::Lines)
         .help("In PEM format. Leave it empty to use the system CAs.");
-    // Browsers change line endings, and a changed CA needs the bind password again.
+    // Browsers change line endings, and a changed CA requires the bind password to be entered
+    // again. So keep the stored text if only white space differs.
     if !ca.split_whitespace().eq(ldap.ca.split_whitespace()) {
         ldap.ca = ca.replace('\r', "");
     }
