@@ -46,11 +46,13 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         ..PageSection::new("The last hour").lead(lead)
     };
     page = page.section(hour);
-    let own = overview
+    let this_server = overview
         .members
         .iter()
         .find(|member| member.member.id == overview.cluster.own_id);
-    if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|member| &member.status_report) {
+    if let Some(Ok(ServerStatusReport { status, .. })) =
+        this_server.map(|member| &member.status_report)
+    {
         let directory = PageSection::new("The directory")
             .fact("Objects", status.accounts + status.groups)
             .fact("Revision", status.applied_index)
@@ -82,6 +84,7 @@ fn leader_summary(overview: &ClusterStatusReport) -> String {
         .count();
     match overview.cluster.leader_member() {
         Some(leader) => format!("{} is the leader in term {term}.", leader.server.name),
+        // A majority of the voters responds, so they can elect a leader.
         None if 2 * unreachable.count() < voters => {
             format!("There is no leader in term {term}: an election is in progress. Changes are on hold until it \
                 finishes.")
@@ -183,6 +186,7 @@ fn role(
     status: &ServerStatus,
 ) -> &'static str {
     match status.role() {
+        // A `leader_id` of 0 means that the server knows no leader.
         ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
         // A server that has lost its connection to the other servers may still consider itself the
         // Raft leader.
@@ -196,13 +200,15 @@ fn role(
     }
 }
 
+/// Returns the first expiry among the server's certificate, the CA's certificate and the publicly
+/// trusted certificate. The last has the expiry 0 if there is none.
 fn earliest_certificate_expiry(status: &ServerStatus) -> Time {
-    let own = status
+    let internal = status
         .certificate_expires_ms
         .min(status.authority_expires_ms);
     Time(match status.public_certificate_expires_ms {
-        0 => own,
-        public => own.min(public),
+        0 => internal,
+        public => internal.min(public),
     })
 }
 
@@ -216,6 +222,7 @@ fn free_space_lines(status: &ServerStatus) -> Vec<String> {
         .collect()
 }
 
+/// Formats a size in KiB, MiB or GiB.
 pub(super) fn mebibytes(bytes: u64) -> String {
     match bytes >> 20 {
         0 => format!("{} KiB", bytes.div_ceil(1 << 10)),
@@ -242,10 +249,10 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
     }
     let levels = reports().map(|(_, report)| (report.status.level, report.status.supported_level));
     let level = levels.clone().map(|(level, _)| level).max()?;
-    let common = levels.map(|(_, supported)| supported).min()?;
-    if common > level && reports().count() == overview.members.len() {
+    let supported_by_all = levels.map(|(_, supported)| supported).min()?;
+    if supported_by_all > level && reports().count() == overview.members.len() {
         lines.push(format!(
-            "The feature level will rise to {common} automatically. To see when, run: quorid cluster \
+            "The feature level will rise to {supported_by_all} automatically. To see when, run: quorid cluster \
              status."
         ));
     }
@@ -257,9 +264,11 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
             ));
         }
     }
-    let advising = reports().map(|(_, report)| &report.status);
-    let advising = advising.filter(|status| !status.advised_timing.is_empty());
-    if let Some(status) = advising.max_by_key(|status| status.round_trip_ms) {
+    // A server advises another `timing` setting if its round trips are too slow. Report the
+    // slowest.
+    let with_advice = reports().map(|(_, report)| &report.status);
+    let with_advice = with_advice.filter(|status| !status.advised_timing.is_empty());
+    if let Some(status) = with_advice.max_by_key(|status| status.round_trip_ms) {
         lines.push(format!(
             "A round trip between the servers takes up to {} ms, too long for their timeouts. Set timing = \"{}\" on \
              all of them.",
@@ -296,7 +305,7 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
         .fact("For clients", &server.client_address)
         .fact("For other servers", &server.peer_address);
     let status_section = match &member.status_report {
-        Ok(report) => facts(&overview, member, &report.status),
+        Ok(report) => status_facts(&overview, member, &report.status),
         Err(why) => PageSection::new("Not responding").lead(super::problem::sentence(why)),
     };
     Ok(page
@@ -306,7 +315,7 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
         .into())
 }
 
-fn facts(
+fn status_facts(
     overview: &ClusterStatusReport,
     member: &ClusterMemberStatusReport,
     status: &ServerStatus,
@@ -352,6 +361,7 @@ fn facts(
 /// Web console page with the changes of the Raft leader that this server has observed.
 pub(super) fn elections(visit: &Visit) -> Reply {
     let periods = visit.web.metrics.reigns();
+    // The periods are newest first, so the one before each is the next in the list.
     let before = periods.iter().skip(1).map(Some).chain([None]);
     let rows = periods.iter().zip(before).map(|(period, before)| {
         let leaderless = before.filter(|previous| previous.leader.is_none());
@@ -364,7 +374,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
             format!("after {ms} ms without a leader")
         }));
         vec![
-            HtmlTableCell::text(to_the_millisecond(period)),
+            HtmlTableCell::text(format_start(period)),
             HtmlTableCell::text(period.term.to_string()),
             HtmlTableCell::lines(events),
         ]
@@ -379,7 +389,8 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     page.section(section).live().into()
 }
 
-fn to_the_millisecond(period: &LeadershipPeriod) -> String {
+/// Formats the start of a period in UTC, to the millisecond.
+fn format_start(period: &LeadershipPeriod) -> String {
     period
         .since
         .to_string()

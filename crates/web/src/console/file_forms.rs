@@ -78,6 +78,8 @@ impl FileForm {
                 return Err(anonymous_response(reply, &head.headers));
             }
         };
+        // Check the role before reading the body, so that only its holders can make the server
+        // buffer a large file.
         if !visit.has(self.role) {
             return Err(respond_to(&visit, (self.page)(&visit).map(Reply::Page)));
         }
@@ -99,6 +101,7 @@ impl FileForm {
                     .put(&field.name, &String::from_utf8_lossy(field.content)),
             }
         }
+        // The CSRF token is a field of the form, so it can be checked only now.
         if !visit.has_csrf_token() {
             let why = "Nothing was changed: the form belongs to another session. Submit it again.";
             return Err(self.refuse(&visit, StatusCode::FORBIDDEN, why));

@@ -61,11 +61,11 @@ impl LivePages {
     /// open live pages.
     fn begin(&self, account_id: ObjectId) -> Option<LivePageGuard> {
         let mut pages = self.0.lock();
-        let own = pages.get(&account_id).copied().unwrap_or_default();
-        if own >= PER_ACCOUNT_MAX || pages.values().sum::<usize>() >= TOTAL_MAX {
+        let count = pages.get(&account_id).copied().unwrap_or_default();
+        if count >= PER_ACCOUNT_MAX || pages.values().sum::<usize>() >= TOTAL_MAX {
             return None;
         }
-        pages.insert(account_id, own + 1);
+        pages.insert(account_id, count + 1);
         let all = self.clone();
         Some(LivePageGuard { all, account_id })
     }
@@ -75,7 +75,7 @@ impl Drop for LivePageGuard {
     fn drop(&mut self) {
         let mut pages = self.all.0.lock();
         match pages.get_mut(&self.account_id) {
-            Some(own) if *own > 1 => *own -= 1,
+            Some(count) if *count > 1 => *count -= 1,
             _ => drop(pages.remove(&self.account_id)),
         }
     }
@@ -91,8 +91,9 @@ struct EventStream {
     /// HTML of the live page that was sent last.
     last_html: String,
     sent_at: Instant,
-    /// Revision of the directory at which the page was computed last. `None` if the page depends on
-    /// more than that.
+    /// Revision of the directory at which the page was computed last; it is computed again only
+    /// when that changes. `None` if the page also depends on other state, and is computed at every
+    /// check.
     revision: Option<Revision>,
     _guard: LivePageGuard,
 }
@@ -122,9 +123,10 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
             page to see changes.";
         return plain(StatusCode::TOO_MANY_REQUESTS, text);
     };
+    // The stream outlives its request, so the caller must be authenticated again at each use.
     visit.caller = visit.caller.after_request();
     let now = Instant::now();
-    let follower = EventStream {
+    let event_stream = EventStream {
         cluster: visit.service().cluster().watch(),
         phase: visit.web.phase.clone(),
         visit,
@@ -135,9 +137,9 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
         revision: None,
         _guard: guard,
     };
-    let events = stream::unfold(Box::new(follower), async |mut follower| {
-        let event = follower.next().await?;
-        Some((Bytes::from(event), follower))
+    let events = stream::unfold(Box::new(event_stream), async |mut event_stream| {
+        let event = event_stream.next().await?;
+        Some((Bytes::from(event), event_stream))
     });
     let body = remote.answer_in_parts(events);
     // `X-Accel-Buffering: no` stops nginx from holding back events until its buffer is full.
@@ -150,6 +152,7 @@ impl EventStream {
     /// stream.
     async fn next(&mut self) -> Option<String> {
         loop {
+            // The first event is sent without waiting.
             if !self.last_html.is_empty() {
                 tokio::select! {
                     _ = self.cluster.changed() => {}
@@ -207,9 +210,9 @@ impl EventStream {
     }
 }
 
-/// Encodes a web console page as a server-sent event. It also tells the browser to reconnect one
-/// second after the event stream has ended. In this format, a single carriage return also ends a
-/// line.
+/// Encodes a web console page as a server-sent event, which also tells the browser to reconnect one
+/// second after the stream has ended. The format treats a lone carriage return as a line break, so
+/// the text is split there too.
 fn event(text: &str) -> String {
     let mut lines = "retry: 1000\n".to_owned();
     for line in text.replace("\r\n", "\n").split_terminator(['\n', '\r']) {

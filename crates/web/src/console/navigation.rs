@@ -16,6 +16,7 @@ struct Area {
     /// Id of the message with the name.
     name: &'static str,
     icon: Icon,
+    /// Tab label and URL of each page. Never empty.
     pages: Vec<(&'static str, Url<'static>)>,
 }
 
@@ -26,8 +27,10 @@ impl Area {
     }
 }
 
+/// Creates the navigation around the current page: its entries, and its tabs or breadcrumb.
 pub(super) fn frame(visit: &Visit) -> NavigationBar {
     let account = &visit.visitor.account;
+    // A visitor who must set up MFA first gets no navigation.
     let is_admitted = !visit.visitor.must_add_factor;
     let mut frame = NavigationBar {
         name: account.username().to_owned(),
@@ -48,13 +51,14 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
         return frame;
     }
     let mut areas = own_areas(visit);
+    // For the staff, the visitor's own pages are in the user menu instead of the main navigation.
     if frame.is_staff {
         let own = areas.drain(..);
         frame.user_menu = own.map(|area| area.link(visit)).collect();
     }
     areas.extend(shared_areas(visit));
     let parent = parent(visit);
-    let is_top = parent == format!("{CONSOLE}/{}", visit.path).trim_end_matches('/');
+    let is_navigation_page = parent == format!("{CONSOLE}/{}", visit.path).trim_end_matches('/');
     for area in areas {
         let links = area.pages.iter().map(|(name, url)| PageLink {
             is_here: url.to_string() == parent,
@@ -63,9 +67,10 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
         let mut links: Vec<_> = links.collect();
         let link = area.link(visit);
         let is_here = links.iter().any(|link| link.is_here);
-        if is_here && is_top && links.len() > 1 {
+        // A page of the navigation shows its siblings as tabs. A page below it shows a breadcrumb.
+        if is_here && is_navigation_page && links.len() > 1 {
             frame.tabs = links;
-        } else if is_here && !is_top && frame.is_staff {
+        } else if is_here && !is_navigation_page && frame.is_staff {
             links.retain(|page| page.is_here && page.to != link.to);
             frame.breadcrumb = vec![PageLink::new(&link.name, &link.to)];
             frame.breadcrumb.append(&mut links);

@@ -61,9 +61,9 @@ pub(super) async fn groups(
         .await
 }
 
-/// Returns the group that makes the visitor an admin, if no other does. One click must not take
-/// that role away, or the last admin could lock everybody out. The form of the group can still do
-/// it.
+/// Returns the group that makes the visitor an admin, if no other does. This page must not take the
+/// role away from that group, or the last admin could lock everybody out with one click. The
+/// group's *Edit* form can still do so.
 async fn only_admin_group(
     visit: &Visit,
     reader: &Reader,
@@ -98,11 +98,10 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 .about(format!("from {}", group.name()))
                 .hidden("role", role.as_str())
                 .hidden("remove", group.id);
+            let is_protected = role == Role::Operator && protected_group == Some(group.id);
             vec![
                 link(group),
-                HtmlTableCell::button(
-                    (role != Role::Operator || protected_group != Some(group.id)).then_some(remove),
-                ),
+                HtmlTableCell::button((!is_protected).then_some(remove)),
             ]
         });
         let table = HtmlTable::new(&["Group", "Action"], "No group grants this role.", rows);

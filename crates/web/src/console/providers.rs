@@ -1,5 +1,8 @@
 //! The pages *Identity providers*, on which admins add, change and remove providers, and the linked
 //! accounts on a user's page.
+//!
+//! A *link* connects a user with their account at a provider. A *workload* is a program that
+//! authenticates with a token from a provider.
 
 mod form;
 
@@ -71,7 +74,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
             ),
             HtmlTableCell::text(&provider.settings.issuer),
             HtmlTableCell::badge(badge(&provider.state)),
-            HtmlTableCell::text(links(provider)),
+            HtmlTableCell::text(link_count(provider)),
         ]
     });
     let table = HtmlTable::new(
@@ -110,7 +113,7 @@ fn badge(state: &State) -> Badge {
     tone.badge(state.as_str().replace('_', " "))
 }
 
-fn links(status: &Status) -> String {
+fn link_count(status: &Status) -> String {
     match status.links {
         Status::LINKS_MAX => format!("{} or more", status.links),
         links => links.to_string(),
@@ -130,7 +133,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     } else {
         &settings.name
     };
-    let first = PageSection::new("At the provider")
+    let registration = PageSection::new("At the provider")
         .lead(format!(
             "{} The redirect URI ends with the name that you choose below.",
             preset.registration()
@@ -138,7 +141,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
         .setting("Redirect URI", providers.redirect_uri(name)?);
     let page = Page::new(format!("New provider: {}", form::title(preset)))
         .link("Cancel", Url::Providers)
-        .section(first)
+        .section(registration)
         .section(PageSection::new("Settings").form(form));
     if !visit.is_form() {
         return Ok(Reply::Page(page));
@@ -166,6 +169,7 @@ async fn save(visit: &Visit, draft: Draft) -> Result<Reply, Error> {
     ))
 }
 
+/// Shows the page of a provider, or executes one of its forms.
 pub(super) async fn show(visit: &Visit, name: &str) -> Result<Reply, Error> {
     let providers = visit.service().providers();
     let caller = &visit.caller;
@@ -200,18 +204,19 @@ fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
     if status.state != State::WorkloadsOnly {
         facts = facts
             .setting("Redirect URI", &status.redirect_uri)
-            .fact("Linked accounts", links(status));
+            .fact("Linked accounts", link_count(status));
     }
     let remove = PageForm::new(to, "Remove the provider").hidden(ACTION, Action::Remove);
     let removal = PageSection::new("Remove")
         .lead("Users without another login method are locked out, and the provider's workloads can no longer get \
             tokens. Existing sessions continue.")
         .form(remove.danger());
-    let is_fetched = untestable_reason(status.settings.preset, &status.settings.keys).is_none();
+    let test_fetches_keys =
+        untestable_reason(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)
         .with_success(match visit.query.get("done") {
             "saved" => "The provider was saved.",
-            "tested" if !is_fetched => "The settings are valid. Nothing was fetched, so only a login or a workload \
+            "tested" if !test_fetches_keys => "The settings are valid. Nothing was fetched, so only a login or a workload \
                 token can test this provider.",
             "tested" => "This server has read the provider's endpoints and keys. To test the client secret, log in \
                 via the provider.",

@@ -1,4 +1,7 @@
 //! The pages *Provisioning*, on which admins add, monitor and change SCIM targets and webhooks.
+//!
+//! A *target* is the SCIM server or the webhook endpoint of an app. An app has at most one of each.
+//! Its *namesakes* are users who have an active account there that Quorid does not manage.
 
 pub(super) mod actions;
 pub(super) mod offboardings;
@@ -101,7 +104,8 @@ fn badge(status: &Status) -> Badge {
     tone.badge(status.state.as_str().replace('_', " "))
 }
 
-/// Creates the page for a new target, and reads its form.
+/// Creates the page for a new target. Also returns the target's spec, with the values of the form
+/// if it was sent.
 fn new_page(visit: &Visit, protocol: Protocol) -> (TargetSpec, Page) {
     let mut spec = TargetSpec {
         app: visit.query.get("app").to_owned(),
@@ -244,6 +248,7 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
     Ok(page)
 }
 
+/// Adds the sections with the status, the actions and the failed objects of a target.
 fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
     let app = status.id.app;
     let protocol = status.id.protocol;
@@ -311,6 +316,8 @@ fn action_table(status: &Status) -> HtmlTable {
     let protocol = status.id.protocol;
     let deactivations = status.progress.pending_deactivations;
     let creations = status.progress.pending_creations;
+    // Mass changes that exceed the threshold wait for approval. The button sends their number, so
+    // that it approves no more than the admin has seen.
     let pending = deactivations + creations;
     let approval = match creations {
         0 => format!("Deactivates {pending} users in the app. The dry run lists them."),

@@ -1,4 +1,7 @@
 //! Turns the forms of apps into the plans of the command line, and shows them.
+//!
+//! A *spec* describes how an app should be. A *plan* compares a spec with the directory, and lists
+//! the changes and warnings.
 
 use std::{
     io,
@@ -83,12 +86,13 @@ pub(crate) async fn check_edits(
         });
     let attributes: Vec<_> = attributes.collect();
     let changes_any = |names: &[&str]| attributes.iter().any(|(name, _)| names.contains(name));
-    let is_checked = if is_oauth_client(app) {
+    // `ENABLING` has the attributes that turn a plain service account into an OAuth client.
+    let needs_check = if is_oauth_client(app) {
         changes_any(&KEYED_ATTRIBUTES)
     } else {
         changes_any(&ENABLING)
     };
-    if !is_checked && !is_dry_run(visit) {
+    if !needs_check && !is_dry_run(visit) {
         return Ok(None);
     }
     let client = visit.client();
@@ -97,6 +101,7 @@ pub(crate) async fn check_edits(
     if is_dry_run(visit) {
         plan.validate(&client).await?;
     }
+    // The spec was built without the username, so add a rename to the plan's changes here.
     let renamed = edits.iter().find(|edit| edit.attribute == LOGIN_NAME);
     plan.changes.extend(renamed.map(|edit| Change {
         name: "login_name".to_owned(),
@@ -110,8 +115,9 @@ pub(crate) async fn check_edits(
 pub(crate) async fn show(visit: &Visit, plan: &Plan, page: &mut Page) {
     let client = visit.client();
     let draft = Draft::default();
-    let mut drafted = Plan::draft(&[plan], &client, &draft).await;
-    // Groups grant roles by the name of the app.
+    let mut draft_result = Plan::draft(&[plan], &client, &draft).await;
+    // The plan does not draft a rename. It affects access, because groups grant roles by the name
+    // of the app, so add it to the draft here.
     let mut changes = plan.changes.iter();
     if let Some(renamed) = changes.find(|change| change.name == "login_name") {
         let change = UpdateAccount {
@@ -119,9 +125,9 @@ pub(crate) async fn show(visit: &Visit, plan: &Plan, page: &mut Page) {
             ..UpdateAccount::of(AccountName::meant_by(&plan.spec.name))
         };
         let result = client.drafting(&draft).update_account(change).await;
-        drafted = drafted.and(result.map(drop).map_err(Into::into));
+        draft_result = draft_result.and(result.map(drop).map_err(Into::into));
     }
-    let effects = reports::effects(&client, &draft, drafted).await;
+    let effects = reports::effects(&client, &draft, draft_result).await;
     page.sections.splice(..0, [section(plan), effects]);
 }
 

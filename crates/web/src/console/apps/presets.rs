@@ -1,4 +1,6 @@
 //! Presets of the app catalog: the chosen one, and the settings to paste.
+//!
+//! A *preset* says how to configure single sign-on in a well-known application.
 
 use quorid_directory::{
     APP_ADDRESS, DirectoryObject, ID_TOKEN_LIFETIME, LOGOUT_NOTICE_ADDRESS, REDIRECT_URI,
@@ -63,7 +65,7 @@ fn section(preset: &SsoAppPreset, values: &SnippetValues<'_>) -> PageSection {
     if values.secret.is_none() && settings.contains(HIDDEN_SECRET) {
         notes.insert(0, format!("Replace {HIDDEN_SECRET} with a client secret."));
     }
-    // Backticks mark code for a terminal.
+    // The texts of presets mark code with backticks, for the command line. A page uses quotes.
     let plain = |text: &str| text.replace('`', "\"");
     PageSection::new(&format!("To paste into {}", preset.program()))
         .lead(plain(place) + ".")

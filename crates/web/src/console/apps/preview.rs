@@ -28,6 +28,7 @@ pub(super) async fn section(
     let section = PageSection::new("Preview");
     let field = |name, label| HtmlFormField::new(name, label, visit.form.get(name));
     let mut fields = Vec::new();
+    // An API that is not also an app is previewed through one of the clients that call it.
     if is_api(app) && !is_app(app) {
         let callers = callers(reader, &app.id).await?;
         if callers.is_empty() {
@@ -35,6 +36,7 @@ pub(super) async fn section(
         }
         fields.push(field("client", "Application").with_input(FormInputType::Choice(callers)));
     }
+    // A client that is only an M2M application gets no tokens for users.
     if App::parse(app).kinds() != [Kind::Machine] {
         let help = if is_app(app) {
             "A username."
@@ -104,11 +106,13 @@ fn request(
     app: &DirectoryObject,
 ) -> Result<Option<PreviewRequest>, ServiceError> {
     let form = &visit.form;
+    // Only the form of an API has the field `client`. `app` is then the resource, not the client.
     let (client, resource) = match form.get("client").parse::<ObjectId>() {
         Ok(client) => (client, app.text(API_ADDRESS)),
         Err(_) => (app.id, form.get("resource")),
     };
     let account = match form.get("person").trim() {
+        // Without a user, the client gets an M2M token for its own account.
         "" => Some(client),
         input => find_account(reader, input)?.map(|account| account.id),
     };

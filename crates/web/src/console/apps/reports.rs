@@ -35,8 +35,10 @@ const OFFSET: &str = "offset";
 /// the command line.
 const DOWNLOADED_MAX: usize = 50_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+/// The query parameters of the report's form.
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
-const FILTERS: [(&str, &str); 7] = [
+/// Value and label of each choice of the field `show`. A number is a count of days without use.
+const SHOW_CHOICES: [(&str, &str); 7] = [
     ("", "all access"),
     ("refused", "including denied access"),
     ("renewals", "including renewals"),
@@ -51,19 +53,20 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
         .lead("Who has access to what, and why. Enter a period to see who gained or lost access.")
         .section(form(visit));
     let is_download = visit.query.find("csv").is_some();
-    let download = url_with(visit, &[("csv", "yes")]);
+    let download_url = url_with(visit, &[("csv", "yes")]);
     let has_filter = FIELDS
         .iter()
         .any(|name| !visit.query.get(name).trim().is_empty());
     if !is_download && !has_filter && visit.query.find(OFFSET).is_none() {
         return Ok(page
-            .button("Download CSV", download)
+            .button("Download CSV", download_url)
             .link("View all rows", url([(OFFSET, "0")]))
             .section(summary::section(visit).await?)
             .into());
     }
-    let question = match question(visit, if is_download { 0 } else { BATCH }) {
-        Ok(question) => question,
+    let page_size = if is_download { 0 } else { BATCH };
+    let query = match parse_query(visit, page_size) {
+        Ok(query) => query,
         Err(why) => return Ok(page.invalid_input(why).into()),
     };
     let rows_max = if is_download {
@@ -71,10 +74,10 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     } else {
         BATCH as usize
     };
-    let table = Table::read(&visit.client(), question, rows_max).await;
+    let table = Table::read(&visit.client(), query, rows_max).await;
     Ok(match table {
         Ok(table) if !is_download => page
-            .button("Download CSV", download)
+            .button("Download CSV", download_url)
             .section(section(visit, &table))
             .into(),
         Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
@@ -86,7 +89,9 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     })
 }
 
-fn question(visit: &Visit, page_size: u32) -> Result<Query, &'static str> {
+/// Turns the URL's parameters into an API request: for the changes of access if `since` is given,
+/// and otherwise for the access at one time. The error is a message for the visitor.
+fn parse_query(visit: &Visit, page_size: u32) -> Result<Query, &'static str> {
     let field = |name| Some(visit.query.get(name).trim()).filter(|text| !text.is_empty());
     let timestamp = |time: Time| (UNIX_EPOCH + Duration::from_millis(time.0)).into();
     let time = |name| {
@@ -134,6 +139,7 @@ fn question(visit: &Visit, page_size: u32) -> Result<Query, &'static str> {
                 .into_iter()
                 .all(|name| field(name).is_none());
             Ok(Query::Entries(ListAccessRequest {
+                // Admin certificates are privileged too, although they are not accounts.
                 with_certificates: filter == Some("privileged") && is_unfiltered,
                 query,
                 with_refused: filter == Some("refused"),
@@ -153,7 +159,7 @@ fn form(visit: &Visit) -> PageSection {
             .field(name("account", "Account", SuggestionKind::Accounts))
             .field(name("app", "App or API", SuggestionKind::Accounts))
             .field(name("group", "Group", SuggestionKind::Groups))
-            .field(field("show", "Include").with_choices(FILTERS))
+            .field(field("show", "Include").with_choices(SHOW_CHOICES))
             .field(time("since", "Changes since"))
             .field(time("at", "As of")),
     )
@@ -170,10 +176,10 @@ fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
     Url::Report.with_query(encode_query(&given.collect::<Vec<_>>()))
 }
 
-/// Creates one page of a batch of rows.
+/// Creates the table for one page of a batch of rows.
 ///
-/// `from` is the batch's page token, `skipped` the number of rows before the batch, and `offset`
-/// the position in it.
+/// Three query parameters give the page's position: `from` is the batch's page token, `skipped` the
+/// number of rows before the batch, and `offset` the position in the batch.
 fn section(visit: &Visit, batch: &Table) -> PageSection {
     let number = |name| visit.query.get(name).parse::<u32>().unwrap_or(0) as usize;
     let (head, rows) = batch.display_rows();
@@ -227,13 +233,14 @@ pub(crate) fn link(visit: &Visit, page: &Page, object: &DirectoryObject) -> Opti
     })
 }
 
-/// Creates the section that says who would gain and lose access by a draft.
+/// Creates the section that says who would gain and lose access by a draft: changes that a client
+/// has collected instead of making them. `draft_result` tells whether collecting them succeeded.
 pub(crate) async fn effects(
     client: &Client,
     draft: &Draft,
-    drafted: quorid_plans::Result,
+    draft_result: quorid_plans::Result,
 ) -> PageSection {
-    let sentences = match drafted {
+    let sentences = match draft_result {
         Ok(()) => access::effects(client, draft).await,
         Err(error) => Err(error),
     };

@@ -18,14 +18,16 @@ use crate::{
     url::Url,
 };
 
+/// Value of the form field `kind` for a URL to which the browser returns after a logout.
 const LOGOUT: &str = "logout";
 
 /// Creates the section, if there is a URL to accept or the app has none yet.
 pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
     let mut rows = Vec::new();
+    // Only a limited number of tried URLs is listed for each kind.
     let mut is_full = false;
     for kind in AddressKind::ALL {
-        let (name, title) = match kind {
+        let (name, purpose) = match kind {
             AddressKind::Login => ("login", "after a login"),
             AddressKind::Logout => (LOGOUT, "after a logout"),
         };
@@ -41,7 +43,7 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
             };
             rows.push(vec![
                 HtmlTableCell::text(address),
-                HtmlTableCell::text(title),
+                HtmlTableCell::text(purpose),
                 button("Accept", "add"),
                 button("Dismiss", "dismiss"),
             ]);

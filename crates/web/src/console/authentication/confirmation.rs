@@ -28,6 +28,7 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     let service = visit.service();
     let user = &visit.visitor;
     if !visit.has_password() {
+        // The login must be as recent as for a change of MFA methods.
         check_factor_change(&user.account, (user.logged_in, user.login), service.time())
             .map_err(|why| ServiceError::rejected(why, service.revision()))?;
         return Ok(visit.caller.clone());
@@ -46,11 +47,14 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     reason = "few routes need a confirmation"
 )]
 pub(crate) fn reauthentication_url(visit: &Visit, route: Path) -> Option<String> {
+    // A visitor with a password confirms in the form itself. Revoking a token needs no
+    // confirmation.
     if visit.has_password() || visit.form.find("revoke").is_some() {
         return None;
     }
     let path = visit.path.as_str();
-    let back = match route {
+    // The page at which the visitor continues after the login.
+    let return_path = match route {
         Path::OwnPassword
         | Path::NewApp
         | Path::NewApi
@@ -78,5 +82,5 @@ pub(crate) fn reauthentication_url(visit: &Visit, route: Path) -> Option<String>
             .factors()
             .may_begin_factor_change(&visit.visitor)
     };
-    (!is_recent).then(|| login::path(&format!("{CONSOLE}/{back}"), true))
+    (!is_recent).then(|| login::path(&format!("{CONSOLE}/{return_path}"), true))
 }

@@ -1,4 +1,6 @@
 //! Web console pages on which users add and remove their own second factors and remembered devices.
+//!
+//! A *second factor* is an MFA method: a passkey, an authenticator app (TOTP) or a recovery code.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -48,6 +50,8 @@ fn next(visit: &Visit) -> &str {
     }
 }
 
+/// Responds to every page and form in [`FactorPage`]. Before a change of second factors, a visitor
+/// whose login is too old must log in again.
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
     let service = visit.service();
     let caller = &visit.caller;
@@ -113,14 +117,14 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
 async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
     let own = ObjectSelector::AccountId(visit.visitor.account.id);
-    let listed = visit
+    let mfa = visit
         .service()
         .factors()
         .list(&visit.caller, &own, ReadConsistency::Stale);
-    let listed = listed.await?.value;
+    let mfa = mfa.await?.value;
     let next = next(visit);
     let has_factor = has_second_factor(&visit.visitor.account);
-    let lead = match (has_factor, listed.is_required) {
+    let lead = match (has_factor, mfa.is_required) {
         (false, true) => language.text("factors-lead-required"),
         (false, false) if !next.is_empty() => language.text("factors-lead-for-app"),
         (false, false) => language.text("factors-lead-none"),
@@ -140,6 +144,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         let ready = PageSection::default().lead(language.text("factors-ready"));
         page = page.section(ready.action(language.text("login-continue"), next));
     }
+    // Show the lockout warning, but without a link to the page that the visitor is already on.
     if let Some(mut warning) = recovery::warning(visit)? {
         warning
             .action
@@ -148,8 +153,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     }
     let table = |kind, empty| {
         let remove = language.text("factors-remove");
-        let rows =
-            of_kind(&listed, kind).map(|factor| row(visit, factor, remove, Url::RemoveFactor));
+        let rows = of_kind(&mfa, kind).map(|factor| row(visit, factor, remove, Url::RemoveFactor));
         let head = [
             "factors-name",
             "factors-added",
@@ -159,6 +163,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         let head = head.map(|id| language.text(id));
         HtmlTable::new(&head, language.text(empty), rows)
     };
+    // The button to add a passkey is prominent only while the visitor has no second factor.
     let passkeys = PageSection::new(language.text("factors-passkeys"))
         .lead(language.text("factors-passkeys-lead"))
         .table(table(SecondFactorKind::Passkey, "factors-no-passkey"))
@@ -167,7 +172,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             with_next(Url::AddPasskey, next),
             has_factor,
         );
-    let add_totp = match of_kind(&listed, SecondFactorKind::Totp).next() {
+    let add_totp = match of_kind(&mfa, SecondFactorKind::Totp).next() {
         Some(_) => "factors-replace-app",
         None => "factors-add-app",
     };
@@ -179,7 +184,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     if !has_factor {
         return Ok(page);
     }
-    if !has_confirmed_factor(&listed.factors) {
+    if !has_confirmed_factor(&mfa.factors) {
         let here = Url::Factors.to_string();
         page = page.section(confirmation_advice(
             &visit.web,
@@ -188,7 +193,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             &here,
         ));
     }
-    let unused_codes = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
+    let unused_codes = of_kind(&mfa, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new(language.text("factors-codes"))
         .lead(language.text("factors-codes-lead"))
         .fact(language.text("factors-unused"), unused_codes)
@@ -204,7 +209,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     ];
     let head = &head.map(|id| language.text(id));
     let forget = language.text("factors-forget");
-    let rows = listed.devices.iter();
+    let rows = mfa.devices.iter();
     let rows = rows.map(|device| row(visit, device, forget, Url::ForgetDevice));
     let table = HtmlTable::new(head, language.text("factors-no-devices"), rows);
     let devices = PageSection::new(language.text("factors-devices"))
@@ -214,10 +219,10 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 fn of_kind(
-    listed: &AccountSecondFactors,
+    mfa: &AccountSecondFactors,
     kind: SecondFactorKind,
 ) -> impl Iterator<Item = &AccountToken> {
-    let factors = listed.factors.iter();
+    let factors = mfa.factors.iter();
     factors.filter(move |factor| factor.second_factor() == Some(kind))
 }
 
@@ -231,6 +236,7 @@ fn row(
 ) -> Vec<HtmlTableCell> {
     let language = visit.language;
     let name = match (token.label.as_str(), token.second_factor()) {
+        // A token that is no second factor is a remembered device. Its label names the browser.
         (browser, None) => browsers::translate(language, browser),
         ("", Some(SecondFactorKind::Totp)) => language.text("factors-app").to_owned(),
         ("", Some(_)) => language.text("factors-passkey").to_owned(),
@@ -258,18 +264,20 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let language = visit.language;
     let factors = visit.service().factors();
     let user = &visit.visitor;
-    let sealed = visit.form.find("seed");
+    // The seed travels in a hidden field, sealed by the service. After a wrong code, the page shows
+    // the same seed again, because the user's app may have it already.
+    let sealed_seed = visit.form.find("seed");
     let mut is_wrong_code = false;
-    if let Some(sealed) = sealed {
+    if let Some(sealed_seed) = sealed_seed {
         let code = visit.form.get("code");
-        let result = factors.add_totp(&visit.caller, user, sealed, code, &visit.receipt);
+        let result = factors.add_totp(&visit.caller, user, sealed_seed, code, &visit.receipt);
         match result.await {
             Ok(codes) => return Ok(added_response(visit, &codes, "factors-app-added")),
             Err(SecondFactorError::WrongCode) => is_wrong_code = true,
             Err(error) => return Err(error),
         }
     }
-    let enrolment = factors.begin_totp_enrolment(user, sealed)?;
+    let enrolment = factors.begin_totp_enrolment(user, sealed_seed)?;
     // A phone cannot scan its own screen, so it gets a link.
     let open_app = language.text("factors-open-app");
     let mut scan = PageSection::new(language.text("factors-scan"))
@@ -337,6 +345,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         .lead(language.text("factors-add-passkey-lead"))
         .link(language.text("factors-back"), path(next(visit)))
         .section(section);
+    // The form was sent without a passkey, so the browser could not create one.
     Ok(Reply::Page(if visit.is_form() {
         let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
         let page = page.invalid_input(text);
@@ -347,7 +356,8 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     }))
 }
 
-/// Responds to an added second factor. New recovery codes are shown this one time.
+/// Responds after a second factor was added or the recovery codes were renewed. If there are new
+/// recovery `codes`, the page shows them this one time.
 fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, message_id: &'static str) -> Reply {
     if codes.is_empty() {
         return Reply::To(match next(visit) {

@@ -5,6 +5,9 @@
 //! Opening a password link does not use it up, because email scanners open links too. Only sending
 //! the form does. If the response is lost, the form can be sent again: the link is invalid then,
 //! but the password in the form is the current one.
+//!
+//! A *receipt* is a cookie which proves that a browser has used a link. It lets the user confirm
+//! their MFA methods afterwards.
 
 use std::{fmt::Display, sync::Arc};
 
@@ -38,9 +41,9 @@ use crate::{
 
 /// Value of the form field `way` that selects delivery of a password link by email.
 const BY_EMAIL: &str = "mail";
-/// Hidden field that marks the form for a first password. When a form is resubmitted, its link is
-/// used up and can no longer tell this.
-const FIRST: &str = "first";
+/// Hidden field that marks the form for an account's first password. If the form is sent again, its
+/// link is used up, so the server can no longer look this up.
+const FIRST_PASSWORD: &str = "first";
 /// Query parameter with the provider that a new user has chosen.
 const PROVIDER: &str = "provider";
 
@@ -76,6 +79,7 @@ pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
     .field(delivery_field)
 }
 
+/// Returns the message id of the title for the page about a new link.
 fn title(link: &NewTokenWithSecret) -> &'static str {
     if link.only_confirms {
         "desk-confirm-title"
@@ -156,6 +160,9 @@ async fn send(
 
 /// Responds to a request with a password link. The response is the link's form, or the result of
 /// sending that form.
+///
+/// `path` is `PAGE/CODE`, where the code is the link's token. A submitted form has the code in a
+/// field instead.
 pub(crate) async fn follow(
     web: &Arc<Web>,
     caller: Caller,
@@ -164,8 +171,8 @@ pub(crate) async fn follow(
     form: Option<FormValues>,
 ) -> Result<Reply, ServiceError> {
     let headers = &parts.headers;
-    let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
-    let code = form.as_ref().map_or(in_path, |form| form.get("code"));
+    let (page_name, code_in_path) = path.split_once('/').unwrap_or((path, ""));
+    let code = form.as_ref().map_or(code_in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
         Some(token_from_link) => {
             let holder = web
@@ -179,6 +186,8 @@ pub(crate) async fn follow(
     };
     let Some((token_from_link, holder)) = holder else {
         let language = web.language(headers);
+        // The link is invalid. An earlier submission of the same password form may have used it up,
+        // so try to log in with that password.
         return match form.as_ref().filter(|form| !has_passkey(form)) {
             Some(form) => log_in_after_link(web, language, caller, headers, form, false).await,
             None => Ok(Reply::Page(invalid_link_page(language))),
@@ -189,7 +198,7 @@ pub(crate) async fn follow(
         language: web.language_of(&holder.account, headers),
         holder,
         code,
-        with_names: kind == WELCOME,
+        asks_for_names: page_name == WELCOME,
     };
     match &form {
         None if link.holder.only_confirms => Ok(Reply::Page(link.confirmation_page())),
@@ -201,7 +210,7 @@ pub(crate) async fn follow(
             .await),
         // A provider button on another host has led here, so offer the providers again.
         None if query.find(PROVIDER).is_some() && !has_credential(&link.holder.account) => {
-            Ok(Reply::Page(link.with_providers(link.heading())))
+            Ok(Reply::Page(link.with_providers(link.empty_page())))
         }
         None => link.page(&FormValues::default()).map(Reply::Page),
         Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
@@ -222,8 +231,8 @@ struct OpenLink<'a> {
     language: Language,
     holder: PasswordResetLinkAccount,
     code: &'a str,
-    /// Whether the form also asks for the owner's names.
-    with_names: bool,
+    /// Whether the form also asks for the owner's full name and, if they may change it, username.
+    asks_for_names: bool,
 }
 
 impl OpenLink<'_> {
@@ -261,6 +270,7 @@ impl OpenLink<'_> {
         Ok(Reply::Page(page).with_cookies(cookies))
     }
 
+    /// Sets the new password with the link's token as the credential, then logs the user in.
     async fn set_password(
         &self,
         caller: Caller,
@@ -277,7 +287,7 @@ impl OpenLink<'_> {
                 language.text("link-passwords-differ").to_owned(),
             ))
         };
-        let parsed = password.and_then(|password| Ok((password, self.names(form)?)));
+        let parsed = password.and_then(|password| Ok((password, self.name_edits(form)?)));
         let (password, edits) = match parsed {
             Ok(parsed) => parsed,
             Err(InvalidInput(why)) => return Ok(self.page(form)?.invalid_input(why).into()),
@@ -320,7 +330,7 @@ impl OpenLink<'_> {
         headers: &HeaderMap,
         form: &FormValues,
     ) -> Result<Reply, ServiceError> {
-        let edits = match self.names(form) {
+        let edits = match self.name_edits(form) {
             Ok(edits) => edits,
             Err(InvalidInput(why)) => return Ok(self.page(form)?.invalid_input(why).into()),
         };
@@ -338,6 +348,8 @@ impl OpenLink<'_> {
         }
     }
 
+    /// Redirects to the identity provider `name`, which the new user has chosen as their sign-in
+    /// method.
     async fn go_to_provider(&self, caller: &Caller, headers: &HeaderMap, name: &str) -> Reply {
         let next = login_forms(self.web, self.language, headers, true).next;
         let intent = Intent::Accept(&self.holder);
@@ -352,17 +364,17 @@ impl OpenLink<'_> {
     }
 
     /// Returns the edits for the names in the form, or an error message.
-    fn names(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, InvalidInput> {
+    fn name_edits(&self, form: &FormValues) -> Result<Vec<AttributeEdit>, InvalidInput> {
         let invalid = |id, why: &dyn Display| {
             InvalidInput(self.language.format(id, &[("reason", &why.to_string())]))
         };
         let mut edits = Vec::new();
-        if self.with_names && self.holder.may_rename_itself {
+        if self.asks_for_names && self.holder.may_rename_itself {
             let name = Username::parse(form.get("login_name"));
             let name = name.map_err(|why| invalid("link-invalid-login-name", &why))?;
             edits.push(AttributeEdit::username(&name));
         }
-        if self.with_names {
+        if self.asks_for_names {
             let name = FullName::parse(form.get("real_name"));
             let name = name.map_err(|why| invalid("link-invalid-real-name", &why))?;
             edits.push(AttributeEdit::full_name(&name));
@@ -386,7 +398,7 @@ impl OpenLink<'_> {
         let mut section = PageSection::default();
         let mut fields = Vec::new();
         let mut username = None;
-        if self.with_names && self.holder.may_rename_itself {
+        if self.asks_for_names && self.holder.may_rename_itself {
             fields.push(
                 name_field("login_name", username_label, "username")
                     .with_help(language.text("link-login-name-help")),
@@ -395,7 +407,7 @@ impl OpenLink<'_> {
             username = Some(account.username().to_owned());
             section = section.fact(username_label, account.username());
         }
-        if self.with_names {
+        if self.asks_for_names {
             fields.push(name_field("real_name", full_name_label, "name"));
         } else {
             section = section.fact(full_name_label, account.text(REAL_NAME));
@@ -415,16 +427,16 @@ impl OpenLink<'_> {
             ("name", account.username().to_owned()),
         ];
         if self.holder.is_newcomer || account.password_version.is_none() {
-            hidden.push((FIRST, "yes".to_owned()));
+            hidden.push((FIRST_PASSWORD, "yes".to_owned()));
         }
         let passkey = service.factors().first_passkey_prompt(&self.holder);
-        let url = if self.with_names {
+        let url = if self.asks_for_names {
             Url::Welcome
         } else {
             Url::NewPassword
         };
-        let mut page = self.heading();
-        if !has_credential(account) && !self.with_names {
+        let mut page = self.empty_page();
+        if !has_credential(account) && !self.asks_for_names {
             page = self.with_providers(page);
         }
         Ok(page.section(section.form(PageForm {
@@ -447,9 +459,10 @@ impl OpenLink<'_> {
         page
     }
 
-    fn heading(&self) -> Page {
+    /// Creates the link's page with its title, but without a form.
+    fn empty_page(&self) -> Page {
         let language = self.language;
-        if !self.holder.is_newcomer && !self.with_names {
+        if !self.holder.is_newcomer && !self.asks_for_names {
             return Page::translated(language, "link-new-password");
         }
         let title = match self.web.issuer() {
@@ -462,7 +475,7 @@ impl OpenLink<'_> {
     }
 }
 
-/// Starts a web console session with the new password after a password link was used. `is_set`
+/// Starts a web console session with the new password after a password link was used. `was_set_now`
 /// tells whether this request has set the password. If not, an earlier request may have set it, and
 /// a wrong password means that the link was already used or has expired.
 async fn log_in_after_link(
@@ -471,14 +484,15 @@ async fn log_in_after_link(
     caller: Caller,
     headers: &HeaderMap,
     form: &FormValues,
-    is_set: bool,
+    was_set_now: bool,
 ) -> Result<Reply, ServiceError> {
+    // `login_name` is a username that the user has just chosen; `name` is the previous one.
     let name = form.find("login_name").unwrap_or(form.get("name"));
-    let forms = login_forms(web, language, headers, form.find(FIRST).is_some());
+    let forms = login_forms(web, language, headers, form.find(FIRST_PASSWORD).is_some());
     let login_result = forms.with_password(&caller, headers, name, form.get("new-password"));
     Ok(match login_result.await {
         Ok(outcome) => login_reply(outcome, &forms, headers),
-        Err(_) if is_set => {
+        Err(_) if was_set_now => {
             let page = forms.first_page(name);
             Reply::Page(page.with_success(language.text("link-password-set")))
         }
@@ -489,19 +503,20 @@ async fn log_in_after_link(
     })
 }
 
-/// Creates the login after a link. It leads to the app from which the user came, or else to the
-/// console, which welcomes the user if `is_first`.
+/// Creates the login forms that follow a link. They lead to the app from which the user came, or
+/// else to the console, which welcomes the user if `is_first_password`.
 fn login_forms<'a>(
     web: &'a Web,
     language: Language,
     headers: &HeaderMap,
-    is_first: bool,
+    is_first_password: bool,
 ) -> LoginForms<'a> {
-    let console = own::password_set_url(is_first);
+    let console = own::password_set_url(is_first_password);
     let next = session::return_path(headers).unwrap_or(&console);
     LoginForms::for_console(web, language, next)
 }
 
+/// Turns the outcome of a login into a reply, and deletes the cookie with the return path.
 fn login_reply(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {
     let cookie_deletion = session::return_path(headers).map(|_| session::return_cookie(None));
     outcome

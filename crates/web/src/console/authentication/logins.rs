@@ -20,6 +20,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         .await?
         .value;
     let mut head = vec!["User", "Time", "Result", "Method", "To"];
+    // The column for IP addresses appears only if an entry has one.
     head.extend(
         logins
             .entries

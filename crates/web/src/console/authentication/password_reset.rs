@@ -43,7 +43,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, name: &str) {
     let Some(email_client) = &web.email() else {
         return;
     };
-    // The server sends no further email if too many already wait for the SMTP server.
+    // Reserve a place in the email queue first, so that no link is created that cannot be sent.
     let Some(_queue_slot) = email_client.try_reserve() else {
         warn!(
             event = "mail_failed",
@@ -86,6 +86,8 @@ pub(crate) async fn send_link(
     let language = email_client.language(&link.recipient.locale);
     let brand = email_client.brand(&web.service);
     let site = [("site", brand.name.as_str())];
+    // If an LDAP source checks the password, the link cannot reset it and only confirms MFA
+    // methods.
     let (subject, lead, button) = if link.only_confirms {
         let lead = ["password-at-source", "link-confirm-lead"].map(|id| language.text(id));
         ("reset-source-subject", lead.join(" "), "factors-confirm")

@@ -8,7 +8,8 @@ use crate::{console::visit::Visit, html::page::PageSection, url::Url};
 /// Creates the warning, with a link to the fix. `None` if the visitor needs none.
 pub(crate) fn warning(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     let language = visit.language;
-    let (lead, fix, to) = match visit.web.working_methods(&visit.visitor.account.id)?.gap {
+    let (lead, fix_label, fix_url) = match visit.web.working_methods(&visit.visitor.account.id)?.gap
+    {
         Some(RecoveryGap::SingleFactor) => {
             ("factors-second-way-lead", "factors-title", Url::Factors)
         }
@@ -19,5 +20,5 @@ pub(crate) fn warning(visit: &Visit) -> Result<Option<PageSection>, ServiceError
         Some(RecoveryGap::NoReset) | None => return Ok(None),
     };
     let section = PageSection::new(language.text("factors-second-way")).lead(language.text(lead));
-    Ok(Some(section.action(language.text(fix), to)))
+    Ok(Some(section.action(language.text(fix_label), fix_url)))
 }

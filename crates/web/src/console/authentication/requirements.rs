@@ -1,5 +1,8 @@
 //! The page *Authentication policies*: the groups, apps and roles that require MFA or
 //! re-authentication. Before a requirement is set, the page shows whom it affects.
+//!
+//! A *requirement* is one such policy. For everybody and for roles, it is a directory setting; for
+//! a group or an app, it is a flag on that object.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -33,7 +36,7 @@ use crate::{
 };
 
 /// Maximum number of groups and apps that the page lists for a requirement.
-const HOLDERS_MAX: usize = 60;
+const OBJECTS_MAX: usize = 60;
 /// Number of affected users from which the page says "at least".
 const COUNTED_MAX: usize = 1_000;
 
@@ -118,6 +121,7 @@ impl Scope {
         }
     }
 
+    /// Creates the filter for the users in this scope.
     async fn filter(&self, reader: &Reader) -> Result<SearchFilter, ServiceError> {
         Ok(match self {
             Self::Everybody => SearchFilter::Kinds(ObjectKind::USERS),
@@ -158,6 +162,7 @@ fn label(requirement: LoginRequirement) -> &'static str {
     }
 }
 
+/// Reads the field `needs`. An unknown value means MFA.
 fn requirement(values: &FormValues) -> LoginRequirement {
     let mut all = LoginRequirement::ALL.into_iter();
     let named = all.find(|requirement| field_value(*requirement) == values.get("needs"));
@@ -204,13 +209,13 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
                 rows.push(row(&scope, requirement));
             }
         }
-        let is_set = SearchFilter::equal(requirement.attribute(), yes());
-        for holder in reader.all(is_set, HOLDERS_MAX).await? {
-            let is_group = holder.kind == ObjectKind::Group;
+        let is_set = SearchFilter::equal(requirement.attribute(), true_value());
+        for object in reader.all(is_set, OBJECTS_MAX).await? {
+            let is_group = object.kind == ObjectKind::Group;
             let scope = if is_group {
-                Scope::Group(holder)
+                Scope::Group(object)
             } else {
-                Scope::App(holder)
+                Scope::App(object)
             };
             rows.push(row(&scope, requirement));
         }
@@ -229,7 +234,7 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
 
 const WITHOUT_SSO: &str = "Users cannot set up MFA until single sign-on is set up.";
 
-fn yes() -> AttributeValue {
+fn true_value() -> AttributeValue {
     AttributeValue::Text("true".to_owned())
 }
 
@@ -270,6 +275,8 @@ fn form(values: &FormValues) -> PageForm {
         )
 }
 
+/// Creates the page that lists the users whom a new requirement would affect, with the button that
+/// sets it.
 async fn preview(
     reader: &Reader,
     scope: &Scope,
@@ -347,7 +354,7 @@ async fn preview(
         .section(list))
 }
 
-/// Sets a requirement, or removes it.
+/// Sets a requirement, or removes it if the form has the field `waive`.
 pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let requirement = requirement(&visit.form);
     let is_required = visit.form.find("waive").is_none();
@@ -373,10 +380,10 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
             .cluster()
             .change_settings(caller, vec![change], None)
             .await?;
-    } else if let Scope::Group(holder) | Scope::App(holder) = scope {
-        let target = ObjectSelector::from_id(holder.kind, holder.id);
+    } else if let Scope::Group(object) | Scope::App(object) = scope {
+        let target = ObjectSelector::from_id(object.kind, object.id);
         let action = if is_required {
-            EditAction::Replace(vec![yes()])
+            EditAction::Replace(vec![true_value()])
         } else {
             EditAction::Clear
         };

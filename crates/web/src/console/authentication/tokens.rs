@@ -53,8 +53,8 @@ async fn page(visit: &Visit, selector: &ObjectSelector) -> Result<Page, ServiceE
     Ok(page)
 }
 
-/// Creates the table of an account's tokens with the given `purpose`. The buttons that revoke a
-/// token post to the URL path `to`.
+/// Creates the table of an account's access tokens (`TokenPurpose::Program`) or client secrets,
+/// depending on `purpose`. The buttons that revoke a token post to the URL path `to`.
 pub(crate) async fn table(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -78,7 +78,7 @@ pub(crate) async fn table(
             .hidden("revoke", token.id);
         let mut name = vec![token.label.as_str().to_owned(), token.id.to_string()];
         name.retain(|line| !line.is_empty());
-        // The server stores only the day of an access token's last use.
+        // The server stores only the day of an access token's last use, so `used_at` has no time.
         let mut row = vec![
             HtmlTableCell::lines(name),
             HtmlTableCell::text(time(token.created.time)),

@@ -53,7 +53,7 @@ pub(crate) async fn change(
         }
     };
     match Box::pin(execute).await {
-        Ok(done) => Ok(Reply::To(Url::Cluster.done(done))),
+        Ok(keyword) => Ok(Reply::To(Url::Cluster.done(keyword))),
         Err(error) => {
             // A leader hands over instead of removing itself, so reload the cluster state for the
             // link to the new leader.
@@ -64,6 +64,8 @@ pub(crate) async fn change(
     }
 }
 
+/// Creates the page that asks to confirm a change. On a follower, it links to the same page on the
+/// leader instead.
 fn confirmation_page(
     visit: &Visit,
     cluster: &ObservedCluster,
@@ -142,7 +144,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
         .required();
     let help = "The name of a server that was lost or will be removed. Leave it empty to add a \
                 server without replacing one.";
-    let mut lost_field =
+    let mut replace_field =
         HtmlFormField::new("replace", "Server to replace", replaced).with_help(help);
     let page = Page::new("Invite a server").link("All servers", Url::Cluster);
     if is_form {
@@ -153,9 +155,9 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             name_field.error = Some(format!("The cluster already has a server named {name}."));
         }
         if !replaced.is_empty() && cluster.member_named(replaced).is_none() {
-            lost_field.error = Some("The cluster has no server with that name.".to_owned());
+            replace_field.error = Some("The cluster has no server with that name.".to_owned());
         }
-        if name_field.error.is_none() && lost_field.error.is_none() {
+        if name_field.error.is_none() && replace_field.error.is_none() {
             let mut command = format!("quorid cluster invite {name}");
             match (replaced, votes) {
                 ("", "no") => command += " --learner",
@@ -168,7 +170,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let learner = "no: it only answers reads, for example at a distant site";
     let voter_field =
         HtmlFormField::new("votes", "Voter", votes).with_choices([("yes", "yes"), ("no", learner)]);
-    let fields = vec![name_field, lost_field, voter_field];
+    let fields = vec![name_field, replace_field, voter_field];
     let form = PageForm::new(Url::Invite, "Show command").fields(fields);
     Ok(page.form(form).into())
 }

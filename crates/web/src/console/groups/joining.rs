@@ -27,6 +27,8 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(page(visit)?.invalid_input(why).into());
     };
     let groups = visit.service().groups();
+    // A duration of zero leaves the group, which is always allowed. Joining needs confirmed MFA and
+    // a recent login; the page says which is missing.
     if joining.duration_ms > 0 && groups.join_obstacle(&visit.visitor)?.is_some() {
         return Ok(Reply::Page(Page {
             status: StatusCode::FORBIDDEN,
@@ -88,6 +90,7 @@ fn page(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 fn row(visit: &Visit, group: &JoinableGroup) -> Vec<HtmlTableCell> {
+    // `end` is the expiry of the visitor's membership, and `None` if they are not a member.
     let leave = group.end.map(|_| {
         ButtonForm::new(Url::Access, visit.language.text("access-leave"))
             .about(&group.name)
@@ -109,11 +112,11 @@ fn form(visit: &Visit, groups: &[JoinableGroup]) -> PageForm {
     let language = visit.language;
     let mut choices = Vec::new();
     for group in groups {
-        let longest = group.longest_ms.div_ceil(MINUTE_MS);
+        let longest_minutes = group.longest_ms.div_ceil(MINUTE_MS);
         for minutes in MINUTES
             .into_iter()
-            .filter(|minutes| *minutes < longest)
-            .chain([longest])
+            .filter(|minutes| *minutes < longest_minutes)
+            .chain([longest_minutes])
         {
             let label = format!(
                 "{} \u{b7} {}",

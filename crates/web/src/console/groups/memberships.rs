@@ -64,7 +64,7 @@ pub(crate) fn groups(
         });
         let membership = if group.is_direct {
             let direct = language.text("desk-direct");
-            describe(visit, reader, &group.id, object.kind, &object.id, direct)?
+            describe_membership(visit, reader, &group.id, object.kind, &object.id, direct)?
         } else {
             language.text("desk-indirect").to_owned()
         };
@@ -114,9 +114,10 @@ pub(crate) fn groups(
     Ok(section.form(add_form(language, to, label, "", SuggestionKind::Groups)))
 }
 
-/// Describes a direct membership: its origins, or `manual_label` if it is only manual, and its
-/// expiry.
-fn describe(
+/// Describes a direct membership and its expiry. It names the membership's *origins*, which are
+/// what added the member: an admin, a rule, an identity provider or a source. If it is only manual,
+/// the text is `manual_label`.
+fn describe_membership(
     visit: &Visit,
     reader: &Reader,
     group: &ObjectId,
@@ -144,6 +145,7 @@ fn describe(
     })
 }
 
+/// Creates the form that adds a membership. Its field `term` is the duration, as [`save`] reads it.
 fn add_form(
     language: Language,
     to: String,
@@ -235,7 +237,7 @@ async fn all_members(
     for membership in &memberships {
         let member = &membership.member;
         let yes = language.text("desk-yes");
-        let direct = describe(visit, reader, &group.id, membership.kind, member, yes)?;
+        let direct = describe_membership(visit, reader, &group.id, membership.kind, member, yes)?;
         if let Some(object) = reader.object(member)? {
             rows.push(row(language, group, allowed, &object, Some(&direct), ""));
         }
@@ -273,8 +275,9 @@ async fn search_results(
                 .iter()
                 .any(|membership| membership.id == group.id && membership.is_direct);
             let yes = language.text("desk-yes");
-            let direct =
-                is_member.then(|| describe(visit, reader, &group.id, object.kind, &object.id, yes));
+            let direct = is_member.then(|| {
+                describe_membership(visit, reader, &group.id, object.kind, &object.id, yes)
+            });
             found.push((direct.transpose()?, object));
         }
     }
@@ -315,17 +318,17 @@ fn member_table(
     HtmlTable::new(&head[..columns], language.text(empty), rows)
 }
 
-/// Creates the row of an account or group, with the text for a direct member. Its button returns to
-/// the results of the search for `text`.
+/// Creates the row of an account or group. `membership_text` describes its direct membership, and
+/// is `None` if it has none. The row's button returns to the results for `search_text`.
 fn row(
     language: Language,
     group: &DirectoryObject,
     allowed: &AllowedObjectActions,
     object: &DirectoryObject,
-    direct: Option<&str>,
-    text: &str,
+    membership_text: Option<&str>,
+    search_text: &str,
 ) -> Vec<HtmlTableCell> {
-    let (name, field) = if direct.is_some() {
+    let (name, field) = if membership_text.is_some() {
         (language.text("desk-remove"), "remove")
     } else {
         (language.text("desk-add"), "add-object")
@@ -333,8 +336,8 @@ fn row(
     let mut button = ButtonForm::new(Url::Members(group.id), name)
         .about(object.name())
         .hidden(field, path(object.kind, object.id));
-    if !text.is_empty() {
-        button.hidden.push(("q", text.to_owned()));
+    if !search_text.is_empty() {
+        button.hidden.push(("q", search_text.to_owned()));
     }
     let about = match object.kind {
         ObjectKind::User => object.text(REAL_NAME),
@@ -343,7 +346,7 @@ fn row(
     let mut row = vec![
         link(object).with_avatar(avatar(object)),
         HtmlTableCell::text(about),
-        HtmlTableCell::text(direct.unwrap_or(language.text("desk-no"))),
+        HtmlTableCell::text(membership_text.unwrap_or(language.text("desk-no"))),
     ];
     row.extend(allowed.members.then(|| HtmlTableCell::button(Some(button))));
     row
@@ -355,6 +358,7 @@ pub(crate) async fn change_members(
     group: &ObjectSelector,
 ) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
+    // The buttons in the table send an object's path; the field `add` has a typed name.
     members.remove.extend(selector_in_field(visit, "remove"));
     members.add.extend(selector_in_field(visit, "add-object"));
     if let Some(input) = visit.form.find("add") {
@@ -392,6 +396,9 @@ fn selector_in_field(visit: &Visit, field: &str) -> Option<ObjectSelector> {
 }
 
 /// Changes the members of a group, and returns to the page of the object `return_to`.
+///
+/// If the form's field `term` is empty, this is a plain edit. Otherwise the members are added with
+/// a reason, for `term` hours or, if it is `permanent`, without an expiry.
 async fn save(
     visit: &Visit,
     return_to: &ObjectSelector,
@@ -403,16 +410,14 @@ async fn save(
         edit_members(visit, group, members).await?;
     } else {
         let hours = term.parse::<u32>().ok().filter(|hours| *hours > 0);
+        let invalid = |why: String| reject((StatusCode::UNPROCESSABLE_ENTITY, why));
         let reason = match parse_reason(visit.form.get("reason")) {
-            Ok(reason) if hours.is_some() || term == "permanent" => reason,
-            parsed => {
-                let why = parsed.map_or_else(
-                    |why| format!("Reason: {why}."),
-                    |_| "Choose a time.".to_owned(),
-                );
-                return Ok(reject((StatusCode::UNPROCESSABLE_ENTITY, why)));
-            }
+            Ok(reason) => reason,
+            Err(why) => return Ok(invalid(format!("Reason: {why}."))),
         };
+        if hours.is_none() && term != "permanent" {
+            return Ok(invalid("Choose a time.".to_owned()));
+        }
         let duration_ms = hours.map(|hours| u64::from(hours) * 60 * 60 * 1_000);
         let timed = TimedMembers {
             group,
@@ -458,6 +463,7 @@ pub(crate) async fn find_changeable_group(
         StatusCode::FORBIDDEN,
         format!("You do not have permission to change the members of \"{input}\"."),
     );
+    // Anyone but a user manager gets the same error for a missing group as for a forbidden one.
     let Some(group) = find_group(reader, input)? else {
         if !visit.has(Role::UserManager) {
             return Ok(Err(forbidden));
@@ -495,13 +501,13 @@ pub(crate) fn find_member(
             found.push(selector);
         }
     }
-    Ok(match (found.pop(), found.is_empty()) {
-        (Some(member), true) => Ok(member),
-        (Some(_), false) => Err((
+    Ok(match found.pop() {
+        Some(member) if found.is_empty() => Ok(member),
+        Some(_) => Err((
             StatusCode::CONFLICT,
             format!("A user and a group have this name: enter account:{name} or group:{name}."),
         )),
-        (None, _) => Err((
+        None => Err((
             StatusCode::NOT_FOUND,
             format!("There is no user or group named \"{input}\"."),
         )),

@@ -1,5 +1,8 @@
 //! The page *Requests and reviews*, on which users request apps and groups, and owners approve or
 //! deny the requests. It is translated.
+//!
+//! An `Offer` is the access that an approved request gives: the group's apps, and the duration of
+//! the membership.
 
 mod form;
 
@@ -115,12 +118,12 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if let Some(page) = form::app_page(visit, is_pending)? {
         return Ok(page);
     }
-    let waiting: Vec<_> = requests.iter().filter(|shown| shown.may_answer).collect();
-    let own: Vec<_> = requests
+    let to_answer: Vec<_> = requests.iter().filter(|shown| shown.may_answer).collect();
+    let own_requests: Vec<_> = requests
         .iter()
         .filter(|shown| shown.request.key.account == account.id)
         .collect();
-    let owned = service.delegation().owned_groups(&account.id)?;
+    let owned_groups = service.delegation().owned_groups(&account.id)?;
     let mut page =
         Page::translated(language, "owners-title").with_success(match visit.query.get("done") {
             "ask" => language.text("owners-done-ask"),
@@ -134,7 +137,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         let table = HtmlTable::new(&head, language.text("owners-none-waiting"), rows);
         PageSection::new(language.text(title)).table(table)
     };
-    if !waiting.is_empty() || !owned.is_empty() {
+    if !to_answer.is_empty() || !owned_groups.is_empty() {
         let head = [
             "owners-person",
             "home-access",
@@ -144,17 +147,17 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             "owners-approve",
             "owners-refuse",
         ];
-        let first = waiting.iter().take(WAITING_MAX);
+        let first = to_answer.iter().take(WAITING_MAX);
         let rows = first.map(|shown| waiting_row(visit, shown));
         let mut section = section("owners-waiting", &head, rows.collect::<Result<_, _>>()?);
-        if waiting.len() > WAITING_MAX {
-            let count = waiting.len() as u64;
+        if to_answer.len() > WAITING_MAX {
+            let count = to_answer.len() as u64;
             section = section.lead(language.plural("desk-waiting-requests", count, &[]));
         }
         page = page.section(section);
     }
-    if !owned.is_empty() {
-        let rows = owned.iter().map(|group| {
+    if !owned_groups.is_empty() {
+        let rows = owned_groups.iter().map(|group| {
             vec![
                 HtmlTableCell::link(&group.name, Url::Review(group.id)),
                 HtmlTableCell::text(shortened(&group.description, DESCRIPTION_CHARS_MAX)),
@@ -163,7 +166,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
         let head = ["access-group", "owners-description"];
         page = page.section(section("owners-groups", &head, rows.collect()));
     }
-    if !own.is_empty() {
+    if !own_requests.is_empty() {
         let head = [
             "home-access",
             "owners-duration",
@@ -172,7 +175,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             "sessions-since",
             "access-action",
         ];
-        let rows = own.iter().map(|shown| own_row(visit, shown));
+        let rows = own_requests.iter().map(|shown| own_row(visit, shown));
         let rows = rows.collect::<Result<_, _>>()?;
         page = page.section(section("owners-own", &head, rows));
     }
@@ -186,6 +189,7 @@ fn duration(language: Language, offer: &Offer) -> String {
     }
 }
 
+/// Creates the row of a request that the visitor may approve or deny.
 fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let group = shown.request.key.group;
     let offer = visit.service().delegation().offer(&group)?;
@@ -202,6 +206,7 @@ fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>
     ])
 }
 
+/// Creates the row of a request that the visitor has made.
 fn own_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>, ServiceError> {
     let (tone, state) = match shown.request.state {
         RequestState::Open => (Tone::Warning, "owners-open"),

@@ -1,4 +1,7 @@
 //! The page on which the owners of a group add, renew and remove its members. It is translated.
+//!
+//! In a group with a *review*, memberships expire after the review's period unless an owner renews
+//! them. The `Roster` is one page of the group's members.
 
 use quorid_directory::{
     DirectoryObject, GroupMemberEdits, ObjectId, ObjectKind, ObjectSelector, Revision,
@@ -108,6 +111,7 @@ async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceErro
         .collect())
 }
 
+/// Formats a member as `KIND.ID`, for a checkbox or the parameter `after`.
 fn format_member(kind: ObjectKind, id: ObjectId) -> String {
     format!("{}.{id}", kind.byte())
 }
@@ -141,6 +145,7 @@ fn page(visit: &Visit, roster: &Roster) -> Page {
         .field(action.with_input(FormInputType::Choice(actions)));
     selection.id = Some("selection");
     let head = ["owners-selection", "owners-member", "access-until"].map(|id| language.text(id));
+    // The first column has the checkboxes. Omit it if the visitor may not change the members.
     let first_column = if roster.may_change { 0 } else { 1 };
     let rows = roster
         .members

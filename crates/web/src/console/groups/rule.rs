@@ -49,7 +49,11 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
     })
 }
 
-/// Stores a confirmed rule, or returns the plan to confirm.
+/// Returns the plan to confirm or, if the form confirms it, stores the rule and returns `None`.
+///
+/// The confirmation is the field `approve`, with the number of leaving users that the preview
+/// showed. If more would leave by now and they exceed the threshold for mass removals, nothing is
+/// stored.
 async fn plan_or_apply(
     visit: &Visit,
     id: ObjectId,
@@ -81,6 +85,7 @@ fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
                 ("rule", rule.to_owned()),
                 ("approve", plan.leaving.len().to_string()),
             ],
+            // Warn if so many users leave that the change needs approval.
             is_danger: plan.check_threshold(0).is_err(),
             ..PageForm::new(Url::GroupRule(id), "Save")
         })

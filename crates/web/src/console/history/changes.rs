@@ -41,9 +41,11 @@ pub(crate) async fn history(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let number = |name| visit.query.get(name).parse().ok().map(Revision);
-    let own = number("own");
-    let mention = number("mention");
+    // The history merges two lists: the object's own changes, and its *mentions*, which are changes
+    // of other objects that concern it. The cursor has the next revision of each.
+    let revision_in = |name| visit.query.get(name).parse().ok().map(Revision);
+    let own = revision_in("own");
+    let mention = revision_in("mention");
     let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
     let service = visit.service();
     let history =
@@ -100,6 +102,7 @@ pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
         .latest_changes(&visit.caller, PAGE, search)
         .await?;
     let found = latest.value;
+    // The search stopped before the page was full, although there are older changes.
     let is_unfinished = found.next.is_some() && found.changes.len() < PAGE.changes;
     let mut table = table(visit, found.changes).await?;
     table.empty = "No changes found.";
@@ -222,8 +225,8 @@ fn describe_object_change(
     let is_deleted = matches!(record.change_kind, ObjectChangeKind::Deleted);
     if !is_deleted {
         for (number, values) in &record.attributes {
-            let row = change.schema.by_number(*number);
-            let text = |values| format_values(visit, reader, row, values);
+            let attribute = change.schema.by_number(*number);
+            let text = |values| format_values(visit, reader, attribute, values);
             let name = attribute_name(&change.schema, *number);
             let mut line = format!("{name}: {}", text(&values.after)?);
             if !values.before.is_empty() {
@@ -260,6 +263,8 @@ fn describe_object_change(
             });
         }
     }
+    // `ends` has the memberships whose expiry has changed. A removed expiry is shown only if the
+    // member was not also added or removed, which already has its line.
     for (end, name) in record.ends.iter().zip(&change.ends) {
         if let Some(after) = end.after {
             lines.push(format!("Member until {}: {name}", visit.time(after)));
@@ -274,6 +279,7 @@ fn describe_object_change(
     if !record.reason.is_empty() {
         lines.push(format!("Reason: {}", record.reason));
     }
+    // `change.members` has the names of only the first `PAGE.member_names` members.
     let unnamed = record.members.len() - change.members.len();
     if unnamed > 0 {
         lines.push(format!("More membership changes: {unnamed}"));
@@ -309,16 +315,16 @@ fn describe_object_change(
 fn format_values(
     visit: &Visit,
     reader: &Reader,
-    row: Option<&SchemaAttribute>,
+    attribute: Option<&SchemaAttribute>,
     values: &[AttributeValue],
 ) -> Result<String, ServiceError> {
     let mut texts = Vec::new();
     for value in values {
-        let text = match row {
-            Some(row) if row.syntax == AttributeSyntax::Time => {
+        let text = match attribute {
+            Some(attribute) if attribute.syntax == AttributeSyntax::Time => {
                 visit.zone.format_value(&value.to_string())
             }
-            Some(row) => fields::shown_value(reader, row, value)?,
+            Some(attribute) => fields::shown_value(reader, attribute, value)?,
             None => value.to_string(),
         };
         texts.push(shortened(&text, VALUE_CHARS_MAX));
@@ -331,8 +337,8 @@ fn format_values(
 }
 
 fn attribute_name(schema: &Schema, number: quorid_directory::AttributeNumber) -> String {
-    let row = schema.by_number(number);
-    row.map_or_else(|| schema.name(number).to_string(), fields::label)
+    let attribute = schema.by_number(number);
+    attribute.map_or_else(|| schema.name(number).to_string(), fields::label)
 }
 
 fn describe_directory_change(change: &DirectoryWideChange) -> Vec<String> {

@@ -1,5 +1,8 @@
 //! Conversion between attributes and form fields of the web console. The fields come from the
 //! schema, so they include attributes that an administrator added.
+//!
+//! A `row` is the schema's definition of one attribute. Each form field has a hidden companion,
+//! `was-NAME`, with a fingerprint of its original value, so that only changed fields become edits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -104,6 +107,7 @@ pub(crate) fn shown_value(
 }
 
 /// Creates the form fields for the attributes that the visitor of the web console may change.
+/// `submitted` is the form that was just rejected, if any.
 pub(crate) fn fields(
     reader: &Reader,
     zone: &VisitorTimeZone,
@@ -129,6 +133,7 @@ pub(crate) fn fields(
         let current = form_value(reader, zone, row, object)?;
         field.value.clone_from(&current);
         field.fingerprint = Some(value_fingerprint(&current));
+        // After a rejected form, show what the visitor entered, with the error or the conflict.
         let sent =
             submitted.and_then(|submitted| Some((submitted, changed_value(submitted.form, row)?)));
         if let Some((submitted, sent)) = sent {
@@ -158,9 +163,9 @@ fn form_value(
     object: &DirectoryObject,
 ) -> Result<String, ServiceError> {
     let text = format_values(reader, row, object)?;
-    if let Some(boxes) = boxes(row) {
+    if let Some(checkboxes) = checkboxes(row) {
         // A browser sends the selected boxes in this order.
-        let selected = boxes
+        let selected = checkboxes
             .into_iter()
             .map(|(value, _)| value)
             .filter(|value| text.lines().any(|line| line == *value));
@@ -193,10 +198,12 @@ pub(crate) fn in_sections(
         if object.values(row.number).is_empty() && !applies_to(object, row, section) {
             continue;
         }
+        // `row.field()` is `None` for the options of apps and for custom attributes.
         if row.field().is_none() {
             field = as_app_option(row, field);
         } else if row.syntax == AttributeSyntax::Flag {
-            // A custom flag keeps three choices, because `false` may differ from no value.
+            // A built-in flag becomes a checkbox. A custom flag keeps its three choices, because
+            // `false` may differ from no value.
             field.input = FormInputType::Checkbox {
                 is_checked: is_true(&field.value),
             };
@@ -205,6 +212,7 @@ pub(crate) fn in_sections(
         positioned.push((position, field));
     }
     positioned.sort_by_key(|(position, _)| *position);
+    // The first field of each section carries the section's title.
     let mut previous = None;
     let with_legends = positioned.into_iter().map(|((section, _), mut field)| {
         if previous.replace(section) != Some(section) {
@@ -218,7 +226,7 @@ pub(crate) fn in_sections(
 /// Whether the *Edit* form offers an attribute for which the object has no value.
 fn applies_to(object: &DirectoryObject, row: &SchemaAttribute, section: Section) -> bool {
     let is_type = |account_type| AccountType::from_object(object) == Some(account_type);
-    // Groups and apps have login requirements.
+    // Groups can have login requirements too, but on a service they are options of an app.
     let is_requirement = LoginRequirement::ALL
         .map(LoginRequirement::attribute)
         .contains(&row.number);
@@ -319,7 +327,7 @@ pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
     };
     HtmlFormField {
         help: non_empty(help),
-        input: boxes(row).map_or(input, FormInputType::Checkboxes),
+        input: checkboxes(row).map_or(input, FormInputType::Checkboxes),
         suggestions,
         is_required: row.required,
         ..HtmlFormField::new(&name(row), &label(row), "")
@@ -327,7 +335,7 @@ pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
 }
 
 /// The values and labels of an attribute that has a checkbox for each value.
-fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
+fn checkboxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
     if row.syntax == AttributeSyntax::Role {
         return Some(
             Role::ALL
@@ -373,10 +381,11 @@ fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
     let old_fingerprint = form.find(&format!("was-{name}"));
     let is_original = |text: &str| old_fingerprint == Some(value_fingerprint(text).as_str());
-    // A browser sends nothing for an unselected checkbox.
-    let has_boxes =
-        old_fingerprint.is_some() && (row.syntax == AttributeSyntax::Flag || boxes(row).is_some());
-    if form.find(&name).is_none() && (!has_boxes || is_original("false")) {
+    // A browser sends nothing for an unselected checkbox, so a missing field means "cleared" if the
+    // form had checkboxes for it. A flag that was `false` was unselected already.
+    let had_checkboxes = old_fingerprint.is_some()
+        && (row.syntax == AttributeSyntax::Flag || checkboxes(row).is_some());
+    if form.find(&name).is_none() && (!had_checkboxes || is_original("false")) {
         return None;
     }
     let text = form

@@ -1,4 +1,7 @@
 //! Translations of the labels of attributes, and of their fields in forms.
+//!
+//! The *owner* is a user on the page *My account*. The *staff* are the help desk, auditors, user
+//! managers and admins, on the admin pages. A *message* is the id of a translated text.
 
 use quorid_directory::{AccountType, DirectoryObject, LOCALE, Schema, SchemaAttribute};
 use quorid_languages::Language;
@@ -143,7 +146,7 @@ fn translate(
         _ => (row.values_max > 1).then(|| language.text("profile-lines-help").to_owned()),
     };
     // Validation errors exist only in English.
-    if submitted.is_some_and(|input| input.errors.contains_key(&row.number))
+    if submitted.is_some_and(|form| form.errors.contains_key(&row.number))
         && language != Language::ENGLISH
     {
         input.error = Some(language.text("profile-invalid").to_owned());
@@ -151,6 +154,7 @@ fn translate(
     if row.number == LOCALE {
         let mut choices = vec![("", language.text("profile-browser-language"))];
         choices.extend(LANGUAGES);
+        // Keep a stored locale that is not among the choices, so that saving does not change it.
         if choices.iter().all(|(tag, _)| *tag != input.value) {
             choices.push((&input.value, &input.value));
         }
@@ -158,12 +162,13 @@ fn translate(
     }
 }
 
-/// Label of an attribute. `None` for those that only the staff needs, such as `locked_until`.
+/// Label of an attribute on *My account*. `None` for those that only the staff needs, such as
+/// `locked_until`.
 pub(crate) fn for_owner(language: Language, row: &SchemaAttribute) -> Option<String> {
-    let Some(usual) = row.builtin_name() else {
+    let Some(builtin_name) = row.builtin_name() else {
         return Some(fields::label(row));
     };
-    let (_, message) = LABELS.iter().find(|(name, _)| *name == usual)?;
+    let (_, message) = LABELS.iter().find(|(name, _)| *name == builtin_name)?;
     Some(language.text(message).to_owned())
 }
 

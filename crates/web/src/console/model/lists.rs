@@ -37,6 +37,8 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
     let total = total(visit, &reader, kind).await?;
     let table = match query.filter(&reader)? {
         Some(filter) => {
+            // `from` and `after` are the sort key and the id after which this page begins.
+            // `skipped` counts the rows of earlier pages, only to number the rows.
             let key = visit.query.get("from").to_owned();
             let after_id = visit.query.get("after").parse().ok();
             let after = after_id.map(|id| ListPosition { key, id });
@@ -80,7 +82,8 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
     Ok(Reply::Page(page.section(section)))
 }
 
-/// Returns the size of a list. Service accounts have no index by which to count them.
+/// Returns the size of a list. `None` if the visitor's view of the directory is restricted, and for
+/// service accounts, which have no index by which to count them.
 async fn total(
     visit: &Visit,
     reader: &Reader,
@@ -153,6 +156,7 @@ fn table(
             });
         }
         row.push(link(object).with_avatar(avatar(object)));
+        // The first column is the name, which the link above shows.
         for column in &columns[1..] {
             row.push(column.cell(language, reader, object)?);
         }
@@ -171,6 +175,8 @@ fn table(
         language.text("desk-no-account-found")
     };
     let mut table = HtmlTable::new(&head, empty, rows);
+    // Each sortable heading links to the list in its order, or in reverse if it is sorted so
+    // already.
     let first_column = if has_selection { 1 } else { 0 };
     for (heading, column) in table.head.iter_mut().skip(first_column).zip(columns) {
         let is_sorted = query.sorted_by() == Some(*column);

@@ -56,6 +56,8 @@ fn success_message(language: Language, keyword: &str) -> &'static str {
     }
 }
 
+/// Creates the page of an object. With `submitted`, a rejected form, it is the page that has that
+/// form.
 pub(crate) async fn page(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -212,6 +214,7 @@ pub(crate) async fn change(
         errors: FormFieldErrors::new(),
         is_conflict: false,
     };
+    // A conflict is reported before invalid values.
     if version(visit) != Some(object.version) {
         return conflict_page(visit, selector, submitted()).await;
     }
@@ -229,7 +232,8 @@ pub(crate) async fn change(
         return Ok(Reply::To(path_here(visit, selector).into()));
     }
     let mut warnings = Vec::new();
-    // The form of a service account can make it an app.
+    // Check the edits of an app as the command line would, or only show them in a dry run. The form
+    // of a service account can make it an app, so it is checked too.
     let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
     if is_app_page(visit) || may_become_app {
         match apps::plan::check_edits(visit, &object, &edits).await {
@@ -438,13 +442,6 @@ async fn new_page(
 
 /// Creates a group or an account. For `ObjectKind::User`, the form may ask for a service account.
 pub(crate) async fn create(visit: &Visit, kind: ObjectKind) -> Result<Reply, ServiceError> {
-    match try_create(visit, kind).await? {
-        Ok(reply) => Ok(reply),
-        Err((status, text)) => Ok(new(visit, kind).await?.error(status, text).into()),
-    }
-}
-
-async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, ServiceError> {
     let is_group = kind == ObjectKind::Group;
     let kind = match visit.form.get("kind") {
         "service" if !is_group => ObjectKind::Service,
@@ -456,11 +453,12 @@ async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, Serv
         Err(errors) => {
             let page = new_page(visit, kind, errors).await?;
             let text = "Nothing was created: correct the highlighted fields.";
-            return Ok(Ok(page.invalid_input(text).into()));
+            return Ok(page.invalid_input(text).into());
         }
     };
     // The form of a group names its members, and that of an account names its groups.
-    let mut selectors = Vec::new();
+    let mut members = Vec::new();
+    let mut groups = Vec::new();
     let names = visit.form.get(if is_group { "members" } else { "groups" });
     for name in names.lines().filter(|name| !name.trim().is_empty()) {
         let found = if is_group {
@@ -469,21 +467,24 @@ async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, Serv
             memberships::find_changeable_group(visit, &reader, name).await?
         };
         match found {
-            Ok(selector) => selectors.push(selector),
-            Err((status, why)) => return Ok(Err((status, format!("{why} Nothing was created.")))),
+            Ok(member) if is_group => members.push(member),
+            Ok(group) => groups.push(group),
+            Err((status, why)) => {
+                drop(reader);
+                let text = format!("{why} Nothing was created.");
+                return reject_creation(visit, kind, status, text).await;
+            }
         }
     }
     drop(reader);
-    let (members, groups) = if is_group {
-        (selectors, Vec::new())
-    } else {
-        (Vec::new(), selectors)
-    };
     let password = match visit.form.get("new-password") {
         "" => None,
         _ => match new_password::parse(Language::ENGLISH, &visit.form) {
             Ok(password) => Some(password),
-            Err(why) => return Ok(Err((StatusCode::UNPROCESSABLE_ENTITY, why.to_string()))),
+            Err(why) => {
+                let status = StatusCode::UNPROCESSABLE_ENTITY;
+                return reject_creation(visit, kind, status, why.to_string()).await;
+            }
         },
     };
     let new = CreateRequest {
@@ -494,8 +495,12 @@ async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, Serv
     let id = match visit.service().objects().create(&visit.caller, new).await {
         Ok(created) => created.value.object.id,
         Err(error) if problem::is_session_ended(&error) => return Err(error),
-        Err(error) => return Ok(Err((problem::status(&error), problem::text(&error)))),
+        Err(error) => {
+            let status = problem::status(&error);
+            return reject_creation(visit, kind, status, problem::text(&error)).await;
+        }
     };
+    // The object exists from here on, so later errors are shown on its own page.
     let account = ObjectSelector::AccountId(id);
     for group in groups {
         let join = ChangeRequest::adding_member(group, account.clone());
@@ -505,10 +510,20 @@ async fn try_create(visit: &Visit, kind: ObjectKind) -> Result<FormOutcome, Serv
                 "The account was created, but could not be added to all the groups. {}",
                 problem::text(&error)
             );
-            return Ok(Ok(page.error(problem::status(&error), text).into()));
+            return Ok(page.error(problem::status(&error), text).into());
         }
     }
     let outcome = invitations::after_creation(visit, id).await;
     let outcome = outcome.map(|()| Reply::To(path(kind, id).done("created")));
-    after_form(visit, &account, outcome).await.map(Ok)
+    after_form(visit, &account, outcome).await
+}
+
+/// Shows the form for a new object again, with an error.
+async fn reject_creation(
+    visit: &Visit,
+    kind: ObjectKind,
+    status: StatusCode,
+    text: String,
+) -> Result<Reply, ServiceError> {
+    Ok(new(visit, kind).await?.error(status, text).into())
 }

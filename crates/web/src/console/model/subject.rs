@@ -160,6 +160,7 @@ pub(crate) fn facts(
         SECOND_FACTORS,
         PROVIDER_LINK,
     ];
+    // A *hold* is one reason why a user is disabled, such as an admin's decision or inactivity.
     let holds = object.holds();
     if object.kind == ObjectKind::User && !holds.is_empty() && reader.shows(object, HOLDS) {
         let holds = holds.iter().map(|hold| hold_label(language, hold));

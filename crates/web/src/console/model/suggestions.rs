@@ -29,6 +29,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         (SuggestionKind::Accounts, ObjectKind::ACCOUNTS),
         (SuggestionKind::Users, ObjectKind::USERS),
     ] {
+        // Members can be groups or accounts, and the accounts already include the users.
         if is_requested(kind)
             || (is_requested(SuggestionKind::Members) && kind != SuggestionKind::Users)
         {

@@ -35,6 +35,7 @@ pub(super) async fn sections(
             check.status = Status::Warning;
         }
     }
+    // List the checks of admin recovery first.
     checks.sort_by_key(|check| !is_about_admins(check));
     let with_status = |status, tone| {
         let checks = checks.iter().filter(move |check| check.status == status);
@@ -131,6 +132,8 @@ fn stuck_provisioning(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
     Ok(steps.collect())
 }
 
+/// Creates the list entry for a check. Its fix is given as text only if the console has no page for
+/// it.
 fn step(visit: &Visit, check: &Check, tone: Tone) -> Step {
     let action = action(visit, check);
     Step {

@@ -58,7 +58,7 @@ impl Draft {
         }
     }
 
-    /// Creates the form. If it was submitted, also copies its values into the draft.
+    /// Creates the form. If `is_sent`, also copies the submitted values into the draft.
     pub(super) fn form(&mut self, visit: &Visit, is_sent: bool) -> PageForm {
         let Self {
             settings,
@@ -98,6 +98,8 @@ impl Draft {
             "Leave this empty to keep the current one."
         };
 
+        // Each call below adds a field and, if the form was sent, overwrites the value that it
+        // borrows.
         let mut form = BoundFields::new(is_sent.then_some(&visit.form));
         if *is_new {
             form.text("name", "Name", &mut settings.name)
@@ -154,6 +156,7 @@ impl Draft {
         if let Some(field) = confirmation::field(visit) {
             form.add(field).legend("Confirmation");
         }
+        // For Entra ID, the admin may enter a tenant ID instead of the issuer URL.
         if is_sent && preset == Preset::Entra && !settings.issuer.contains("://") {
             settings.issuer = Preset::tenant_issuer(&settings.issuer);
         }

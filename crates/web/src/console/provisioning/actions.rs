@@ -56,7 +56,7 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let warnings = spec.warnings(&client).await;
     let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
-    // The secret is already stored and must be shown, so ignore a failure to read the app.
+    // The secret is already stored and must be shown, so ignore a failure to read the app's id.
     let app = client
         .get_account(&AccountName::meant_by(&target.app), Read::Linearizable)
         .await;
@@ -165,6 +165,7 @@ async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply,
     })
 }
 
+/// Executes the action of a button on the page of an app's targets.
 pub(crate) async fn control(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
@@ -186,6 +187,7 @@ async fn try_control(
 ) -> Result<&'static str, Error> {
     let service = visit.service();
     let caller = &visit.caller;
+    // The field has the number of approved changes for `Approve`, and a revision for `Rewind`.
     let number = || {
         let number = visit.form.get("number").trim().parse();
         number.map_err(|_| Error::Invalid("the revision must be a number".to_owned()))
@@ -196,12 +198,14 @@ async fn try_control(
         Ok(Action::Compare) => Control::Compare,
         Ok(Action::Approve) => Control::Approve(number()?),
         Ok(Action::Rewind) => Control::Rewind(Revision(number()?)),
+        // A target is removed by clearing the app's attribute with its URL.
         Ok(Action::Remove) => {
             visit
                 .edit(app.clone(), protocol.address(), EditAction::Clear)
                 .await?;
             return Ok("saved");
         }
+        // `control` handles tests itself. An unknown action does nothing, and shows no message.
         Ok(Action::Test) | Err(_) => return Ok(""),
     };
     service
@@ -211,6 +215,8 @@ async fn try_control(
         .map(|_| "saved")
 }
 
+/// Shows what would be sent to a target next or, with the parameter `existing`, the users whose
+/// account there is not managed by Quorid.
 pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceError> {
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());

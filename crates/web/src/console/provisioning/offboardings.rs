@@ -75,6 +75,8 @@ pub(crate) async fn steps(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
     Ok(latest.chain(more).collect())
 }
 
+/// Reads up to `limit` offboardings with open tasks, and the cursor at which the search continues.
+/// There may be a cursor even if none were found.
 async fn read(
     visit: &Visit,
     cursor: Option<OffboardingCursor>,
@@ -89,6 +91,7 @@ async fn read(
         Ok(Offboarding {
             tasks: receipt::open_tasks(Language::ENGLISH, &status),
             username: status.login_name,
+            // A deleted user has no account page, so link to their deprovisioning status.
             url: match reader.name_of(ObjectKind::User, &id)? {
                 Some(_) => account::apps_url(id),
                 None => Url::Deprovisioning(id).into(),

@@ -23,7 +23,7 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
     let counts = reports.counts(&visit.caller, ids).await?;
     let mut rows = Vec::new();
     for ((_, app), count) in clients.iter().zip(counts) {
-        let groups = match reader.open_to(app).await? {
+        let assigned_to = match reader.open_to(app).await? {
             OpenTo::Everybody if App::parse(app).needs_scope() => "Users with a scope".to_owned(),
             OpenTo::Everybody => "All users".to_owned(),
             OpenTo::Groups(groups) if groups.is_empty() => "Nobody".to_owned(),
@@ -33,13 +33,13 @@ pub(super) async fn section(visit: &Visit) -> Result<PageSection, ServiceError> 
                 .collect::<Vec<_>>()
                 .join(", "),
         };
-        let more = if count.is_partial { "+" } else { "" };
+        let partial_mark = if count.is_partial { "+" } else { "" };
         let report = url([("app", app.name())]);
         rows.push(vec![
             HtmlTableCell::link(apps::display_name(app), report)
                 .with_avatar(apps::avatar(visit, app)),
-            HtmlTableCell::text(groups),
-            HtmlTableCell::text(format!("{}{more}", count.accounts)),
+            HtmlTableCell::text(assigned_to),
+            HtmlTableCell::text(format!("{}{partial_mark}", count.accounts)),
         ]);
     }
     let head = ["Application", "Assigned to", "Accounts with access"];

@@ -34,6 +34,7 @@ pub(super) fn app_page(
     let mut section = PageSection::default();
     let mut form = form(visit);
     form.hidden.push(("app", id.to_string()));
+    // If only one group gives access to the app, there is nothing to choose.
     if let [(group, offer)] = choices.as_slice() {
         form.hidden.push(("group", group.id.to_string()));
         section = section.fact(
@@ -67,6 +68,8 @@ pub(super) fn section(
     Ok(section.form(form))
 }
 
+/// Returns the groups that the visitor can request and has no pending request for, each with the
+/// access that it gives. With `app`, only the groups for that app.
 fn choices(
     visit: &Visit,
     app: Option<&ObjectId>,

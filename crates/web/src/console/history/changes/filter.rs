@@ -87,6 +87,7 @@ impl Filter {
     pub(super) fn matches(&self, record: &HistoryRecord) -> bool {
         let object = record.object();
         let has_name = |record: &ChangeRecord| record.name.to_lowercase().contains(&self.object);
+        // A filter that is empty or `None` matches every record.
         (self.author.is_empty() || self.matches_author(record.stamp()))
             && self.kind.is_none_or(|is_kind| is_kind(record))
             && self
@@ -124,8 +125,8 @@ fn selection<T>(choices: &[Choice<T>]) -> FormInputType {
     FormInputType::choice([("", "any")].into_iter().chain(labels))
 }
 
-/// Returns the URL of the page with the visitor's filters that begins at a revision, or with the
-/// newest change.
+/// Returns the URL of the page with the visitor's filters. The page begins at the revision `until`,
+/// or else with the newest change. With `is_complete`, the search continues until the page is full.
 pub(super) fn url(visit: &Visit, until: Option<Revision>, is_complete: bool) -> String {
     let given = PARAMETERS.map(|name| (name, visit.query.get(name)));
     let query = form_urlencoded::Serializer::new(String::new())

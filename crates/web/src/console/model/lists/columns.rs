@@ -64,6 +64,8 @@ impl ListColumn {
         kind: ListKind,
     ) -> Result<Vec<Self>, ServiceError> {
         if kind == ListKind::Groups {
+            // Only the staff sees members and apps, which are the two columns that are not
+            // sortable.
             let is_visible = |column: &Self| visit.is_staff() || column.is_sortable();
             return Ok(Self::GROUP_COLUMNS.into_iter().filter(is_visible).collect());
         }
@@ -96,16 +98,16 @@ impl ListColumn {
 
     /// Value of the parameter `sort`.
     pub(super) fn as_str(self) -> &'static str {
-        let (parameter, _) = self.names();
+        let (parameter, _) = self.parameter_and_message();
         parameter
     }
 
     pub(super) fn heading(self, language: Language) -> &'static str {
-        let (_, message_id) = self.names();
+        let (_, message_id) = self.parameter_and_message();
         language.text(message_id)
     }
 
-    fn names(self) -> (&'static str, &'static str) {
+    fn parameter_and_message(self) -> (&'static str, &'static str) {
         match self {
             Self::Username => ("login_name", "profile-login-name"),
             Self::FullName => ("real_name", "desk-name"),

@@ -158,6 +158,7 @@ impl ListQuery {
             self.kind.object_kinds()
         };
         let mut filter = vec![SearchFilter::Kinds(kinds)];
+        // Each word of the text must match at least one of the `SEARCHED` attributes.
         for word in WildcardTextPattern::search_words(&self.text) {
             let rows = SEARCHED
                 .iter()

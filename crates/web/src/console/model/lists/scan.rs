@@ -18,6 +18,8 @@ const SEARCH_TIME_MAX: Duration = Duration::from_millis(25);
 /// complete results.
 const EXAMINED_MIN: usize = 1_000;
 const FIRST_ID: ObjectId = ObjectId::from_bytes([0; 16]);
+/// Sorts after every id, so that a position with it is past all objects with its key.
+const LAST_ID: ObjectId = ObjectId::from_bytes([0xff; 16]);
 
 /// The objects on a page of a list.
 #[derive(Default)]
@@ -82,12 +84,15 @@ pub(super) async fn find(
     after: Option<ListPosition>,
     limit: usize,
 ) -> Result<ListPage, ServiceError> {
+    // Only an unsorted list is in the order of ids, so only its search can resume at an id.
     let after_id = match &after {
         Some(position) if query.sorted_by().is_none() => Some(position.id),
         Some(_) | None => None,
     };
     let search = reader.search(filter, after_id).await?;
-    // Service accounts are few among the usernames, so the search index finds them sooner.
+    // If the search has to pass over all accounts anyway, follow the username index, which can stop
+    // at a full page. Service accounts are few among the usernames, so the search index finds them
+    // sooner.
     let follows_usernames =
         search.is_scan() && !query.is_descending && query.kind != ListKind::ServiceAccounts;
     let scan = ListScan {
@@ -173,6 +178,8 @@ impl ListScan<'_> {
         ]
     }
 
+    /// Appends the objects of `found` that belong to the list and are not in `objects` yet, up to
+    /// the limit.
     fn add_new(&self, objects: &mut Vec<DirectoryObject>, found: Vec<DirectoryObject>) {
         for object in found {
             let is_new = objects.iter().all(|known| known.id != object.id);
@@ -185,11 +192,12 @@ impl ListScan<'_> {
     /// Follows the index of usernames, and stops when the page is full.
     async fn by_username(mut self, after: Option<ListPosition>) -> Result<ListPage, ServiceError> {
         let mut objects = Vec::new();
-        let mut name = after.map(|cursor| cursor.key).unwrap_or_default();
+        let mut last_examined = after.map(|cursor| cursor.key).unwrap_or_default();
+        // Read beyond `limit`, to tell whether there is a next page.
         while objects.len() <= self.limit && self.should_continue() {
             let found = self
                 .reader
-                .next_by_username(&mut self.search, &mut name)
+                .next_by_username(&mut self.search, &mut last_examined)
                 .await?;
             objects.extend(
                 found
@@ -201,14 +209,11 @@ impl ListScan<'_> {
         objects.truncate(self.limit);
         let key = match objects.last() {
             Some(last) if is_full => last.username().to_owned(),
-            Some(_) | None => name,
+            Some(_) | None => last_examined,
         };
         let has_more = is_full || !self.search.has_ended();
         Ok(ListPage {
-            next: has_more.then_some(ListPosition {
-                key,
-                id: ObjectId::from_bytes([0xff; 16]),
-            }),
+            next: has_more.then_some(ListPosition { key, id: LAST_ID }),
             is_unfinished: has_more && objects.len() < self.limit,
             objects,
         })
@@ -229,7 +234,9 @@ impl ListScan<'_> {
                 one.cmp(other)
             }
         };
-        let mut first: Vec<(ListPosition, DirectoryObject)> = Vec::new();
+        // The objects that sort first so far, in order. One more than `limit` is kept, to tell
+        // whether there is a next page.
+        let mut best: Vec<(ListPosition, DirectoryObject)> = Vec::new();
         while self.should_continue() {
             for object in self.reader.next(&mut self.search, usize::MAX).await? {
                 let position = ListPosition {
@@ -240,25 +247,25 @@ impl ListScan<'_> {
                     .as_ref()
                     .is_none_or(|after| compare(&position, after) == Ordering::Greater);
                 let index =
-                    first.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
+                    best.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
                 if is_after_cursor
                     && index <= self.limit
                     && self.query.accepts(self.reader, &object)
                 {
-                    first.truncate(self.limit);
-                    first.insert(index, (position, object));
+                    best.truncate(self.limit);
+                    best.insert(index, (position, object));
                 }
             }
         }
-        let has_more = first.len() > self.limit && self.search.has_ended();
-        first.truncate(self.limit);
-        let next = match first.last() {
+        let has_more = best.len() > self.limit && self.search.has_ended();
+        best.truncate(self.limit);
+        let next = match best.last() {
             Some((position, _)) if has_more => Some(position.clone()),
             Some(_) | None => None,
         };
         Ok(ListPage {
             next,
-            objects: first.into_iter().map(|(_, object)| object).collect(),
+            objects: best.into_iter().map(|(_, object)| object).collect(),
             is_unfinished: !self.search.has_ended(),
         })
     }

@@ -46,7 +46,7 @@ const IN_FLIGHT: usize = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 enum SelectionAction {
-    /// First, because Enter in the group field presses the first button.
+    /// This action comes first, because Enter in the group field presses the first button.
     #[strum(serialize = "add")]
     AddToGroup,
     Export,
@@ -129,6 +129,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         Ok(action) => action,
         Err(_) => return reject(page, "choose an action"),
     };
+    // Find the accounts and the target group. `group` is `Some` only for `AddToGroup`.
     let reader = visit.reader().await?;
     let is_all = form.get("scope") == "all";
     let accounts = if is_all {
@@ -158,10 +159,11 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         return Ok(Reply::csv("accounts.csv", records));
     }
     drop(reader);
+    // Ask for confirmation. The action is only drafted, to show its effects on access.
     if (is_all || action.is_destructive()) && form.find("confirmed").is_none() {
-        let (own, accounts): (Vec<_>, Vec<_>) = accounts
+        let (skipped, accounts): (Vec<_>, Vec<_>) = accounts
             .into_iter()
-            .partition(|account| is_skipped(visit, action, account));
+            .partition(|account| would_lock_out(visit, action, account));
         if accounts.is_empty() {
             let why = "only your own account is selected; make this change on your account's page";
             return reject(page, why);
@@ -175,11 +177,12 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
             effects.items.extend(review::lost_owners(visit, &accounts)?);
         }
         let mut confirmation = confirmation(form, &query, action, &accounts);
-        if !own.is_empty() {
+        if !skipped.is_empty() {
             confirmation = confirmation.fact("Skipped", "Your own account");
         }
         return Ok(Reply::Page(page.section(effects).section(confirmation)));
     }
+    // Make the change: one request for a group, or else one for each account.
     let failures = match group {
         Some(group) => match add_to_group(visit, &group, &accounts).await {
             Ok(()) => Vec::new(),
@@ -192,7 +195,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
 }
 
 /// Whether an action would lock the visitor out.
-fn is_skipped(visit: &Visit, action: SelectionAction, account: &DirectoryObject) -> bool {
+fn would_lock_out(visit: &Visit, action: SelectionAction, account: &DirectoryObject) -> bool {
     account.id == visit.visitor.account.id && action.is_destructive()
 }
 
@@ -270,7 +273,7 @@ fn confirmation(
     accounts: &[DirectoryObject],
 ) -> PageSection {
     let label = action.label();
-    let done = action.past_tense();
+    let past_tense = action.past_tense();
     let names: Vec<_> = accounts
         .iter()
         .take(PAGE)
@@ -285,7 +288,7 @@ fn confirmation(
         .iter()
         .map(|account| account.id.to_string())
         .collect();
-    let mut section = PageSection::new(&format!("{} will be {done}", count(accounts.len())))
+    let mut section = PageSection::new(&format!("{} will be {past_tense}", count(accounts.len())))
         .lead("Nothing has been changed yet.")
         .fact("Users", names.join(", ") + &more);
     if action == SelectionAction::AddToGroup {
@@ -348,7 +351,7 @@ async fn change_each(
     visit: &Visit,
     action: SelectionAction,
     accounts: &[DirectoryObject],
-) -> Vec<[String; 2]> {
+) -> Vec<Failure> {
     let changes: Vec<_> = accounts
         .iter()
         .map(|account| change(visit, action, account))
@@ -358,9 +361,18 @@ async fn change_each(
         .iter()
         .zip(outcomes)
         .filter_map(|(account, outcome)| {
-            Some([account.username().to_owned(), outcome.err()?.to_string()])
+            Some(Failure {
+                username: account.username().to_owned(),
+                reason: outcome.err()?.to_string(),
+            })
         });
     failures.collect()
+}
+
+/// An account that could not be changed.
+struct Failure {
+    username: String,
+    reason: String,
 }
 
 /// Why an action was not applied to one of the selected accounts.
@@ -377,7 +389,7 @@ async fn change(
     action: SelectionAction,
     account: &DirectoryObject,
 ) -> Result<(), ChangeError> {
-    if is_skipped(visit, action, account) {
+    if would_lock_out(visit, action, account) {
         return Err(ChangeError::OwnAccount);
     }
     let target = ObjectSelector::AccountId(account.id);
@@ -391,7 +403,7 @@ async fn change(
     result.map_err(ChangeError::Service)
 }
 
-fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[String; 2]]) -> Page {
+fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[Failure]) -> Page {
     let text = format!(
         "{} {}.",
         count(selected - failures.len()),
@@ -403,7 +415,9 @@ fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[St
     let rows = failures
         .iter()
         .take(PAGE)
-        .map(|cells| cells.iter().map(HtmlTableCell::text).collect());
+        .map(|Failure { username, reason }| {
+            vec![HtmlTableCell::text(username), HtmlTableCell::text(reason)]
+        });
     let section = PageSection::new("Failures")
         .lead(truncation_notice(failures.len(), PAGE))
         .table(HtmlTable::new(&["Username", "Reason"], "", rows));
