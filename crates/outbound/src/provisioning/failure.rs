@@ -60,9 +60,9 @@ impl Failure {
         }
     }
 
-    /// Returns the response if its status is 2xx, and otherwise a failure. `secret` is removed from
-    /// the failure's text.
-    pub(super) fn check(sent: Result<Answer, Error>, secret: &str) -> Result<Answer, Self> {
+    /// Returns the response if its status is 2xx, and otherwise a failure. `secrets` are removed
+    /// from the failure's text, in their order.
+    pub(super) fn check(sent: Result<Answer, Error>, secrets: &[&str]) -> Result<Answer, Self> {
         let answer = sent.map_err(|error| {
             let blame = match error {
                 Error::Http(_) | Error::TimedOut(_) => Blame::Unclear,
@@ -70,7 +70,7 @@ impl Failure {
                     Blame::Target
                 }
             };
-            Self::new(blame, reason(&error.to_string(), secret))
+            Self::new(blame, redact(&error.to_string(), secrets))
         })?;
         let status = answer.status;
         if status.is_success() {
@@ -96,7 +96,7 @@ impl Failure {
         };
         let scim_type = error.as_ref().and_then(|error| error["scimType"].as_str());
         Err(Self {
-            text: reason(text.trim_end_matches([':', ' ']), secret),
+            text: redact(text.trim_end_matches([':', ' ']), secrets),
             status: Some(status),
             blame,
             scim_type: scim_type.unwrap_or_default().to_owned(),
@@ -130,6 +130,15 @@ impl Failure {
     }
 }
 
+/// Removes all `secrets` before it shortens the text, because a truncated secret would not match.
+fn redact(text: &str, secrets: &[&str]) -> String {
+    let mut text = text.to_owned();
+    for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
+        text = text.replace(*secret, "...");
+    }
+    reason(&text, "")
+}
+
 /// The message of a SCIM error (RFC 7644, section 3.12), or a body that is plain text.
 fn detail(body: &[u8], error: Option<&Value>) -> String {
     match error {
@@ -156,7 +165,7 @@ mod tests {
                 .collect(),
             body: Ok(body.into()),
         };
-        Failure::check(Ok(answer), "sesame").err().unwrap()
+        Failure::check(Ok(answer), &["sesame"]).err().unwrap()
     }
 
     #[test]

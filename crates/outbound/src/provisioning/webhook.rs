@@ -21,13 +21,13 @@ use quorid_service::{
 };
 use sha2::Sha256;
 use tracing::warn;
+use zeroize::Zeroizing;
 
 use self::message::{Kind, Message};
 use super::{
     failure::Failure,
     worker::{Stop, Worker},
 };
-use crate::reason;
 
 /// Maximum number of changes that are sent after one confirmation of the leadership.
 const PAGE: usize = 64;
@@ -141,22 +141,26 @@ async fn send(
         .header("webhook-id", id)
         .header("webhook-timestamp", seconds)
         .header("webhook-signature", signatures.join(" "));
-    let (current_secret, _) = &target.secrets[0];
-    let mut secret = current_secret.as_str();
     if let Some((name, value)) = target.header.split_once(": ") {
         head = head.header(name, value.as_bytes());
-        // The endpoint has this secret in the request, so its error may quote it.
-        secret = value.rsplit(' ').next().unwrap_or(value);
     }
     let sent = session.send(head, message.body.clone().into()).await;
-    // Errors are stored and logged, so three secrets are redacted: the URL's path, `secret` (the
-    // custom header's credential, if there is one), and `current_secret`.
+    // Errors are stored and logged, so the URL's path and all secrets are redacted.
     let sent = sent.map(|answer| answer::without_path(answer, &target.address));
-    let checked = Failure::check(sent, secret).map(drop);
-    checked.map_err(|mut failure| {
-        failure.text = reason(&failure.text, current_secret);
-        failure
-    })
+    Failure::check(sent, &secrets_to_redact(&target.secrets, &target.header)).map(drop)
+}
+
+/// Returns the secrets that the endpoint knows, and may therefore quote in an error.
+fn secrets_to_redact<'a>(
+    signing: &'a [(Zeroizing<String>, Time)],
+    header: &'a str,
+) -> Vec<&'a str> {
+    let mut secrets: Vec<_> = signing.iter().map(|(secret, _)| secret.as_str()).collect();
+    // The header's credential comes last, because a short one could be part of a signing secret.
+    if let Some((_, value)) = header.split_once(": ") {
+        secrets.push(value.rsplit(' ').next().unwrap_or(value));
+    }
+    secrets
 }
 
 fn sign(secret: &str, id: &str, seconds: u64, body: &str) -> Option<String> {
@@ -168,4 +172,31 @@ fn sign(secret: &str, id: &str, seconds: u64, body: &str) -> Option<String> {
         "v1,{}",
         STANDARD.encode(mac.finalize().into_bytes())
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use http::HeaderMap;
+    use quorid_runtime::http_client::Answer;
+
+    use super::*;
+
+    #[test]
+    fn an_error_quotes_no_secret_even_where_it_is_truncated() {
+        let signing = ["whsec_current", "whsec_previous"]
+            .map(|secret| (Zeroizing::new(secret.to_owned()), Time(0)));
+        let secrets = secrets_to_redact(&signing, "Authorization: Bearer sesame");
+        for padding in 0..crate::REASON_CHARS_MAX {
+            let body = "x".repeat(padding) + " whsec_current whsec_previous sesame";
+            let answer = Answer {
+                status: StatusCode::FORBIDDEN,
+                headers: HeaderMap::new(),
+                body: Ok(body.into_bytes()),
+            };
+            let Err(Failure { text, .. }) = Failure::check(Ok(answer), &secrets) else {
+                panic!("403 is a failure");
+            };
+            assert!(!text.contains("wh") && !text.contains("ses"), "{text}");
+        }
+    }
 }

@@ -241,7 +241,7 @@ impl Remote {
             head = head.header(header::CONTENT_TYPE, MEDIA_TYPE);
         }
         let sent = self.session.send(head, body.to_owned().into()).await;
-        Ok(Failure::check(sent, &token)?.body)
+        Ok(Failure::check(sent, &[token.as_str()])?.body)
     }
 }
 
