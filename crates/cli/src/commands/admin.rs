@@ -118,6 +118,14 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
         let why = format!("{} belongs to another cluster", folder.dir.display());
         return Err(CommandFailure::usage(why).hint("another --client-dir, or --force"));
     }
+    // Even `--force` never replaces a CA key, because the file may be its only copy.
+    if args.save_ca_key && files.key.exists() && !ca_key::file_contains_key(&files.key, &ca) {
+        let why = format!(
+            "{} exists, and is not the CA key of this cluster",
+            files.key.display()
+        );
+        return Err(CommandFailure::usage(why).hint("another --client-dir, or move that file"));
+    }
     let roots = fs::read_to_string(&config.tls.ca)
         .or_failure(CommandFailure::io, config.tls.ca.display())?;
     write_file(&files.certificate, &roots, 0o644, true)?;

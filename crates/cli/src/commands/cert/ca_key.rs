@@ -10,6 +10,7 @@ use quorid_api::{pem, proto::SealedCaKey};
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_net::certs::{CertPaths, CertificateAuthority};
 use quorid_server::backup::{BackupDecryptionKeys, seal};
+use rustls_pki_types::{PrivateKeyDer, pem::PemObject as _};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
@@ -103,6 +104,17 @@ pub(crate) fn recover<'a>(
 fn file_contains_ca(file: &Path, ca: &CertificateAuthority) -> CommandResult<bool> {
     let roots = pem::authorities(file).or_failure(CommandFailure::input, "cannot verify the CA")?;
     Ok(roots.contains(ca.certificate()))
+}
+
+/// Whether `file` is readable and has the private key of `ca`.
+pub(crate) fn file_contains_key(file: &Path, ca: &CertificateAuthority) -> bool {
+    let (Ok(stored), Ok(own)) = (
+        PrivateKeyDer::from_pem_file(file),
+        PrivateKeyDer::from_pem_slice(ca.to_pem().as_bytes()),
+    ) else {
+        return false;
+    };
+    stored.secret_der() == own.secret_der()
 }
 
 /// Decrypts the CA. `None` if it is encrypted to other keys.

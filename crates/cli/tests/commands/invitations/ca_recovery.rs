@@ -4,6 +4,7 @@ use std::{fs, path::Path};
 
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_lab::testbed::free_ports;
+use quorid_net::certs::{CA_DAYS, make_ca};
 use quorid_server::{backup::BackupDecryptionKeys, certificate_files::read_ca_key};
 use serde_json::Value;
 use tokio::time::{Duration, Instant, sleep};
@@ -122,6 +123,22 @@ async fn the_current_backup_key_recovers_admin_access_and_a_restore_keeps_the_ca
             .contains("does not decrypt")
     );
     recover(&new_key).expect("the current key");
+
+    // `--save-ca-key` can be repeated, but changes nothing next to another cluster's CA key.
+    let save_key = |dir: &str| {
+        let options = format!("--force --save-ca-key --client-dir {}", file(dir));
+        recover(&format!("{new_key} {options}"))
+    };
+    save_key("saved").expect("no key yet");
+    save_key("saved").expect("the same key");
+    fs::create_dir(file("other")).expect("a directory");
+    let other = make_ca(&folder.path().join("other"), CA_DAYS).expect("a CA");
+    let contents = || [&other.certificate, &other.key].map(|path| fs::read(path).expect("read"));
+    let before = contents();
+    let error = save_key("other").expect_err("another cluster's key");
+    assert!(error.contains("not the CA key of this cluster"), "{error}");
+    assert_eq!(contents(), before);
+
     for (id, expected) in [
         ("quorum", "warning"),
         ("certificates", "ok"),
