@@ -402,6 +402,8 @@ async fn the_settings_of_an_app_are_shown_again_without_its_secret() {
         added["settings"]
     );
     assert_eq!(directory.refuse(&show("gitea")).0, Some(2));
+    let errors = String::from_utf8(directory.run(&show("gitea")).stderr).expect("text");
+    assert!(errors.contains("app modify wiki --preset"), "{errors}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,6 +21,7 @@ use serde::Serialize;
 
 use crate::shared::{
     app::{
+        machine::quoted,
         record::{AppRecord, feature_level},
         saml,
         secrets::{self, SecretRecord},
@@ -121,8 +122,10 @@ fn presets(
         && let Some(requested) = requested
     {
         let why = format!("the URLs of the app `{name}` do not match the preset {requested}");
-        let hint =
-            format!("quorid app modify NAME --preset {requested} --url https://app.example.org");
+        let hint = format!(
+            "quorid app modify {} --preset {requested} --url https://app.example.org",
+            quoted(name)
+        );
         return Err(CommandFailure::usage(why).hint(hint));
     }
     Ok(presets)

@@ -94,7 +94,7 @@ fn membership_hints(machine: &str, api: &Account, access: &AppGroups) -> Vec<Str
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.
-fn quoted(word: &str) -> String {
+pub(crate) fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._/:=@".contains(c);
     if word.chars().all(is_plain) {
         return word.to_owned();
