@@ -19,7 +19,7 @@ use quorid_api::{
     },
 };
 use quorid_lab::testbed::free_ports;
-use quorid_net::certs::key_of;
+use quorid_net::certs::{CA_DAYS, key_of, make_ca};
 use quorid_server::first_server::is_in_use;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -431,6 +431,21 @@ async fn an_invitation_that_is_not_used_in_time_expires() {
         .output();
     let refused = told(&join.expect("run")).expect_err("too late");
     assert!(refused.contains("invitation is not active"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_ca_of_another_cluster_signs_no_invitation() {
+    let directory = CliTestCluster::start().await;
+    let other = directory.file("other-ca");
+    std::fs::create_dir(&other).expect("a directory");
+    make_ca(&other, CA_DAYS).expect("a CA");
+    let mut invite = directory.admin(&["admin", "invite", "ana", "--valid", "1s", "--ca-dir"]);
+    let output = invite.arg(&other).output().expect("run");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        errors.contains("does not belong to the cluster's CA"),
+        "{errors}"
+    );
 }
 
 #[test]

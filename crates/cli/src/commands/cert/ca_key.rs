@@ -54,7 +54,7 @@ impl CaKeyOptions {
 
     /// Returns the CA from `ca.key`. If that file does not exist, decrypts the cluster's copy, and
     /// asks for the backup key unless `--identity` gives one.
-    pub(crate) async fn authority(&self, context: &Context) -> CommandResult<CertificateAuthority> {
+    async fn authority(&self, context: &Context) -> CommandResult<CertificateAuthority> {
         let dir = self.dir(context);
         let error = match CertificateAuthority::read(dir) {
             Ok(ca) => return Ok(ca),

@@ -91,7 +91,7 @@ impl<'a> InviterSession<'a> {
         view: &ClusterView,
         context: &'a Context,
     ) -> CommandResult<Self> {
-        let authority = args.ca.authority(context).await?;
+        let authority = args.ca.trusted_ca(context).await?;
         let authorities =
             pem::authorities(&context.ca).or_failure(CommandFailure::input, "cannot invite")?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
