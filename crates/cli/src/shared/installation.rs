@@ -24,11 +24,11 @@ use quorid_net::{
 };
 use quorid_server::{config::FallbackConfigSection, first_server::is_in_use};
 
-pub(crate) use self::start::LaunchMethod;
 use self::{
     given_files::{FileCopy, GivenFiles},
     user::UnixUser,
 };
+pub(crate) use self::{listen::local_addresses, start::LaunchMethod};
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 pub(crate) const SYSTEM_DIR: &str = "/etc/quorid";

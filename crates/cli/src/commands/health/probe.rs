@@ -1,11 +1,7 @@
 //! Checks the readiness of the server on this host via its client port. Containers and service
 //! managers use this as their health check.
 
-use std::{
-    io,
-    net::{Ipv4Addr, SocketAddr},
-    time::Duration,
-};
+use std::{io, net::Ipv4Addr, time::Duration};
 
 use http::{Request, StatusCode, header::HOST, response};
 use http_body_util::{BodyExt as _, Empty, Limited};
@@ -22,7 +18,10 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-use crate::shared::errors::{Cause, CommandFailure, CommandResult};
+use crate::shared::{
+    errors::{Cause, CommandFailure, CommandResult},
+    installation::local_addresses,
+};
 
 /// Time-out for a whole health check, with connection and answer.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
@@ -116,34 +115,6 @@ async fn get_readyz(
         ended = connection => {
             ended?;
             anyhow::bail!("it closed the connection")
-        }
-    }
-}
-
-/// Returns the addresses at which a server is reachable from its own host: loopback, if it listens
-/// on all interfaces. A server that listens on `[::]` may be on a host without IPv6.
-fn local_addresses(address: SocketAddr) -> Vec<SocketAddr> {
-    let ipv4 = (Ipv4Addr::LOCALHOST, address.port()).into();
-    match address {
-        _ if !address.ip().is_unspecified() => vec![address],
-        SocketAddr::V4(_) => vec![ipv4],
-        SocketAddr::V6(_) => vec![(std::net::Ipv6Addr::LOCALHOST, address.port()).into(), ipv4],
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_on_all_addresses_is_asked_on_loopback() {
-        for (listens, asked) in [
-            ("0.0.0.0:7400", "127.0.0.1:7400"),
-            ("[::]:7400", "[::1]:7400"),
-            ("10.0.0.1:7400", "10.0.0.1:7400"),
-        ] {
-            let listens: SocketAddr = listens.parse().expect("an address");
-            assert_eq!(local_addresses(listens)[0].to_string(), asked);
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! In this file, `theirs` is a listen address of that other server.
 
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
 use quorid_net::named_server::NamedServer;
 
@@ -74,6 +74,17 @@ impl ListenAddresses {
     }
 }
 
+/// Returns the addresses at which a server is reachable from its own host: loopback, if it listens
+/// on all interfaces. A server that listens on `[::]` may be on a host without IPv6.
+pub(crate) fn local_addresses(address: SocketAddr) -> Vec<SocketAddr> {
+    let ipv4 = (Ipv4Addr::LOCALHOST, address.port()).into();
+    match address {
+        _ if !address.ip().is_unspecified() => vec![address],
+        SocketAddr::V4(_) => vec![ipv4],
+        SocketAddr::V6(_) => vec![(Ipv6Addr::LOCALHOST, address.port()).into(), ipv4],
+    }
+}
+
 fn ip_of(address: &str) -> Option<IpAddr> {
     Some(address.parse::<SocketAddr>().ok()?.ip())
 }
@@ -109,5 +120,17 @@ mod tests {
         }
         let two = ["10.0.0.1:636", "10.1.0.1:636"].map(str::to_owned);
         assert_eq!(at("127.0.0.2").counterparts(&two), ["127.0.0.2:636"]);
+    }
+
+    #[test]
+    fn a_server_on_all_addresses_is_asked_on_loopback() {
+        for (listens, asked) in [
+            ("0.0.0.0:7400", "127.0.0.1:7400"),
+            ("[::]:7400", "[::1]:7400"),
+            ("10.0.0.1:7400", "10.0.0.1:7400"),
+        ] {
+            let listens: SocketAddr = listens.parse().expect("an address");
+            assert_eq!(local_addresses(listens)[0].to_string(), asked);
+        }
     }
 }
