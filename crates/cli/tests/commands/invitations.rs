@@ -526,6 +526,33 @@ async fn an_invited_server_listens_only_on_the_interface_that_the_first_one_uses
 }
 
 #[test]
+fn join_starts_a_server_that_listens_on_one_address() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let first = JoiningTestServerFixture::new(directory.path().join("first"));
+    let init = "init s1 --host 127.0.0.1 --timing busy --no-start";
+    told(&domain::run(&first, init)).expect("made");
+    let config = std::fs::read_to_string(first.config()).expect("a configuration");
+    let config = config.replace("client_listen = \"0.0.0.0", "client_listen = \"127.0.0.1");
+    std::fs::write(first.config(), config).expect("written");
+    let _server = serve(&first.config());
+    // A write waits until the server is the leader.
+    let created = quorid(&first.dir)
+        .args(["create", "ana", "Ana Lima"])
+        .output();
+    told(&created.expect("run")).expect("created");
+
+    let mut invite = quorid(&first.dir);
+    invite.args(["cluster", "invite", "s2", "--output", "text"]);
+    let inviting = InviteCommandTestProcess::spawn(invite);
+    let second = JoiningTestServerFixture::new(directory.path().join("second"));
+    let join = format!("join {} --host 127.0.0.2", inviting.token);
+    let _started = domain::Started::by(&second, &join);
+    inviting.end();
+    let config = std::fs::read_to_string(second.config()).expect("a configuration");
+    assert!(config.contains("client_listen = \"127.0.0.2:"), "{config}");
+}
+
+#[test]
 fn certificates_come_from_the_ca_that_init_has_made() {
     let directory = tempfile::tempdir().expect("a directory");
     let machine = JoiningTestServerFixture::new(directory.path().join("first"));

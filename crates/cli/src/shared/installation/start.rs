@@ -4,7 +4,7 @@ use std::{
     env,
     ffi::OsStr,
     fs::{self, File},
-    net::{Ipv4Addr, TcpStream},
+    net::{SocketAddr, TcpStream, ToSocketAddrs as _},
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -13,13 +13,16 @@ use std::{
 };
 
 use quorid_net::certs::write_file;
-use quorid_server::first_server::is_in_use;
+use quorid_server::{
+    config::{ServeArgs, ValidatedServerConfig},
+    first_server::is_in_use,
+};
 use rustix::thread::{
     CapabilitiesSecureBits, CapabilitySet, capabilities, configure_capability_in_ambient_set,
     set_capabilities, set_capabilities_secure_bits,
 };
 
-use super::{LocalServerInstallation, SYSTEM_DIR};
+use super::{LocalServerInstallation, SYSTEM_DIR, local_addresses};
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const UNIT: &str = include_str!("../../../../../deploy/hosts/quorid.service");
@@ -136,6 +139,7 @@ pub(super) fn systemctl<const N: usize>(words: [&str; N]) -> CommandResult {
 
 /// Starts the server as a background process, and waits until it listens.
 fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
+    let addresses = client_addresses(installed)?;
     let log_path = log_path(installed);
     let output = || -> CommandResult<Stdio> {
         if installed.options.is_temporary {
@@ -168,12 +172,8 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
         .spawn()
         .or_failure(CommandFailure::io, "cannot start the server")?;
     // Wait until the server accepts connections on its client port.
-    let port = installed.options.client_port();
     let deadline = Instant::now() + START_TIMEOUT;
-    while TcpStream::connect((Ipv4Addr::LOCALHOST, port))
-        .or_else(|_| TcpStream::connect(("localhost", port)))
-        .is_err()
-    {
+    while TcpStream::connect(addresses.as_slice()).is_err() {
         let exit_status = server
             .try_wait()
             .or_failure(CommandFailure::io, "cannot check the server's process")?;
@@ -190,6 +190,17 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
         sleep(Duration::from_millis(50));
     }
     Ok(server)
+}
+
+/// Returns the addresses at which this host reaches the server's client port.
+fn client_addresses(installed: &LocalServerInstallation) -> CommandResult<Vec<SocketAddr>> {
+    let config = ValidatedServerConfig::load(&ServeArgs {
+        config: Some(installed.config()),
+        ..ServeArgs::default()
+    })?;
+    let addresses = config.client_listen.to_socket_addrs();
+    let addresses = addresses.or_failure(CommandFailure::io, &config.client_listen)?;
+    Ok(addresses.flat_map(local_addresses).collect())
 }
 
 /// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as.
