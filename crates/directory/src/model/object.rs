@@ -238,10 +238,10 @@ pub enum SchemaViolation {
         /// Description of the contradiction.
         reason: String,
     },
-    /// A group would own itself.
+    /// A group would own itself, or have too many direct and indirect owning groups.
     #[error(
-        "the group would own itself, directly or through other groups, or have more than 1,000 owners; choose other \
-         owners"
+        "the group would own itself or have more than 1,000 owning groups, directly or through \
+         other groups; choose other owners"
     )]
     OwnerCycle,
     /// The text is not a valid rule. The cause is not stored, because it depends on the attributes

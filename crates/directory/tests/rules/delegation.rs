@@ -253,6 +253,12 @@ fn neither_a_token_for_reading_nor_a_stranger_acts_as_an_owner_or_asks() {
 }
 
 #[test]
+fn the_error_for_a_cycle_of_owners_says_what_its_limit_counts() {
+    let message = SchemaViolation::OwnerCycle.to_string();
+    assert!(message.contains("1,000 owning groups"), "{message}");
+}
+
+#[test]
 fn a_cycle_of_owners_is_refused_even_through_a_deleted_group() {
     let mut site = Site::new();
     site.operate(create_group(23, "board"));
