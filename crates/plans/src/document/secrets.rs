@@ -20,6 +20,8 @@ pub(super) struct Secrets {
     pub(super) is_missing: bool,
     /// The id of the supplied secret, if it is stored.
     pub(super) current: Option<String>,
+    /// Whether the supplied secret is stored with an expiry.
+    pub(super) has_expiry: bool,
     /// The secrets to revoke. `read` puts those here that were supplied earlier.
     pub(super) outdated: Vec<String>,
     /// Those that the servers have generated.
@@ -48,9 +50,16 @@ impl Secrets {
                 .collect();
             let stored =
                 client.client_secrets(Some(&AccountName::meant_by(&app.id)), Read::Linearizable);
-            for Token { id, label, .. } in stored.try_collect::<Vec<_>>().await? {
+            for Token {
+                id,
+                label,
+                expire_time,
+                ..
+            } in stored.try_collect::<Vec<_>>().await?
+            {
                 if supplied_ids.contains(&id) {
                     secrets.current = Some(id);
+                    secrets.has_expiry = expire_time.is_some();
                 } else if label == SUPPLIED {
                     secrets.outdated.push(id);
                 } else {

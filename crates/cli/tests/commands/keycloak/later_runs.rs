@@ -406,3 +406,23 @@ async fn one_run_swaps_addresses_removes_values_and_names_who_has_a_taken_one() 
     assert_eq!(values("ben", "department"), Value::Null);
     assert_eq!(values("ben", "title"), json!(["Clerk"]));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secret_loses_its_expiry_in_the_run_that_renames_its_client() {
+    let directory = CliTestCluster::with_sso().await;
+    let migrate = |client_id: &str, attributes: Value| {
+        let members =
+            json!({"id": "7f1c2a9e-5b34-4d68-9a01-3c5e7b9d1f20", "attributes": attributes});
+        let mut realm = realm();
+        realm["clients"] = json!([client(client_id, members)]);
+        directory.migrate_realm(&realm, &[user("ben", 2)], &[]);
+        let shown = directory.succeed(&["app", "show", client_id, "--output", "json"]);
+        serde_json::from_str::<Value>(&shown).expect("JSON")["secrets"].clone()
+    };
+    let now = std::time::UNIX_EPOCH.elapsed().expect("a time after 1970");
+    let tomorrow = (now.as_secs() + 86_400).to_string();
+    let before = migrate("shop", json!({"client.secret.expiration.time": tomorrow}));
+    assert_ne!(before[0]["expire_time"].as_str().expect("a secret"), "");
+    let after = migrate("store", json!({}));
+    assert_eq!(after[0]["expire_time"], "", "{after}");
+}

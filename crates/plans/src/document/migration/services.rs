@@ -7,11 +7,12 @@ use std::time::UNIX_EPOCH;
 
 use quorid_api::{Client, Password};
 use quorid_directory::{
-    CLIENT_ALIAS, DISABLED, FeatureLevel, OPEN_TO, PresentedToken, REDIRECT_URI, access::EVERYBODY,
+    CLIENT_ALIAS, DISABLED, FeatureLevel, OPEN_TO, PresentedToken, REDIRECT_URI, TOKEN_FORMAT,
+    access::EVERYBODY, client::KEYCLOAK,
 };
 use quorid_formats::keycloak::{self, Provider, Secret};
 
-use super::{Migration, NAME, baseline::Baseline, matching::Match, values::Spec};
+use super::{Migration, baseline::Baseline, matching::Match, values::Spec};
 use crate::{
     Change, Result,
     document::{
@@ -148,10 +149,12 @@ impl Migration<'_> {
         let was_accepted = secrets.current.is_some();
         let expiry = expiry_s.unwrap_or_default().to_string();
         let has_expired = expiry_s.is_some_and(|expiry_s| expiry_s <= now_s);
-        // A baseline without the client's name is a reconstructed or outdated one. Then a secret
-        // without an expiry does not count as changed.
-        let expiry_changed = !previous.has(SECRET_EXPIRY, &expiry)
-            && (expiry_s.is_some() || previous.has(NAME, &source.record.source_name));
+        // Only a run records the token format. A reconstructed baseline has neither that nor the
+        // expiry, so a stored expiry may be an admin's.
+        let was_recorded = previous.has(default_name(TOKEN_FORMAT), KEYCLOAK);
+        let had_expiry = was_recorded && secrets.has_expiry;
+        let expiry_changed =
+            !previous.has(SECRET_EXPIRY, &expiry) && (expiry_s.is_some() || had_expiry);
         // Revoke the stored secret. Unless it has expired, import it again with its new expiry.
         if has_expired || expiry_changed {
             secrets.outdated.extend(secrets.current.take());
