@@ -35,6 +35,8 @@ pub struct LogoutRequest {
     destination: Option<String>,
     issued_at_ms: Option<u64>,
     expires_at_ms: Option<u64>,
+    /// Whether `NotOnOrAfter` is present, but not a time since 1970.
+    has_invalid_expiry: bool,
 }
 
 impl LogoutRequest {
@@ -62,13 +64,16 @@ impl LogoutRequest {
         if sessions.len() > SESSIONS_MAX {
             return Err(Error::Content("it names too many sessions"));
         }
+        let expires_at_ms = time_ms("NotOnOrAfter");
         Ok(Self {
             id,
             issuer,
             sessions,
             destination: request.attribute("Destination").map(str::to_owned),
             issued_at_ms: time_ms("IssueInstant"),
-            expires_at_ms: time_ms("NotOnOrAfter"),
+            expires_at_ms,
+            has_invalid_expiry: request.attribute("NotOnOrAfter").is_some()
+                && expires_at_ms.is_none(),
         })
     }
 
@@ -77,6 +82,8 @@ impl LogoutRequest {
         let is_recent = |issued_ms: u64| issued_ms.abs_diff(now_ms) <= LIFETIME_MS;
         if self.destination.as_deref() != Some(url) {
             Err("its Destination is not this endpoint")
+        } else if self.has_invalid_expiry {
+            Err("its NotOnOrAfter is not a valid time")
         } else if !self.issued_at_ms.is_some_and(is_recent)
             || self
                 .expires_at_ms
@@ -344,7 +351,15 @@ mod tests {
     #[test]
     fn a_signed_request_must_be_recent_and_for_this_endpoint() {
         let url = "https://id.example.org/saml/slo";
+        let expiring = |time: &str| {
+            format!(
+                r#"Destination="{url}" IssueInstant="1970-01-01T01:00:00Z" NotOnOrAfter="{time}""#
+            )
+        };
         for (attributes, is_valid) in [
+            (expiring("1970-01-01T01:05:00Z"), true),
+            (expiring("1969-12-31T23:00:00Z"), false),
+            (expiring("soon"), false),
             (
                 format!(r#"Destination="{url}" IssueInstant="1970-01-01T01:00:00Z""#),
                 true,
