@@ -172,6 +172,9 @@ fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, Reque
         Planned::UpdateGroup(request) => Step::Change(convert::group_change(schema, &request)?),
         Planned::DeleteAccount(request) => Step::Delete(convert::account_name(&request.name)?),
         Planned::DeleteGroup(request) => Step::Delete(convert::group_name(&request.name)?),
+        Planned::ChangeMembers(request) if !request.source.is_empty() => {
+            Step::ChangeSourceMembers(convert::source_members(&request)?)
+        }
         Planned::ChangeMembers(request) => Step::Change(ChangeRequest {
             members: Some(convert::members(&request.add, &request.remove)?),
             ..ChangeRequest::new(convert::group_name(&request.name)?, Vec::new())

@@ -16,7 +16,7 @@ use std::{
 
 use quorid_directory::{
     API_ADDRESS, Action, ChangeAuthor, Draft, HashChange, ObjectId, ObjectSelector, Operation,
-    REDIRECT_URI, RequestId, Restore, Revision, Time, TimedMembers,
+    REDIRECT_URI, RequestId, Restore, Revision, SourceMembers, Time, TimedMembers,
     access::{
         report::{self, Change, Entry, Query, Report},
         timeline::Setup,
@@ -119,6 +119,8 @@ pub enum Step {
     Create(CreateRequest),
     /// Changes attributes or members.
     Change(ChangeRequest),
+    /// Changes members on behalf of a source.
+    ChangeSourceMembers(SourceMembers),
     /// Adds temporary members.
     AddTimed(TimedMembers),
     /// Deletes an account or a group.
@@ -348,6 +350,10 @@ impl Reports<'_> {
                 verifier: HashChange::Keep,
                 members: change.members,
             },
+            Step::ChangeSourceMembers(members) => Operation::ChangeSourceMembers(SourceMembers {
+                expected_version: None,
+                ..members
+            }),
             Step::AddTimed(timed) => Operation::AddTimedMembers(TimedMembers {
                 expected_version: None,
                 ..timed

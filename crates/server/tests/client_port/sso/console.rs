@@ -1,8 +1,9 @@
 //! Tests of the console's pages for the help desk and admins, in a directory with single sign-on.
 
 use quorid_api::proto::{
-    DeleteAccountRequest, PreviewAccessRequest, ResetFactorsRequest, ValidateRequest,
-    factors_client::FactorsClient, reports_client::ReportsClient, validate_request,
+    ChangeMembersRequest, DeleteAccountRequest, PreviewAccessRequest, ResetFactorsRequest,
+    ValidateRequest, factors_client::FactorsClient, reports_client::ReportsClient,
+    validate_request,
 };
 
 use super::{
@@ -237,6 +238,32 @@ async fn offboardings_that_the_dashboard_does_not_name_are_one_link_away() {
 
     assert!(names.iter().all(|name| page.contains(name)), "{page}");
     assert_eq!(hedy.open("/console/offboardings").await.page().0, 403);
+}
+
+#[tokio::test]
+async fn a_preview_keeps_a_manual_member_that_a_source_removes() {
+    let testbed = SsoTestbed::start().await;
+    testbed.create_user("carl").await;
+    testbed
+        .create_group("support", Some("help_desk"), "carl")
+        .await;
+    for (source, losing) in [("", 1), ("import:hr", 0)] {
+        let removal = ChangeMembersRequest {
+            name: "groups/name:support".to_owned(),
+            remove: vec!["accounts/login:carl".to_owned()],
+            source: source.to_owned(),
+            ..ChangeMembersRequest::default()
+        };
+        let request = PreviewAccessRequest {
+            changes: vec![ValidateRequest {
+                request: Some(validate_request::Request::ChangeMembers(removal)),
+            }],
+            accounts_max: 0,
+        };
+        let mut reports = ReportsClient::new(testbed.admin.clone());
+        let effects = reports.preview_access(request).await.expect("a preview");
+        assert_eq!(effects.into_inner().losing, losing, "{source}");
+    }
 }
 
 #[tokio::test]
