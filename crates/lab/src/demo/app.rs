@@ -7,7 +7,7 @@ use std::{collections::HashMap, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use bytes::Bytes;
-use http::{HeaderName, Request, Response, StatusCode, header};
+use http::{HeaderMap, HeaderName, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -32,6 +32,8 @@ const CLIENT_ID: &str = "demo-app";
 /// Time-out for the demo's load balancer to connect to one server, before it tries the next server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const COOKIE: &str = "demo-app";
+/// Cookie with the OAuth `state` of the login that the browser started.
+const STATE_COOKIE: &str = "demo-app-state";
 
 /// A running web application that uses single sign-on.
 pub(super) struct DemoApp {
@@ -142,7 +144,7 @@ impl DemoApp {
         Ok(match request.uri().path() {
             "/" => page(&self.home(&request)),
             "/login" => self.begin_login(),
-            "/callback" => match self.finish_login(&query).await {
+            "/callback" => match self.finish_login(request.headers(), &query).await {
                 Ok(user) => self.log_in(user),
                 Err(error) => page(&format!(
                     "<h1>The login failed</h1><p>{}</p>",
@@ -154,13 +156,7 @@ impl DemoApp {
     }
 
     fn home(&self, request: &Request<Incoming>) -> String {
-        let cookie = request
-            .headers()
-            .get(header::COOKIE)
-            .and_then(|header| header.to_str().ok());
-        let cookies = cookie.unwrap_or_default().split(';');
-        let mut ids =
-            cookies.filter_map(|cookie| cookie.trim().strip_prefix(COOKIE)?.strip_prefix('='));
+        let mut ids = cookies(request.headers(), COOKIE);
         let users = self.users.lock();
         match ids.find_map(|id| users.get(id)) {
             Some(user) => format!("<h1>Hello, {}</h1><p>Quorid has told this app who you are.</p>", escape(user)),
@@ -174,12 +170,17 @@ impl DemoApp {
             "{}/oauth2/authorize?client_id={CLIENT_ID}&response_type=code&scope=openid%20profile&redirect_uri={}/callback&state={state}",
             self.issuer, self.address
         );
-        redirect(&location, &format!("{COOKIE}-state={state}"))
+        redirect(&location, &format!("{STATE_COOKIE}={state}"))
     }
 
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
     /// user who logged in.
-    async fn finish_login(&self, query: &str) -> LabResult<String> {
+    async fn finish_login(&self, headers: &HeaderMap, query: &str) -> LabResult<String> {
+        if !has_matching_state(headers, query) {
+            return Err(LabError::fault(
+                "this browser did not start the login; log in again",
+            ));
+        }
         let code = query.split('&').find_map(|pair| pair.strip_prefix("code="));
         let code = code.ok_or_else(|| LabError::fault("Quorid sent no code"))?;
         let form = format!(
@@ -226,6 +227,23 @@ impl DemoApp {
         self.users.lock().insert(id.clone(), user);
         redirect("/", &format!("{COOKIE}={id}"))
     }
+}
+
+/// Whether a callback has the `state` that this browser was given (RFC 6749, section 10.12).
+fn has_matching_state(headers: &HeaderMap, query: &str) -> bool {
+    let state = query
+        .split('&')
+        .find_map(|pair| pair.strip_prefix("state="));
+    cookies(headers, STATE_COOKIE).any(|expected| state == Some(expected))
+}
+
+/// Returns the values of the request's cookies with this name.
+fn cookies<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterator<Item = &'a str> {
+    let line = headers
+        .get(header::COOKIE)
+        .and_then(|line| line.to_str().ok());
+    let pairs = line.unwrap_or_default().split(';');
+    pairs.filter_map(move |pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
 /// Acts as a load balancer: forwards each browser connection to the first server that accepts it.
@@ -298,4 +316,28 @@ fn response(
     builder
         .body(Full::from(body.to_owned()))
         .expect("headers without control characters")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_callback_needs_the_state_of_its_browser() {
+        for (cookie, query, expected) in [
+            ("demo-app=1; demo-app-state=a", "code=c&state=a", true),
+            ("demo-app-state=a", "code=c&state=b", false),
+            ("demo-app-state=a", "code=c", false),
+            ("demo-app=a", "code=c&state=a", false),
+            ("", "code=c", false),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::COOKIE, http::HeaderValue::from_static(cookie));
+            assert_eq!(
+                has_matching_state(&headers, query),
+                expected,
+                "{cookie} {query}"
+            );
+        }
+    }
 }
