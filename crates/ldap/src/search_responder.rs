@@ -170,7 +170,8 @@ impl LdapSearchResponder<'_> {
     }
 
     /// Encodes the values of the LDAP dereference control for an object: attributes of the entries
-    /// to which it refers. `None` if it has too many references.
+    /// to which it refers. `None` if it has too many references, or if the control would have to
+    /// list the members of a large group.
     fn deref_values(&self, object: &DirectoryObject) -> Result<Option<Vec<Vec<u8>>>, ServiceError> {
         let mut values = Vec::new();
         let mut bytes = 0;
@@ -188,9 +189,15 @@ impl LdapSearchResponder<'_> {
                 return Ok(None);
             }
             for dn in dns {
-                let Some(attributes) = self.attributes_of(&dn, selection)? else {
+                let Some(referenced) = self.referenced_entry(&dn, selection)? else {
                     continue;
                 };
+                // Without its member lists, a large group would look empty to the client.
+                if !referenced.lists.is_empty() {
+                    return Ok(None);
+                }
+                let attributes = referenced.entry.attributes.into_iter();
+                let attributes: Vec<_> = attributes.map(Tag::from).collect();
                 let mut parts = vec![ber::octets(attribute.as_str()), ber::octets(dn)];
                 if !attributes.is_empty() {
                     parts.push(ber::tagged(0, ber::sequence(attributes)));
@@ -208,11 +215,11 @@ impl LdapSearchResponder<'_> {
 
     /// Returns the selected attributes of the LDAP entry with the DN `dn`, to which another entry
     /// refers. `None` if the DN is invalid or the entry does not exist.
-    fn attributes_of(
+    fn referenced_entry(
         &self,
         dn: &[u8],
         selection: &AttributeSelection,
-    ) -> Result<Option<Vec<Tag>>, ServiceError> {
+    ) -> Result<Option<ObjectEntry>, ServiceError> {
         let dn = std::str::from_utf8(dn)
             .ok()
             .and_then(|dn| Dn::parse(dn).ok());
@@ -222,9 +229,7 @@ impl LdapSearchResponder<'_> {
         let Some(object) = self.reader.find(&selector)? else {
             return Ok(None);
         };
-        let found = entry(&self.reader, self.tree, &object, selection)?;
-        let attributes = found.entry.attributes.into_iter().map(Tag::from);
-        Ok(Some(attributes.collect()))
+        entry(&self.reader, self.tree, &object, selection).map(Some)
     }
 }
 

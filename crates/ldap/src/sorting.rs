@@ -3,14 +3,13 @@
 use std::cmp::Ordering;
 
 use ldap3_lber::structure::StructureTag;
-use ldap3_proto::proto::LdapResultCode;
+use ldap3_proto::proto::{LdapPartialAttribute, LdapResultCode};
 use quorid_directory::{DirectoryObject, ObjectId, Schema, SearchFilter};
 use quorid_formats::ldap::canonical_name;
-use quorid_service::ServiceError;
 
 use super::{
     ber,
-    entry::{AttributeSelection, entry},
+    entry::{AttributeSelection, MemberList, entry},
     search_responder::LdapSearchResponder,
     session::Failure,
     subschema::{is_known, resolve},
@@ -197,8 +196,9 @@ impl LdapSearchResponder<'_> {
             if has_ended {
                 return Ok((cursors, has_more));
             }
-            for object in self.reader.next(&mut search, usize::MAX).await? {
-                let cursor = self.cursor_of(order, &selection, &object)?;
+            let objects = self.reader.next(&mut search, usize::MAX).await?;
+            for object in objects {
+                let cursor = self.cursor_of(order, &selection, &object).await?;
                 if after.is_none_or(|after| order.compare(&cursor, after).is_gt()) {
                     cursors.push(cursor);
                 }
@@ -207,13 +207,21 @@ impl LdapSearchResponder<'_> {
         }
     }
 
-    fn cursor_of(
-        &self,
+    async fn cursor_of(
+        &mut self,
         order: &LdapSortControl,
         selection: &AttributeSelection,
         object: &DirectoryObject,
-    ) -> Result<LdapSortCursor, ServiceError> {
-        let ldap_entry = entry(&self.reader, self.tree, object, selection)?.entry;
+    ) -> Result<LdapSortCursor, Failure> {
+        let found = entry(&self.reader, self.tree, object, selection)?;
+        let mut ldap_entry = found.entry;
+        for list in &found.lists {
+            let lowest = self.lowest_member(list, selection).await?;
+            ldap_entry.attributes.push(LdapPartialAttribute {
+                atype: list.name.to_owned(),
+                vals: lowest.into_iter().map(String::into_bytes).collect(),
+            });
+        }
         let text = |key: &LdapSortKey| {
             let name = resolve(self.reader.schema(), &key.attribute);
             let mut attributes = ldap_entry.attributes.iter();
@@ -226,6 +234,26 @@ impl LdapSearchResponder<'_> {
             texts: order.keys.iter().map(text).collect(),
             id: object.id,
         })
+    }
+
+    /// Returns the value that sorts first in a large group's member list, which is read in steps.
+    async fn lowest_member(
+        &mut self,
+        list: &MemberList,
+        selection: &AttributeSelection,
+    ) -> Result<Option<String>, Failure> {
+        let mut lowest: Option<String> = None;
+        let mut members = list.members.clone();
+        while !members.has_ended() {
+            let next = list.next(&self.reader, self.tree, selection, &mut members)?;
+            lowest = next
+                .into_iter()
+                .chain(lowest)
+                .min_by_key(|value| sortable(list.name, value.as_bytes()));
+            self.check_deadline()?;
+            self.reader.wait_for_turn().await;
+        }
+        Ok(lowest)
     }
 }
 

@@ -110,6 +110,45 @@ async fn all_members_of_a_large_group_are_found() {
         assert_eq!(answer.result().code, expected);
     }
 
+    // Nor does it return the members of a large group to which a small group refers.
+    let outer = "cn=outer,ou=groups,dc=example,dc=org";
+    assert_eq!(admin.add(outer, &[("member", MANY)]).await, ok);
+    let nested = LdapControl::Unknown {
+        oid: "1.3.6.1.4.1.4203.666.5.16".to_owned(),
+        criticality: true,
+        value: Some(b"\x30\x14\x30\x12\x04\x06member\x30\x08\x04\x06member".to_vec()),
+    };
+    let request = search(LDAP_BASE, LdapSearchScope::Subtree, "(cn=outer)", &["cn"]);
+    let answer = admin
+        .ask_with(LdapOp::SearchRequest(request), vec![nested])
+        .await;
+    assert_eq!(
+        answer.result().code,
+        LdapResultCode::UnavailableCriticalExtension
+    );
+
+    // The lowest member of the large group, cn=staff, sorts before that of staff, uid=ana.
+    let by_member = LdapControl::Unknown {
+        oid: "1.2.840.113556.1.4.473".to_owned(),
+        criticality: true,
+        value: Some(b"\x30\x0a\x30\x08\x04\x06member".to_vec()),
+    };
+    let request = search(
+        LDAP_BASE,
+        LdapSearchScope::Subtree,
+        "(|(cn=many)(cn=staff))",
+        &["cn"],
+    );
+    let answer = admin
+        .ask_with(LdapOp::SearchRequest(request), vec![by_member])
+        .await;
+    let dns: Vec<_> = answer
+        .entries
+        .iter()
+        .map(|entry| entry.dn.as_str())
+        .collect();
+    assert_eq!(dns, [MANY, super::STAFF]);
+
     for (member, expected) in [
         (dn(2_400), LdapResultCode::CompareTrue),
         (dn(MEMBERS), LdapResultCode::CompareFalse),
