@@ -73,12 +73,12 @@ pub enum MembershipError {
     /// The cluster already has a member with this name.
     #[error("the cluster already has a server named {0}")]
     Exists(String),
-    /// The server cannot be added to the cluster, or get new addresses.
-    #[error("cannot add {name}: {why}")]
+    /// The server cannot be added, replaced or moved, or Raft rejected the new membership.
+    #[error("cannot change the membership of {name}: {why}")]
     NotReady {
-        /// Name of the server that cannot be added or moved.
+        /// Name of the server, or `the cluster` if Raft rejected the new membership.
         name: String,
-        /// Reason why the server cannot be added or moved, and what the admin can do.
+        /// Reason why the change failed, and what the admin can do.
         why: String,
     },
     /// The chosen server has not become the leader, for this reason.
@@ -576,7 +576,7 @@ impl RaftNode {
     }
 }
 
-/// Creates the error for a server that cannot be added, moved or made the leader.
+/// Creates the error for a server that cannot be added, replaced or moved.
 fn not_ready(name: &str, why: impl Into<String>) -> MembershipError {
     let name = name.to_owned();
     let why = why.into();

@@ -166,7 +166,7 @@ impl PeerService {
     fn node_for<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         self.engine(request)?;
         let node = self.local.node.get().and_then(WeakNode::upgrade);
-        node.ok_or_else(|| Status::failed_precondition("this server is not the leader"))
+        node.ok_or_else(|| Status::failed_precondition("this server is starting or has stopped"))
     }
 
     /// Checks that a call about cluster secrets comes from a known member, and returns the node

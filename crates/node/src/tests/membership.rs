@@ -72,6 +72,11 @@ async fn a_server_is_added_and_removed_while_the_cluster_runs() {
     let alive = leader.replace_server("s4", fourth.clone()).await;
     let alive = alive.expect_err("it is alive");
     assert!(matches!(alive, MembershipError::NotReady { .. }), "{alive}");
+    let message = alive.to_string();
+    assert!(
+        message.starts_with("cannot change the membership of s4: "),
+        "{message}"
+    );
 
     eventually(|| leader.remove_server("s4")).await;
     assert_eq!(leader.state().member_named("s4"), None);
