@@ -154,8 +154,8 @@ impl CertificateExpiryMonitor {
         if !expires.is_soon {
             return None;
         }
-        let at = expires.first_as_text();
-        if expires.authority <= expires.certificate {
+        let at = format_time(expires.renewed_until.min(expires.authority));
+        if expires.authority <= expires.renewed_until {
             return Some(format!(
                 "the cluster CA expires at {at}, and no certificate that it issues is valid beyond that; try: quorid \
                  cert ca --out new-certs, then rotate the CA as described in docs/operations/certificates.md"

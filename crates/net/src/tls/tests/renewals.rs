@@ -88,6 +88,23 @@ fn a_server_has_a_certificate_with_months_left_until_its_ca_expires() {
 }
 
 #[test]
+fn the_expiry_warning_names_the_ca_if_renewals_last_as_long() {
+    let site = Site::new();
+    let tls = site.load(&site.renewals);
+    let expiry = tls.expiry(Arc::new(FixedTestClock(Time::NEVER.0)), 30);
+    let expires = expiry.now();
+    assert!(expires.certificate < expires.authority);
+
+    let warning = expiry.warning(&server("s1")).expect("a warning");
+
+    assert!(
+        warning.starts_with("the cluster CA expires at"),
+        "{warning}"
+    );
+    assert!(!warning.contains(&expires.first_as_text()), "{warning}");
+}
+
+#[test]
 fn every_revocation_of_a_server_covers_its_future_renewals() {
     let site = Site::new();
     let name = CommonName::from_certificate("s1");
