@@ -344,10 +344,30 @@ fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
         from,
         to,
     };
-    // `Between` includes its bounds, so `gt` and `lt` must exclude the bound itself.
-    let exclusive = |range: SearchFilter| match bound() {
-        Some(value) => SearchFilter::And(vec![range, not(SearchFilter::equal(row.number, value))]),
-        None => match_none(),
+    let range = || {
+        let is_lower_bound = matches!(op, CompareOp::Greater | CompareOp::GreaterOrEqual);
+        let Some(bound) = bound() else {
+            // The bound is below or above all POSIX numbers, or it is not an integer.
+            let matches_all = operand
+                .parse::<i128>()
+                .is_ok_and(|number| (number <= 0) == is_lower_bound);
+            return if matches_all {
+                present(row)
+            } else {
+                match_none()
+            };
+        };
+        let inclusive = if is_lower_bound {
+            between(Some(bound.clone()), None)
+        } else {
+            between(None, Some(bound.clone()))
+        };
+        // `Between` includes its bounds, so `gt` and `lt` must exclude the bound itself.
+        if matches!(op, CompareOp::Greater | CompareOp::Less) {
+            SearchFilter::And(vec![inclusive, not(SearchFilter::equal(row.number, bound))])
+        } else {
+            inclusive
+        }
     };
     match op {
         CompareOp::Equal => match &parsed {
@@ -358,10 +378,10 @@ fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
         CompareOp::StartsWith => substring_filter(row, &operand, "", ""),
         CompareOp::Contains => substring_filter(row, "", &operand, ""),
         CompareOp::EndsWith => substring_filter(row, "", "", &operand),
-        CompareOp::GreaterOrEqual => between(bound(), None),
-        CompareOp::LessOrEqual => between(None, bound()),
-        CompareOp::Greater => exclusive(between(bound(), None)),
-        CompareOp::Less => exclusive(between(None, bound())),
+        CompareOp::Greater
+        | CompareOp::GreaterOrEqual
+        | CompareOp::Less
+        | CompareOp::LessOrEqual => range(),
     }
 }
 

@@ -323,6 +323,18 @@ async fn filters_find_the_expected_resources_and_pages_have_all_of_them() {
         let found = client.found(&filtered(path, &filter)).await;
         assert_eq!(found, expected, "{filter}");
     }
+    for (comparison, expected) in [
+        ("ge \"many\"", ""),
+        ("le \"many\"", ""),
+        ("gt -1", "ana"),
+        ("le -1", ""),
+    ] {
+        let filter = format!(
+            "urn:ietf:params:scim:schemas:extension:quorid:2.0:User:posix_number {comparison}"
+        );
+        let found = client.found(&filtered("/Users", &filter)).await;
+        assert_eq!(found, expected, "{filter}");
+    }
     for (filter, kind) in [
         ("userName eq ana", "invalidFilter"),
         ("colour eq \"red\"", "invalidFilter"),
