@@ -42,7 +42,7 @@ pub use checklist::{Checklist, Departure, DoneMark, Line, has_left};
 pub(crate) use checklist::{
     follow_departure, follow_rename, forget as forget_checklist, note_login,
 };
-pub use consequences::{Consequences, ended_members, exceeds_threshold, is_urgent};
+pub use consequences::{Consequences, exceeds_threshold, expired_members, is_urgent};
 pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;

@@ -159,7 +159,7 @@ impl Frontend {
         } else {
             format!("{}:{}", endpoint.host(), url.port())
         };
-        let client = self.apps.clone().with_tls(client_config_probe());
+        let client = self.http_client.clone().with_tls(client_config_probe());
         let client = client.with_target(&target).with_timeout(PROBE_TIMEOUT);
         let response = client
             .send(Request::get(url.url("/readyz")), Vec::new().into())
@@ -172,7 +172,7 @@ impl Frontend {
 
     /// Returns the addresses of a host; none if the lookup fails.
     async fn resolve(&self, host: &str) -> Vec<IpAddr> {
-        let found = timeout(PROBE_TIMEOUT, self.apps.network().resolve(host)).await;
+        let found = timeout(PROBE_TIMEOUT, self.http_client.network().resolve(host)).await;
         let mut addresses = found.ok().and_then(Result::ok).unwrap_or_default();
         addresses.sort_unstable();
         addresses.dedup();

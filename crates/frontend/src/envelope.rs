@@ -39,7 +39,7 @@ pub struct RequestEnvelope<'a> {
 /// Reason why the shared request middleware refused or aborted a client's request.
 pub enum EnvelopeError {
     /// Too many requests from the client's address are still running.
-    Refused,
+    TooManyRequests,
     /// The request would have waited too long for its turn.
     Overloaded(Overloaded),
     /// The request exceeded its time-out.
@@ -69,7 +69,7 @@ impl RequestEnvelope<'_> {
             Remote::begin
         });
         let response = match permit {
-            Some(None) => error_response(EnvelopeError::Refused),
+            Some(None) => error_response(EnvelopeError::TooManyRequests),
             Some(Some(_)) | None => {
                 let work = pin!(traces::within(trace.as_ref(), work));
                 // The time that `admit` waits counts towards the deadline.

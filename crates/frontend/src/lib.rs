@@ -70,7 +70,7 @@ pub struct Frontend {
     pub clock: Arc<dyn Clock>,
     /// HTTP client for outgoing requests, such as test messages to apps and backups to an S3
     /// bucket.
-    pub apps: quorid_runtime::http_client::Client,
+    pub http_client: quorid_runtime::http_client::Client,
     /// Metrics of this server.
     pub metrics: Arc<Metrics>,
     /// The networks that may read the metrics without an admin's certificate. `None` for all.

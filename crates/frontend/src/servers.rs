@@ -17,7 +17,7 @@ use super::Frontend;
 
 /// Maximum age of the cached server status. Other servers get one status request in this time,
 /// however many clients ask for the status.
-pub const FRESH: Duration = Duration::from_secs(1);
+pub const STATUS_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Cache of the last status of all servers in the cluster.
 #[derive(Default)]
@@ -115,7 +115,7 @@ impl Frontend {
 
     /// Returns the status of all servers in the cluster, at most one second old.
     pub async fn all_servers(&self) -> Result<Arc<ClusterStatusReport>, ServiceError> {
-        self.all_servers_within(FRESH).await
+        self.all_servers_within(STATUS_AGE_MAX).await
     }
 
     /// Returns the status of all servers in the cluster, at most this old.

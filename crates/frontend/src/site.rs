@@ -186,7 +186,8 @@ impl Frontend {
         let failed =
             |why: String| invalid("backups.bucket", format!("the bucket does not work: {why}"));
         let access = bucket::Access::new(&bucket, &secret);
-        let client = bucket::Client::new(&bucket, access, &self.apps, Arc::clone(&self.clock));
+        let client =
+            bucket::Client::new(&bucket, access, &self.http_client, Arc::clone(&self.clock));
         let client = client.map_err(|why| failed(why.to_string()))?;
         if !request.skip_test {
             let tested = with_test_timeout(Box::pin(client.test())).await;

@@ -21,6 +21,6 @@ impl Frontend {
             .deliveries()
             .test_target(caller, app, protocol)
             .await?;
-        Ok(quorid_outbound::provisioning::test(&self.service, &self.apps, target).await)
+        Ok(quorid_outbound::provisioning::test(&self.service, &self.http_client, target).await)
     }
 }

@@ -83,7 +83,7 @@ pub(super) async fn wrap(
         malformed.map_or(response, Status::into_http)
     };
     let error_response = |why| match why {
-        EnvelopeError::Refused => errors::too_many_requests().into_http(),
+        EnvelopeError::TooManyRequests => errors::too_many_requests().into_http(),
         EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()).into_http(),
         EnvelopeError::TimedOut => errors::deadline_exceeded(deadline).into_http(),
     };

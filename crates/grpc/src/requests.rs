@@ -299,7 +299,7 @@ impl MultiplexedResponseStream {
             };
             let error_response = |why| {
                 Err(match why {
-                    EnvelopeError::Refused => errors::too_many_requests(),
+                    EnvelopeError::TooManyRequests => errors::too_many_requests(),
                     EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()),
                     EnvelopeError::TimedOut => errors::deadline_exceeded(deadline),
                 })

@@ -137,7 +137,7 @@ impl<'a> LdapEntryBuilder<'a> {
     }
 
     /// Adds a user attribute. Its values are computed only if the client selected it.
-    pub(super) fn user<V>(&mut self, name: &str, values: impl FnOnce() -> V)
+    pub(super) fn add_user_attribute<V>(&mut self, name: &str, values: impl FnOnce() -> V)
     where
         V: IntoIterator<Item: Into<Vec<u8>>>,
     {
@@ -147,7 +147,7 @@ impl<'a> LdapEntryBuilder<'a> {
     }
 
     /// Adds an operational attribute. Its values are computed only if the client selected it.
-    pub(super) fn operational<V>(&mut self, name: &str, values: impl FnOnce() -> V)
+    pub(super) fn add_operational<V>(&mut self, name: &str, values: impl FnOnce() -> V)
     where
         V: IntoIterator<Item: Into<Vec<u8>>>,
     {
@@ -288,7 +288,7 @@ fn build_entry(
     };
     let dn = || tree.entry(object.kind, name);
     let mut builder = LdapEntryBuilder::new(dn(), selection);
-    builder.user("objectClass", || {
+    builder.add_user_attribute("objectClass", || {
         classes::for_object(reader.schema(), object)
     });
     add_stored_attributes(reader, tree, object, &mut builder)?;
@@ -303,17 +303,17 @@ fn build_entry(
         let dns = groups.map(|name| tree.entry(ObjectKind::Group, &name));
         builder.add_selected("memberOf", dns);
     }
-    builder.operational("entryUUID", || [object.id.to_string()]);
-    builder.operational("entryDN", || [dn()]);
-    builder.operational("entryUSN", || [object.version.to_string()]);
-    builder.operational("structuralObjectClass", || [structural(object.kind)]);
-    builder.operational("subschemaSubentry", || [SCHEMA]);
-    builder.operational("hasSubordinates", || ["FALSE"]);
+    builder.add_operational("entryUUID", || [object.id.to_string()]);
+    builder.add_operational("entryDN", || [dn()]);
+    builder.add_operational("entryUSN", || [object.version.to_string()]);
+    builder.add_operational("structuralObjectClass", || [structural(object.kind)]);
+    builder.add_operational("subschemaSubentry", || [SCHEMA]);
+    builder.add_operational("hasSubordinates", || ["FALSE"]);
     for (stamp, time_attribute, author_attribute) in [
         (&object.created, "createTimestamp", "creatorsName"),
         (&object.changed, "modifyTimestamp", "modifiersName"),
     ] {
-        builder.operational(time_attribute, || [values::time(stamp.time)]);
+        builder.add_operational(time_attribute, || [values::time(stamp.time)]);
         if selection.has_operational(author_attribute) {
             builder.add_selected(author_attribute, author_dn(reader, tree, stamp)?);
         }
@@ -367,17 +367,17 @@ fn add_account_attributes(
     builder: &mut LdapEntryBuilder<'_>,
 ) {
     for name in ["givenName", "sn", "homeDirectory"] {
-        builder.user(name, || default_value(object, name));
+        builder.add_user_attribute(name, || default_value(object, name));
     }
     if reader.may_log_in(object) {
         return;
     }
-    builder.operational("nsAccountLock", || ["TRUE"]);
-    builder.operational("pwdAccountLockedTime", || [PERMANENT_LOCK]);
+    builder.add_operational("nsAccountLock", || ["TRUE"]);
+    builder.add_operational("pwdAccountLockedTime", || [PERMANENT_LOCK]);
     // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is
     // long past, so POSIX systems refuse the account.
     if !object.values(POSIX_NUMBER).is_empty() {
-        builder.user("shadowExpire", || ["1"]);
+        builder.add_user_attribute("shadowExpire", || ["1"]);
     }
 }
 

@@ -27,7 +27,7 @@ pub(super) fn root(
     usn: u64,
 ) -> LdapSearchResultEntry {
     let mut entry = LdapEntryBuilder::new(String::new(), selection);
-    entry.user("objectClass", || ["top"]);
+    entry.add_user_attribute("objectClass", || ["top"]);
     for (name, values) in [
         ("namingContexts", vec![tree.base()]),
         ("subschemaSubentry", vec![SCHEMA]),
@@ -49,7 +49,7 @@ pub(super) fn root(
         }
     }
     for name in ["lastUSN", "highestCommittedUSN"] {
-        entry.operational(name, || [usn.to_string()]);
+        entry.add_operational(name, || [usn.to_string()]);
     }
     entry.finish()
 }
@@ -77,13 +77,13 @@ pub(super) fn container(
         _ => "organizationalUnit",
     };
     let mut entry = LdapEntryBuilder::new(dn.clone(), selection);
-    entry.user("objectClass", || ["top", class]);
-    entry.user(naming_attribute, || [name]);
-    entry.operational("structuralObjectClass", || [class]);
-    entry.operational("entryDN", || [dn]);
-    entry.operational("subschemaSubentry", || [SCHEMA]);
-    entry.operational("hasSubordinates", || ["TRUE"]);
-    entry.operational("entryUSN", || [reader.revision().to_string()]);
+    entry.add_user_attribute("objectClass", || ["top", class]);
+    entry.add_user_attribute(naming_attribute, || [name]);
+    entry.add_operational("structuralObjectClass", || [class]);
+    entry.add_operational("entryDN", || [dn]);
+    entry.add_operational("subschemaSubentry", || [SCHEMA]);
+    entry.add_operational("hasSubordinates", || ["TRUE"]);
+    entry.add_operational("entryUSN", || [reader.revision().to_string()]);
     entry.finish()
 }
 

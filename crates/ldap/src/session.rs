@@ -264,7 +264,7 @@ impl LdapServerSession {
         };
         let work = async { self.execute(wire, id, request.op, request_controls?).await };
         let on_envelope_error = |why| match why {
-            EnvelopeError::Refused => {
+            EnvelopeError::TooManyRequests => {
                 let why = "too many requests from your address are still being processed";
                 Err(LdapError::new(LdapResultCode::Busy, why).into())
             }

@@ -47,23 +47,23 @@ pub(super) fn schema(
     now: Time,
 ) -> LdapSearchResultEntry {
     let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), selection);
-    entry.user("objectClass", || ["top", "subentry", "subschema"]);
-    entry.user("cn", || ["Subschema"]);
+    entry.add_user_attribute("objectClass", || ["top", "subentry", "subschema"]);
+    entry.add_user_attribute("cn", || ["Subschema"]);
     // The directory does not store when an attribute was last added. Reporting the current time
     // makes clients that cache the schema read it again.
-    entry.operational("modifyTimestamp", || [values::time(now)]);
-    entry.operational("ldapSyntaxes", || {
+    entry.add_operational("modifyTimestamp", || [values::time(now)]);
+    entry.add_operational("ldapSyntaxes", || {
         SYNTAXES.map(|(oid, name)| format!("( {oid} DESC '{name}' )"))
     });
-    entry.operational("matchingRules", || {
+    entry.add_operational("matchingRules", || {
         MATCHING_RULES.map(|(oid, name, syntax)| format!("( {oid} NAME '{name}' SYNTAX {syntax} )"))
     });
-    entry.operational("objectClasses", || {
+    entry.add_operational("objectClasses", || {
         CLASSES
             .iter()
             .map(|class| with_custom_attributes(class, schema))
     });
-    entry.operational("attributeTypes", || {
+    entry.add_operational("attributeTypes", || {
         let known = ATTRIBUTES.iter().map(|attribute| (*attribute).to_owned());
         known.chain(custom_attributes(schema))
     });

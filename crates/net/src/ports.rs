@@ -91,7 +91,7 @@ impl Remote {
     /// no more requests are answered.
     pub fn is_revoked(&self) -> bool {
         let certificate = self.certificate.as_ref();
-        certificate.is_some_and(|certificate| self.revoked.has(certificate))
+        certificate.is_some_and(|certificate| self.revoked.is_revoked(certificate))
     }
 
     /// Records that the client has flooded the connection with HTTP/2 frames. For some seconds,
@@ -102,6 +102,8 @@ impl Remote {
 
     /// Waits until the client's certificate is revoked.
     pub async fn until_revoked(&self) {
-        self.revoked.until(self.certificate.as_ref()).await;
+        self.revoked
+            .wait_until_revoked(self.certificate.as_ref())
+            .await;
     }
 }

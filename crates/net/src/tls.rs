@@ -364,7 +364,7 @@ impl ServerTls {
         let denied = self.denied.borrow().clone();
         let is_denied = denied.is_some_and(|config| Arc::ptr_eq(&config, &self.to_peers.borrow()));
         let own = self.loaded().own();
-        is_denied || own.is_some_and(|own| self.revoked.has(&own))
+        is_denied || own.is_some_and(|own| self.revoked.is_revoked(&own))
     }
 
     /// Waits until this server's own certificate is revoked.
@@ -375,7 +375,7 @@ impl ServerTls {
             let own = loaded.borrow_and_update().own();
             // `changed` cannot fail here, because `self` owns the senders.
             tokio::select! {
-                () = self.revoked.until(own.as_ref()) => return,
+                () = self.revoked.wait_until_revoked(own.as_ref()) => return,
                 _ = loaded.changed() => {}
                 _ = denied.changed() => {}
             }
@@ -498,7 +498,8 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         let verified = self
             .of_ca
             .verify_client_cert(end_entity, intermediates, now)?;
-        if issuance_of(end_entity).is_some_and(|certificate| self.revoked.has(&certificate)) {
+        if issuance_of(end_entity).is_some_and(|certificate| self.revoked.is_revoked(&certificate))
+        {
             return Err(rustls::CertificateError::Revoked.into());
         }
         if !self.servers_only {

@@ -463,7 +463,7 @@ impl RaftNode {
     /// has applied.
     #[must_use]
     pub fn has_revoked(&self, certificate: &Issuance) -> bool {
-        self.dialer().revoked().has(certificate)
+        self.dialer().revoked().is_revoked(certificate)
     }
 
     /// Computes the digest of the directory's whole state in hexadecimal. Returns it with the

@@ -26,7 +26,7 @@ use quorid_directory::{
 use quorid_runtime::http_client::Client;
 use quorid_service::{
     DirectoryService, ServiceError,
-    provisioning::{Outlook, Target},
+    provisioning::{DecryptedTarget, SenderWork},
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -167,14 +167,14 @@ impl Dispatcher {
         if let Some(term) = term.as_ref().filter(|term| !term.tasks.is_empty()) {
             deliveries.wait_beyond(term.seen, POLL_INTERVAL).await?;
         }
-        let Outlook {
+        let SenderWork {
             term: number,
             targets,
             seen,
-            changes,
+            change_count,
             urgent,
             last_query,
-        } = deliveries.outlook(term.as_ref().map(|term| term.seen))?;
+        } = deliveries.sender_work(term.as_ref().map(|term| term.seen))?;
         // A new Raft term stops all tasks, because another leader may have made progress.
         term.take_if(|term| term.number != number);
         let term = term.get_or_insert_with(|| Term {
@@ -194,8 +194,8 @@ impl Dispatcher {
         }
         // Pass the urgent changes to the tasks, and then wake them with the news.
         let mut news = *term.news.borrow();
-        news.changes += changes;
-        news.is_burst = term.load.add(changes);
+        news.changes += change_count;
+        news.is_burst = term.load.add(change_count);
         news.last_status_request = last_query;
         for (revision, record) in urgent {
             let record = Arc::new(record);
@@ -278,7 +278,7 @@ pub struct TestError(String);
 pub async fn test(
     service: &DirectoryService,
     client: &Client,
-    target: Target,
+    target: DecryptedTarget,
 ) -> Result<Findings, TestError> {
     let sent = match target.id.protocol {
         Protocol::Scim => scim::examine(service, client, target).await,

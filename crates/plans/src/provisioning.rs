@@ -10,7 +10,7 @@ use quorid_api::{
     proto::{TestReceiverResponse, control_receiver_request::Control},
 };
 use quorid_directory::{AttributeSyntax, provisioning::Protocol};
-use quorid_service::provisioning::{State, check_secret, normal_header};
+use quorid_service::provisioning::{State, check_secret, normalize_header};
 
 pub use self::options::ScimOptions;
 use crate::{
@@ -51,7 +51,7 @@ impl TargetSpec {
         let protocol = self.protocol;
         let address = self.checked_address("address")?;
         check_secret(protocol, secret).map_err(|why| Error::invalid(why.to_string()))?;
-        let header = normal_header(header).map_err(|why| Error::invalid(why.to_string()))?;
+        let header = normalize_header(header).map_err(|why| Error::invalid(why.to_string()))?;
         let options = self.scim.attributes()?;
         if client.sso().await?.issuer.is_empty() {
             let why = "SCIM target and webhook secrets are encrypted with the single sign-on keys, but single \

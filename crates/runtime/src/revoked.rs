@@ -33,12 +33,12 @@ impl RevocationList {
 
     /// Returns true if this certificate was revoked.
     #[must_use]
-    pub fn has(&self, certificate: &Issuance) -> bool {
+    pub fn is_revoked(&self, certificate: &Issuance) -> bool {
         covers(&self.0.borrow(), certificate)
     }
 
     /// Waits until this certificate is revoked. Never returns for `None`.
-    pub async fn until(&self, certificate: Option<&Issuance>) {
+    pub async fn wait_until_revoked(&self, certificate: Option<&Issuance>) {
         let Some(certificate) = certificate else {
             return future::pending().await;
         };

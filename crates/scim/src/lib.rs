@@ -190,7 +190,7 @@ async fn handle(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
         result.unwrap_or_else(ScimError::into_response)
     };
     let on_envelope_error = |why| match why {
-        EnvelopeError::Refused => ScimError::too_many_requests().into_response(),
+        EnvelopeError::TooManyRequests => ScimError::too_many_requests().into_response(),
         EnvelopeError::Overloaded(refusal) => {
             ScimError::from(ServiceError::from(refusal)).into_response()
         }

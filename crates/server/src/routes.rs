@@ -222,7 +222,7 @@ async fn leads(State(web): State<Arc<Web>>) -> Response {
 /// stays ready then, because load balancers must still send it the requests that free space.
 fn ready_body(service: &DirectoryService) -> String {
     let mut text = "ready\n".to_owned();
-    if let Some(shortage) = service.cluster().shortage() {
+    if let Some(shortage) = service.cluster().disk_shortage() {
         text += &format!(
             "new accounts, groups and members are rejected: too little free disk space on {}\n",
             shortage.servers()

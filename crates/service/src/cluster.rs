@@ -114,7 +114,7 @@ impl Cluster<'_> {
     }
 
     /// Returns the shortage of disk space because of which the cluster rejects new data, if any.
-    pub fn shortage(self) -> Option<Arc<crate::DiskShortage>> {
+    pub fn disk_shortage(self) -> Option<Arc<crate::DiskShortage>> {
         self.service.node.shortage()
     }
 

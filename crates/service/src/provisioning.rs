@@ -25,7 +25,7 @@ pub use self::{
     offboardings::{OffboardingCursor, Offboardings},
     preview::{Intention, Preview},
     receipt::{Answer, Confirmation, DeprovisioningStatus, MarkedDone},
-    sending::{Backlog, Outlook, Target, TargetView},
+    sending::{Backlog, DecryptedTarget, SenderWork, TargetView},
     status::{FailedItem, State, Status},
 };
 use crate::{
@@ -107,7 +107,7 @@ pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
 
 /// Checks a header for webhooks, and returns it as `name: value`. An empty text means no header.
 /// The error never contains the header.
-pub fn normal_header(text: &str) -> Result<Zeroizing<String>, Error> {
+pub fn normalize_header(text: &str) -> Result<Zeroizing<String>, Error> {
     if text.is_empty() {
         return Ok(Zeroizing::default());
     }
@@ -199,7 +199,7 @@ impl Deliveries<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<Status>, Error> {
         self.find(caller, app, protocol).await?;
-        let header = normal_header(header)?;
+        let header = normalize_header(header)?;
         let encrypted = if header.is_empty() {
             Vec::new()
         } else {
@@ -230,10 +230,10 @@ impl Deliveries<'_> {
         caller: &Caller,
         app: &ObjectSelector,
         protocol: Protocol,
-    ) -> Result<Target, Error> {
+    ) -> Result<DecryptedTarget, Error> {
         let (_, id) = self.find(caller, app, protocol).await?;
         let view = self.view(id)?.ok_or_else(|| no_target(protocol))?;
-        self.target(&view)?.or_else(invalid)
+        self.decrypt_target(&view)?.or_else(invalid)
     }
 
     /// Checks that the client is an admin, and finds a target in the newest state.

@@ -231,7 +231,7 @@ async fn handle(State(web): State<Arc<Web>>, request: Request) -> Response {
     };
     let language = web.language(request.headers());
     let error_response = |why| match why {
-        EnvelopeError::Refused => {
+        EnvelopeError::TooManyRequests => {
             let text = language.text("problem-too-many-requests");
             plain(StatusCode::TOO_MANY_REQUESTS, text)
         }

@@ -406,7 +406,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         deadline: REQUEST_TIMEOUT,
     };
     let error_response = |why| match why {
-        EnvelopeError::Refused => {
+        EnvelopeError::TooManyRequests => {
             let text = "Too many requests from your IP address are still being processed.\n";
             (StatusCode::TOO_MANY_REQUESTS, text).into_response()
         }

@@ -6,7 +6,7 @@
 //!
 //! An *M2M app* (machine to machine) calls APIs in its own name, without a user.
 
-use super::client::{awaits_address, has_keycloak_format};
+use super::client::{awaits_redirect_uri, has_keycloak_format};
 use crate::{
     API_ADDRESS, API_SCOPE, AttributeNumber, AttributeSyntax, CALLS_API, CLIENT_KEY,
     CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectKind, PUBLIC_CLIENT, REDIRECT_URI, SAML_ENTITY,
@@ -111,7 +111,9 @@ impl<'a> App<'a> {
         match self.kind {
             Kind::App if self.is_api => &[Kind::App, Kind::Api],
             Kind::Api => &[Kind::Api],
-            Kind::Machine if self.is_client && !awaits_address(self.service) => &[Kind::Machine],
+            Kind::Machine if self.is_client && !awaits_redirect_uri(self.service) => {
+                &[Kind::Machine]
+            }
             Kind::App | Kind::Machine => &[Kind::App],
         }
     }

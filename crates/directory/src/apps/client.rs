@@ -169,7 +169,7 @@ pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
     let only_calls = service.has(CALLS_API) && !is_app(service) && !is_api(service);
     let machine_flow = Flow::ClientCredentials.check(service, FeatureLevel::SUPPORTED);
     let kinds = [
-        ("app", is_app(service) || awaits_address(service)),
+        ("app", is_app(service) || awaits_redirect_uri(service)),
         ("agent", is_agent(service)),
         ("api", is_api(service)),
         ("machine", only_calls || machine_flow.is_ok()),
@@ -199,7 +199,7 @@ pub fn has_own_tokens(client: &DirectoryObject) -> bool {
 
 /// Whether a migrated client has only wildcard patterns for redirect URIs. It becomes an app once
 /// it gets its first exact redirect URI.
-pub fn awaits_address(client: &DirectoryObject) -> bool {
+pub fn awaits_redirect_uri(client: &DirectoryObject) -> bool {
     !is_app(client) && client.has(REDIRECT_PATTERN)
 }
 

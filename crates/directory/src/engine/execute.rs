@@ -245,7 +245,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::PassDeadline => self.pass_deadline(),
             Operation::ControlTarget(request) => self.control_target(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
-            Operation::AskTargets(recheck) => self.ask_targets(recheck),
+            Operation::AskTargets(recheck) => self.recheck_targets(recheck),
             Operation::MarkDone(mark) => self.mark_done(mark),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),

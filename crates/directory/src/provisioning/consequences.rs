@@ -31,7 +31,7 @@ pub struct Consequences {
     pub exempt_users: Vec<ObjectId>,
     /// Nested groups whose membership has expired. The users in them, at any depth, bypass the
     /// threshold too.
-    pub ended_groups: Vec<ObjectId>,
+    pub expired_groups: Vec<ObjectId>,
     /// Whether other objects may differ too, so that all must be compared with their copies.
     pub needs_comparison: bool,
     /// Whether the members of one of the app's groups have changed. That can change which users
@@ -56,7 +56,7 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
     may_block_login
         || has_left_group
         || removes_few_members
-        || ended_members(record).next().is_some()
+        || expired_members(record).next().is_some()
 }
 
 /// Whether a change may have deleted an account, or decided whether it can log in.
@@ -77,7 +77,7 @@ pub(super) fn may_affect_login(record: &ChangeRecord) -> bool {
 }
 
 /// The members that a change has removed because their membership had expired.
-pub fn ended_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMemberChange> {
+pub fn expired_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMemberChange> {
     let expired = record.ends.iter().filter(|end| {
         end.after.is_none() && end.before.is_some_and(|time| time <= record.stamp.time)
     });
@@ -159,7 +159,9 @@ impl<V: StateView> Scope<'_, V> {
 impl Consequences {
     /// Adds the work for the changed members of one of the app's groups.
     fn add_members(&mut self, record: &ChangeRecord) {
-        let expired: BTreeSet<_> = ended_members(record).map(|member| member.member).collect();
+        let expired: BTreeSet<_> = expired_members(record)
+            .map(|member| member.member)
+            .collect();
         let mut added = Vec::new();
         let mut removed = Vec::new();
         for member in &record.members {
@@ -168,7 +170,7 @@ impl Consequences {
                 ObjectKind::User if expired.contains(&id) => self.exempt_users.push(id),
                 ObjectKind::User if member.added => added.push(id),
                 ObjectKind::User => removed.push(id),
-                ObjectKind::Group if expired.contains(&id) => self.ended_groups.push(id),
+                ObjectKind::Group if expired.contains(&id) => self.expired_groups.push(id),
                 ObjectKind::Group => self.needs_comparison = true,
                 ObjectKind::Service => {}
             }

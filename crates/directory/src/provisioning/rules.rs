@@ -221,7 +221,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// Schedules a new check of a user who must be deprovisioned, and discards the last result.
     /// The targets keep their `revision`, so their senders keep working.
-    pub(crate) fn ask_targets(self, recheck: &Recheck) -> RuleResult<V> {
+    pub(crate) fn recheck_targets(self, recheck: &Recheck) -> RuleResult<V> {
         let now = self.stamp.time;
         let mut events = Vec::new();
         for &app in &recheck.apps {

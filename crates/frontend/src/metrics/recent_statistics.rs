@@ -212,7 +212,7 @@ impl Metrics {
 
     /// Returns the recent leaders of the cluster, the latest first.
     #[must_use]
-    pub fn reigns(&self) -> Vec<LeadershipPeriod> {
+    pub fn leadership_periods(&self) -> Vec<LeadershipPeriod> {
         self.recent.leadership_periods()
     }
 

@@ -108,7 +108,7 @@ impl LoadedCertificates {
                     .is_ok()
             };
             times.into_iter().all(is_valid_at)
-                && issuance_of(renewal).is_some_and(|issuance| !revoked.has(&issuance))
+                && issuance_of(renewal).is_some_and(|issuance| !revoked.is_revoked(&issuance))
         })
     }
 

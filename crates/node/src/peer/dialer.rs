@@ -165,7 +165,7 @@ impl RevocablePeerConnection {
     /// Fails if the other server's certificate has been revoked.
     fn check_not_revoked(&self) -> io::Result<()> {
         match &self.certificate {
-            Some(certificate) if self.tls.revoked.has(certificate) => {
+            Some(certificate) if self.tls.revoked.is_revoked(certificate) => {
                 let reason = format!("the certificate of {} was revoked", certificate.holder);
                 Err(io::Error::new(io::ErrorKind::PermissionDenied, reason))
             }

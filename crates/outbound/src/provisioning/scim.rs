@@ -36,7 +36,7 @@ use quorid_runtime::{
     http_client::Client,
     turns::{SEARCHES, turn},
 };
-use quorid_service::provisioning::{Backlog, Target, TargetView};
+use quorid_service::provisioning::{Backlog, DecryptedTarget, TargetView};
 use tokio::sync::mpsc;
 
 pub(super) use self::examination::examine;
@@ -108,7 +108,7 @@ struct Schedule<'a> {
 pub(super) async fn run(
     worker: Worker,
     client: &Client,
-    target: Target,
+    target: DecryptedTarget,
     urgent_changes: &mut mpsc::Receiver<Arc<ChangeRecord>>,
     repeat_after: Duration,
 ) -> Result<Infallible, Stop> {
@@ -176,7 +176,7 @@ impl Schedule<'_> {
         let mut tasks = Queue::new();
         for consequences in view.consequences(records, after)? {
             tasks.extend(consequences.exempt_users.into_iter().map(Task::exempt));
-            for group in consequences.ended_groups {
+            for group in consequences.expired_groups {
                 tasks.extend(view.users_in(group)?.into_iter().map(Task::exempt));
             }
             // An urgent change may also add thousands of members. Only its first object is sent

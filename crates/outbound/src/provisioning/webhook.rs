@@ -17,7 +17,7 @@ use quorid_directory::{PlantedBug, Time, is_planted};
 use quorid_runtime::http_client::{Client, Session};
 use quorid_service::{
     DirectoryService,
-    provisioning::{Backlog, Target, webhook_key},
+    provisioning::{Backlog, DecryptedTarget, webhook_key},
 };
 use sha2::Sha256;
 use tracing::warn;
@@ -37,7 +37,7 @@ const IDLE: Duration = Duration::from_secs(60);
 pub(super) async fn run(
     mut worker: Worker,
     client: &Client,
-    target: Target,
+    target: DecryptedTarget,
 ) -> Result<Infallible, Stop> {
     let mut session = client.session();
     loop {
@@ -116,7 +116,7 @@ async fn advance_cursor(worker: &mut Worker, message: &Message) -> Result<(), St
 pub(super) async fn test(
     service: &DirectoryService,
     client: &Client,
-    target: Target,
+    target: DecryptedTarget,
 ) -> Result<(), Failure> {
     let message = Message::test(u64::from_be_bytes(service.random_bytes()), service.time());
     send(&mut client.session(), &target, &message, service.time()).await
@@ -124,7 +124,7 @@ pub(super) async fn test(
 
 async fn send(
     session: &mut Session,
-    target: &Target,
+    target: &DecryptedTarget,
     message: &Message,
     now: Time,
 ) -> Result<(), Failure> {

@@ -14,7 +14,7 @@ use quorid_directory::{
 };
 use quorid_service::{
     DirectoryService, Fault, ServiceError,
-    provisioning::{Target, TargetView},
+    provisioning::{DecryptedTarget, TargetView},
 };
 use tokio::{
     sync::watch,
@@ -80,7 +80,7 @@ impl Worker {
         service: Arc<DirectoryService>,
         id: TargetId,
         news: watch::Receiver<News>,
-    ) -> Result<(Self, Target), Stop> {
+    ) -> Result<(Self, DecryptedTarget), Stop> {
         // A new leader may not have applied the last reports of its predecessor yet.
         service.deliveries().confirm_leader().await?;
         let mut worker = {
@@ -102,7 +102,10 @@ impl Worker {
             }
         };
         loop {
-            let target = worker.service.deliveries().target(&worker.view()?)?;
+            let target = worker
+                .service
+                .deliveries()
+                .decrypt_target(&worker.view()?)?;
             match target {
                 Ok(target) => return Ok((worker, target)),
                 Err(why) => worker.fail(&Failure::new(Blame::Target, why)),

@@ -5,7 +5,7 @@ use quorid_api::{
 };
 use quorid_directory::{Schema, WEBHOOK_ADDRESS, provisioning::Protocol};
 use quorid_service::{
-    provisioning::{check_secret, normal_header},
+    provisioning::{check_secret, normalize_header},
     secret_fingerprint,
 };
 
@@ -86,7 +86,7 @@ impl Step {
         let mut header = entry.header.clone();
         if let Some(text) = &header {
             let normal =
-                normal_header(text.reveal()).map_err(|why| Error::input(why.to_string()))?;
+                normalize_header(text.reveal()).map_err(|why| Error::input(why.to_string()))?;
             let fingerprint = secret_fingerprint(normal.as_bytes());
             if stored.is_some_and(|target| target.header_fingerprint == fingerprint) {
                 header = None;

@@ -93,7 +93,7 @@ impl Client {
         for url in urls {
             match with_timeout(REPLICA_TIMEOUT, url, attempt(url)).await {
                 Ok(answer) => return Ok(answer),
-                Err(error) => causes.push(explain(&error)),
+                Err(error) => causes.push(error_text(&error)),
             }
             self.failures.lock().insert(url.clone(), Instant::now());
         }
@@ -186,7 +186,7 @@ impl SourceClient for Client {
             ("group_filter", &source.group_filter),
         ] {
             if !filter.is_empty() {
-                parse_filter(filter).map_err(|error| (setting, explain(&error)))?;
+                parse_filter(filter).map_err(|error| (setting, error_text(&error)))?;
             }
         }
         if let Some(name) = source.ignored.iter().find(|name| name.contains('_')) {
@@ -211,7 +211,7 @@ impl SourceClient for Client {
         Box::pin(async {
             let results = tests.await;
             let all_passed = results.iter().all(Result::is_ok);
-            let line = |result: Result<String>| result.unwrap_or_else(|error| explain(&error));
+            let line = |result: Result<String>| result.unwrap_or_else(|error| error_text(&error));
             let lines: Vec<_> = results.into_iter().map(line).collect();
             if all_passed {
                 Ok(lines)
@@ -240,7 +240,7 @@ impl SourceClient for Client {
             let url = server.name().to_owned();
             with_timeout(REPLICA_TIMEOUT, &url, server.check_password(&dn, password)).await
         };
-        Box::pin(async { checked.await.map_err(|error| explain(&error)) })
+        Box::pin(async { checked.await.map_err(|error| error_text(&error)) })
     }
 }
 
@@ -272,7 +272,7 @@ pub(super) fn query(source: &LdapSource) -> Result<Query> {
 }
 
 /// Formats an error and its hints as one string.
-pub(super) fn explain(error: &Error) -> String {
+pub(super) fn error_text(error: &Error) -> String {
     match error.hints.as_slice() {
         [] => error.message.clone(),
         hints => format!("{} (try: {})", error.message, hints.join(", or ")),

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::{
     Client,
     aliases::Aliases,
-    client::{columns, explain, query},
+    client::{columns, error_text, query},
     connection::LdapConnection,
     reader::Entries,
     report::RunReport,
@@ -84,7 +84,7 @@ impl Client {
             run.execute(&mut report).await
         };
         let error = synced.await.err();
-        report.finish(error.as_ref().map(explain).unwrap_or_default())
+        report.finish(error.as_ref().map(error_text).unwrap_or_default())
     }
 }
 

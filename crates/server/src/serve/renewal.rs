@@ -37,7 +37,7 @@ async fn order_certificates(frontend: &Weak<Frontend>) {
             retire_renewals(&frontend, &stored, &mut compared_ids).await;
             if stored.acme.is_some_and(|acme| acme::is_due(service, &acme)) {
                 wait_for_ports(&frontend).await;
-                Box::pin(acme::attempt(service, &frontend.apps)).await;
+                Box::pin(acme::attempt(service, &frontend.http_client)).await;
             }
         }
         drop(frontend);

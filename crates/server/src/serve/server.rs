@@ -111,7 +111,7 @@ impl RunningServer {
             Arc::<Egress>::clone(&egress),
             &seams.public_authorities,
         );
-        let apps = http_client::Client::new(Arc::<Egress>::clone(&egress), Some(apps_tls))
+        let http_client = http_client::Client::new(Arc::<Egress>::clone(&egress), Some(apps_tls))
             .with_proxy(config.outgoing_proxy.clone());
         if let Some(Proxy { address, .. }) = &config.outgoing_proxy {
             info!(event = "outgoing_proxy", proxy = %address, "outgoing requests go through the \
@@ -122,7 +122,7 @@ impl RunningServer {
                 settings,
                 &config.own.name,
                 &seams,
-                apps.clone(),
+                http_client.clone(),
                 metrics.traces_lost.clone(),
             )
         });
@@ -154,7 +154,7 @@ impl RunningServer {
         let mailer = Mailer::new(
             config.mail.as_ref(),
             config.language,
-            apps.clone(),
+            http_client.clone(),
             Arc::clone(&clock),
             Arc::clone(&entropy),
         );
@@ -234,7 +234,7 @@ impl RunningServer {
             passwords,
             Arc::clone(&clock),
             entropy,
-            apps.clone(),
+            http_client.clone(),
         )
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
@@ -256,13 +256,13 @@ impl RunningServer {
         threads.spawn(service.pass_deadlines());
         let dispatcher = Dispatcher {
             service: Arc::downgrade(&service),
-            client: apps.clone(),
+            client: http_client.clone(),
             repeat_after: config.delivery_repeat,
         };
         let provisioning = threads.spawn(dispatcher.run());
         let logout_sender = BackchannelLogoutSender {
             service: Arc::downgrade(&service),
-            client: apps.clone(),
+            client: http_client.clone(),
         };
         threads.spawn(logout_sender.run());
         let frontend = Arc::new(Frontend {
@@ -275,7 +275,7 @@ impl RunningServer {
             mailer,
             clock: Arc::clone(&clock),
             metrics_from: config.metrics_from.clone(),
-            apps,
+            http_client,
             metrics: Arc::clone(&metrics),
             traces,
             expiry,

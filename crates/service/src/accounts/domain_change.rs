@@ -85,7 +85,7 @@ fn former_passkey_changes(
     issuer: &Issuer,
     account: &ObjectId,
 ) -> Result<Option<Vec<TokenEffect>>, Fault> {
-    let moved_at = issuer.first_at_host();
+    let moved_at = issuer.host_start();
     if !has_history_since(view, moved_at)? {
         return Ok(None);
     }

@@ -15,7 +15,7 @@ use quorid_directory::{
     ObjectView as _, Operation, Revision, StateView as _, Time,
     provisioning::{
         Consequences, Item, Options, Plan, ProvisioningTarget, RemoteCopy, Report, Scope, TargetId,
-        ended_members, is_urgent,
+        expired_members, is_urgent,
     },
 };
 use quorid_node::IfNotLeader;
@@ -50,7 +50,7 @@ pub struct TargetView {
 }
 
 /// The URL of a target, with its decrypted secrets.
-pub struct Target {
+pub struct DecryptedTarget {
     /// App and protocol.
     pub id: TargetId,
     /// The options of a SCIM target.
@@ -75,7 +75,7 @@ pub enum Backlog {
 }
 
 /// The targets that the leader sends to, and the changes since it last checked.
-pub struct Outlook {
+pub struct SenderWork {
     /// The leader's term.
     pub term: u64,
     /// Each target that is not stopped, with the revision of the last change of its settings.
@@ -83,7 +83,7 @@ pub struct Outlook {
     /// Revision up to which the history was read.
     pub seen: Revision,
     /// Number of changes that this call has read from the history, urgent or not.
-    pub changes: usize,
+    pub change_count: usize,
     /// Those of these changes that may have revoked access. They are sent ahead of the backlog.
     pub urgent: Vec<(Revision, ChangeRecord)>,
     /// Revision of the last request to query a target for a deprovisioning status.
@@ -93,17 +93,17 @@ pub struct Outlook {
 impl Deliveries<'_> {
     /// Reads the running targets, and the changes after the revision `seen`, at which the previous
     /// call stopped. `seen` is `None` for a new leader. Fails unless this server is the leader.
-    pub fn outlook(self, seen: Option<Revision>) -> Result<Outlook, ServiceError> {
+    pub fn sender_work(self, seen: Option<Revision>) -> Result<SenderWork, ServiceError> {
         let node = &self.service.node;
         node.check_leader()?;
         let view = node.read()?;
         let term = node.cluster().borrow().term;
         let revision = view.revision()?;
-        let mut work = Outlook {
+        let mut work = SenderWork {
             term,
             targets: Vec::new(),
             seen: revision,
-            changes: 0,
+            change_count: 0,
             urgent: Vec::new(),
             last_query: Revision(0),
         };
@@ -119,14 +119,14 @@ impl Deliveries<'_> {
             // A new leader also checks its predecessor's last changes for urgent ones.
             let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(URGENT_SCAN_MAX as u64)));
             view.changes(seen, |revision, record| {
-                work.changes += 1;
+                work.change_count += 1;
                 if let Some(change) = record.into_object().filter(is_urgent) {
                     work.urgent.push((revision, change));
                 }
-                if work.changes == URGENT_SCAN_MAX {
+                if work.change_count == URGENT_SCAN_MAX {
                     work.seen = revision;
                 }
-                Ok(work.changes < URGENT_SCAN_MAX)
+                Ok(work.change_count < URGENT_SCAN_MAX)
             })?;
         }
         Ok(work)
@@ -171,7 +171,10 @@ impl Deliveries<'_> {
     }
 
     /// Decrypts the secrets of a target. The inner error tells the admin why that is impossible.
-    pub fn target(self, view: &TargetView) -> Result<Result<Target, &'static str>, ServiceError> {
+    pub fn decrypt_target(
+        self,
+        view: &TargetView,
+    ) -> Result<Result<DecryptedTarget, &'static str>, ServiceError> {
         let stored = &view.target;
         if stored.secrets.is_empty() {
             return Ok(Err("the SCIM target or webhook has no secret; set one"));
@@ -197,7 +200,7 @@ impl Deliveries<'_> {
         let Some(header) = header else {
             return Ok(Err("the header cannot be decrypted; set it again"));
         };
-        let target = Target {
+        let target = DecryptedTarget {
             id: stored.id,
             options: Options::for_app(&view.app),
             header,
@@ -289,7 +292,7 @@ impl TargetView {
         let scope = self.scope()?;
         let has_expired_members = records
             .clone()
-            .any(|record| ended_members(record).next().is_some());
+            .any(|record| expired_members(record).next().is_some());
         let expired = match after {
             Some(after) if has_expired_members => self.expired_subgroups(after)?,
             _ => Vec::new(),
@@ -308,7 +311,7 @@ impl TargetView {
         self.view.changes(after, |_, record| {
             if let Some(record) = record.object() {
                 let groups =
-                    ended_members(record).filter(|member| member.kind == ObjectKind::Group);
+                    expired_members(record).filter(|member| member.kind == ObjectKind::Group);
                 expired.extend(groups.map(|member| (record.id, member.member)));
             }
             searched += 1;

@@ -167,7 +167,7 @@ impl Deliveries<'_> {
                 continue;
             }
             let mut status = target_view.status(app.map_or(0, |_| FAILED_MAX))?;
-            if let Ok(target) = self.target(&target_view)? {
+            if let Ok(target) = self.decrypt_target(&target_view)? {
                 if let Some((secret, _)) = target.secrets.first() {
                     status.secret_fingerprint = secret_fingerprint(secret.as_bytes());
                 }

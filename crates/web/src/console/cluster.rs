@@ -216,14 +216,14 @@ fn free_space_lines(status: &ServerStatus) -> Vec<String> {
     let low = status
         .disk_is_low
         .then(|| "low: free up some space".to_owned());
-    [mebibytes(status.disk_free_bytes)]
+    [format_size(status.disk_free_bytes)]
         .into_iter()
         .chain(low)
         .collect()
 }
 
 /// Formats a size in KiB, MiB or GiB.
-pub(super) fn mebibytes(bytes: u64) -> String {
+pub(super) fn format_size(bytes: u64) -> String {
     match bytes >> 20 {
         0 => format!("{} KiB", bytes.div_ceil(1 << 10)),
         mebibytes if mebibytes < 10 * 1024 => format!("{mebibytes} MiB"),
@@ -337,7 +337,7 @@ fn status_facts(
         .fact("Holds a read lease", yes(status.holds_read_lease))
         .fact("Last checkpoint", status.checkpoint_index)
         .fact("Free disk space", free_space_lines(status).join(", "))
-        .fact("Log and state", mebibytes(status.disk_bytes))
+        .fact("Log and state", format_size(status.disk_bytes))
         .fact("Clock ahead of the other servers by", format!("{ahead} ms"))
         .fact("Clock is wrong", yes(status.clock_is_wrong))
         .fact(
@@ -360,7 +360,7 @@ fn status_facts(
 
 /// Web console page with the changes of the Raft leader that this server has observed.
 pub(super) fn elections(visit: &Visit) -> Reply {
-    let periods = visit.web.metrics.reigns();
+    let periods = visit.web.metrics.leadership_periods();
     // The periods are newest first, so the one before each is the next in the list.
     let before = periods.iter().skip(1).map(Some).chain([None]);
     let rows = periods.iter().zip(before).map(|(period, before)| {

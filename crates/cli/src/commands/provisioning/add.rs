@@ -7,7 +7,7 @@ use quorid_api::{Receiver, proto::control_receiver_request::Control};
 use quorid_directory::provisioning::Protocol;
 use quorid_plans::provisioning::{ScimOptions, TargetSpec};
 use quorid_runtime::seams::{RandomByteSource as _, ThreadRandom};
-use quorid_service::provisioning::{check_secret, normal_header, webhook_secret};
+use quorid_service::provisioning::{check_secret, normalize_header, webhook_secret};
 use serde_json::json;
 
 use super::{AppArgs, Selection, show};
@@ -156,7 +156,7 @@ pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> Comma
 /// Without a file, the header is empty.
 fn read_header(file: Option<&Path>) -> CommandResult<String> {
     let header = password::from_optional_file(file)?;
-    let header = normal_header(header.as_ref().map_or("", |header| header.reveal()));
+    let header = normalize_header(header.as_ref().map_or("", |header| header.reveal()));
     Ok(header
         .map_err(|why| CommandFailure::usage(why.to_string()))?
         .to_string())

@@ -182,7 +182,7 @@ impl AppRecord {
             tried_logout_uris: tried(AddressKind::Logout),
             groups: open_to.groups().to_vec(),
             everybody: open_to == OpenTo::Everybody
-                && (is_app(&service) || is_api(&service) || client::awaits_address(&service)),
+                && (is_app(&service) || is_api(&service) || client::awaits_redirect_uri(&service)),
             kinds: client::kinds(&service).collect(),
             flows: client::flows(&service, level).map(Flow::as_str).collect(),
             grants,

@@ -117,7 +117,7 @@ impl Applicant {
     }
 
     /// The time at which the account loses the first of its groups, or [`Time::NEVER`].
-    pub fn first_end(&self) -> Time {
+    pub fn earliest_membership_expiry(&self) -> Time {
         let ends = self.groups.iter().map(|reach| reach.until);
         ends.fold(Time::NEVER, Time::min)
     }

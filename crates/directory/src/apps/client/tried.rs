@@ -92,7 +92,7 @@ impl TriedAddress {
 
     /// Whether the address should be added to the app's list: it matches a pattern, is a valid
     /// redirect URI in canonical form, is new, and the list has room.
-    pub fn is_due(&self, app: &DirectoryObject) -> bool {
+    pub fn should_be_listed(&self, app: &DirectoryObject) -> bool {
         let Self { kind, address, .. } = self;
         let parsed = AttributeSyntax::RedirectUri.parse(address);
         let mut known = app
@@ -110,7 +110,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Adds a URL to its app's list of tried URLs, and drops those that have been registered since.
     pub(crate) fn list_address(self, tried: &TriedAddress) -> RuleResult<V> {
         let app = find_account(self.view, tried.app)?;
-        if !tried.is_due(&app) {
+        if !tried.should_be_listed(&app) {
             return Ok(Execution::unchanged(app));
         }
         let addresses = tried

@@ -124,7 +124,9 @@ pub fn check_grant<O: ObjectView>(
         return Ok(Err(InvalidGrant::TimedOut));
     }
     Ok(Ok(ValidGrant {
-        certain_until: expiry.min(admitted_until).min(user.first_end()),
+        certain_until: expiry
+            .min(admitted_until)
+            .min(user.earliest_membership_expiry()),
         app,
         admission,
         flow,

@@ -121,11 +121,11 @@ fn every_revocation_of_a_server_covers_its_future_renewals() {
         ),
         (revoking(HolderName::renewals_of(&name), SIGNED), false),
     ] {
-        assert_eq!(list.has(&original), covers_original);
+        assert_eq!(list.is_revoked(&original), covers_original);
         assert!(
             site.renewals
                 .iter()
-                .all(|renewal| list.has(&issuance_of(renewal).unwrap()))
+                .all(|renewal| list.is_revoked(&issuance_of(renewal).unwrap()))
         );
         assert_eq!(tls.loaded().current_renewal(&list, after_days(1_000)), None);
     }

@@ -6,7 +6,7 @@ use quorid_directory::{
     provisioning::{Feature, Progress, UserName},
 };
 use quorid_runtime::http_client::Client;
-use quorid_service::{DirectoryService, provisioning::Target};
+use quorid_service::{DirectoryService, provisioning::DecryptedTarget};
 use serde_json::Value;
 
 use super::{
@@ -28,7 +28,7 @@ const USERS_MAX: usize = 500;
 pub(in crate::provisioning) async fn examine(
     service: &DirectoryService,
     client: &Client,
-    target: Target,
+    target: DecryptedTarget,
 ) -> Result<Findings, Failure> {
     let id = target.id;
     let mut remote = Remote::new(client, target, &Progress::default());

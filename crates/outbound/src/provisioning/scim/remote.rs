@@ -4,7 +4,7 @@ use http::{Method, Request, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorid_directory::provisioning::{Feature, Features, Options, Progress};
 use quorid_runtime::http_client::{Client, Error, Session};
-use quorid_service::provisioning::Target;
+use quorid_service::provisioning::DecryptedTarget;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
 use zeroize::Zeroizing;
@@ -84,7 +84,7 @@ impl Kind {
 
 impl Remote {
     /// `progress` has what earlier tasks for this target have learned about its features.
-    pub(super) fn new(client: &Client, mut target: Target, progress: &Progress) -> Self {
+    pub(super) fn new(client: &Client, mut target: DecryptedTarget, progress: &Progress) -> Self {
         // The first secret is the current one.
         let (secret, _) = target.secrets.swap_remove(0);
         let login = match target.options.oauth.clone() {

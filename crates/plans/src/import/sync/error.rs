@@ -2,7 +2,7 @@
 
 use quorid_directory::InvalidNameReason;
 
-use super::privileges::promotion;
+use super::privileges::promotion_message;
 
 /// Reason why a record is rejected. `key_name` is what the source calls its immutable key.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -79,7 +79,7 @@ pub(super) enum RecordError {
     HasCredentials { name: String },
     #[error(
         "{}; check the account's history to see who controls it, then make this change manually",
-        promotion(.name, .group)
+        promotion_message(.name, .group)
     )]
     Promotion { name: String, group: String },
     #[error(

@@ -320,7 +320,7 @@ impl Planner {
                 .try_for_each(|group| self.privileges.check_joining(&account.login_name, &group));
             let groups = rules.groups_left(schema, &account.attributes, &after);
             let is_disabled =
-                status::bar(schema, &account.attributes) == Some(LoginBlock::Disabled);
+                status::login_block(schema, &account.attributes) == Some(LoginBlock::Disabled);
             if let Err(why) = checked {
                 self.rows[row].restrict(why.to_string());
             } else if !groups.is_empty() && !is_disabled {
@@ -419,7 +419,7 @@ impl Planner {
             let account = self.snapshot.account(index);
             let status = Status::missing();
             if !self.writer.status_edits(&account, &status).is_empty() {
-                let bar = status::bar(&self.writer.schema, &account.attributes);
+                let bar = status::login_block(&self.writer.schema, &account.attributes);
                 lockouts.push(Lockout {
                     is_loss: bar != Some(LoginBlock::Disabled),
                     id: entry.id,

@@ -425,7 +425,7 @@ impl Planner {
 
     /// Whether a restriction disables an account, or locks out one that can log in.
     fn is_loss(&self, account: &Account, restriction: &Status) -> bool {
-        match status::bar(&self.writer.schema, &account.attributes) {
+        match status::login_block(&self.writer.schema, &account.attributes) {
             None => true,
             Some(LoginBlock::Disabled) => false,
             Some(LoginBlock::Expired | LoginBlock::NotYetValid) => restriction.presence.is_some(),
@@ -469,11 +469,11 @@ impl Planner {
         let account = &matched.account;
         let diff = self.writer.diff(account, &record);
         let after = status::predict(schema, &account.attributes, &diff.edits);
-        let old_block = status::bar(schema, &account.attributes);
+        let old_block = status::login_block(schema, &account.attributes);
         let gain = Gain {
             is_adopted: !source.has_claimed(schema, &account.attributes)
                 && source.has_claimed(schema, &after),
-            is_enabled: match status::bar(schema, &after) {
+            is_enabled: match status::login_block(schema, &after) {
                 None => old_block.is_some(),
                 Some(LoginBlock::NotYetValid) => {
                     matches!(old_block, Some(LoginBlock::Disabled | LoginBlock::Expired))

@@ -52,7 +52,7 @@ impl Privileges {
 
     /// Rejects the line of a new account that names a privileged group.
     pub(super) fn check_new(&self, groups: &[String]) -> Result<(), RecordError> {
-        match groups.iter().find(|group| self.contains(group)) {
+        match groups.iter().find(|group| self.is_privileged(group)) {
             Some(group) => Err(RecordError::PrivilegedNewAccount {
                 group: group.clone(),
             }),
@@ -63,11 +63,15 @@ impl Privileges {
     /// Selects the rules of privileged groups.
     pub(super) fn rules(&self, all: &Rules) -> PrivilegedRules {
         let named = all.0.iter().cloned();
-        PrivilegedRules(named.filter(|(group, _)| self.contains(group)).collect())
+        PrivilegedRules(
+            named
+                .filter(|(group, _)| self.is_privileged(group))
+                .collect(),
+        )
     }
 
     /// Whether the group with this name is privileged.
-    pub(super) fn contains(&self, group: &str) -> bool {
+    pub(super) fn is_privileged(&self, group: &str) -> bool {
         self.0.contains_key(&name_key(group))
     }
 
@@ -79,7 +83,7 @@ impl Privileges {
     /// Whether a loss takes a privilege from an account.
     pub(super) fn is_affected(&self, account: &str, loss: &Loss) -> bool {
         (loss.is_disabled && self.has_role(account))
-            || loss.groups.iter().any(|group| self.contains(group))
+            || loss.groups.iter().any(|group| self.is_privileged(group))
     }
 }
 
@@ -109,7 +113,7 @@ impl PrivilegedRules {
         let after = rule::numbered(schema, &preview.attributes);
         for (group, rule) in &self.0 {
             if !rule.matches(&before) && rule.matches(&after) {
-                let why = promotion(&account.login_name, group);
+                let why = promotion_message(&account.login_name, group);
                 return Err(Error::refused(Reason::NotPermitted, why));
             }
         }
@@ -118,6 +122,6 @@ impl PrivilegedRules {
 }
 
 /// The message for a change that would add an existing account to a privileged group.
-pub(super) fn promotion(account: &str, group: &str) -> String {
+pub(super) fn promotion_message(account: &str, group: &str) -> String {
     format!("the existing account `{account}` would join the privileged group `{group}`")
 }

@@ -128,7 +128,7 @@ impl Snapshot {
         self.entries.push(Entry {
             id,
             is_claimed,
-            is_active: status::bar(schema, &account.attributes).is_none(),
+            is_active: status::login_block(schema, &account.attributes).is_none(),
             packed: pack(account),
         });
     }

@@ -99,7 +99,8 @@ impl Status {
 
     /// The part that keeps the user from logging in now, if there is one.
     pub(super) fn restriction(&self, schema: &Schema) -> Option<Self> {
-        let blocks_login = |name, time: &str| bar(schema, &[single_value(name, time)]).is_some();
+        let blocks_login =
+            |name, time: &str| login_block(schema, &[single_value(name, time)]).is_some();
         let restriction = Self {
             presence: self.presence.filter(|presence| presence.disables()),
             end: self
@@ -235,7 +236,7 @@ impl Status {
         if self.presence.is_none() || self.has_left(schema) {
             return None;
         }
-        let block = bar(schema, account);
+        let block = login_block(schema, account);
         if block == Some(LoginBlock::Disabled) {
             let holds = values(account, &schema.name(HOLDS).name).iter();
             let holds = Hold::list(true, holds.map(String::as_str));
@@ -346,7 +347,7 @@ pub(in crate::import) fn access_warning(
 /// Whether these values of a record are part of its status, and so are written by
 /// [`Status::edits`]. Invalid values are not: they are sent as they are, so that the server rejects
 /// the record.
-pub(super) fn decides(name: &str, values: &[String]) -> bool {
+pub(super) fn is_status_value(name: &str, values: &[String]) -> bool {
     let syntax = match name {
         "disabled" => AttributeSyntax::Flag,
         EXPIRES | VALID_FROM => AttributeSyntax::Time,
@@ -356,7 +357,7 @@ pub(super) fn decides(name: &str, values: &[String]) -> bool {
 }
 
 /// What keeps an account with these attributes from logging in now.
-pub(super) fn bar(schema: &Schema, account: &[Attribute]) -> Option<LoginBlock> {
+pub(super) fn login_block(schema: &Schema, account: &[Attribute]) -> Option<LoginBlock> {
     LoginBlock::evaluate(|number| text(schema, account, number), SystemClock.now())
 }
 

@@ -139,7 +139,8 @@ impl Writer {
 
     /// Whether these values of a record are written through its status.
     fn is_status(&self, name: &str, values: &[String]) -> bool {
-        status::decides(name, values) && (self.source.mode != Mode::Realm || name == "disabled")
+        status::is_status_value(name, values)
+            && (self.source.mode != Mode::Realm || name == "disabled")
     }
 
     /// Turns a prepared record into a new account.

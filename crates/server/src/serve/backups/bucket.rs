@@ -30,7 +30,7 @@ pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> 
     let secret = secret.ok_or(ScheduledBackupFailure::BucketSecret)?;
     let access = Access::new(settings, &secret);
     let clock = Arc::clone(&frontend.clock);
-    Ok(Client::new(settings, access, &frontend.apps, clock)?)
+    Ok(Client::new(settings, access, &frontend.http_client, clock)?)
 }
 
 /// Removes the local file that a killed process has left. The next backup reports any problem.

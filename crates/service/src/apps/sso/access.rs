@@ -117,7 +117,7 @@ impl Access {
     }
 
     /// The earlier of `until` and the expiry of the access to the API. No token may outlive it.
-    pub(super) fn end(&self) -> Time {
+    pub(super) fn earliest_expiry(&self) -> Time {
         self.api
             .as_ref()
             .map_or(self.until, |scoped| scoped.until.min(self.until))
@@ -161,7 +161,7 @@ impl Access {
     }
 
     /// The account's data as the app gets it.
-    pub(super) fn user_for_app(&self) -> OidcUserClaims {
+    pub(super) fn user_data_for_app(&self) -> OidcUserClaims {
         self.profile
             .for_app(&self.app, &self.roles, &self.requested_scopes)
     }
@@ -173,18 +173,18 @@ impl Access {
                 let readers = self.actors.iter().chain([&*self.app]);
                 self.profile.for_api(&scoped.api, &scoped.roles, readers)
             }
-            None => self.user_for_app(),
+            None => self.user_data_for_app(),
         }
     }
 
     /// The account's claims for the token's audience, as userinfo and introspection return them.
-    pub(super) fn account_claims(&self) -> Map<String, Value> {
+    pub(super) fn account_claims_for_audience(&self) -> Map<String, Value> {
         self.user_data_for_audience().claims(&self.scopes)
     }
 
     /// The claims that APIs get for a token in Keycloak's format. The app's roles are omitted,
     /// because an API would mistake them for its own.
-    pub(super) fn claims_for_apis(&self) -> Map<String, Value> {
+    pub(super) fn keycloak_account_claims(&self) -> Map<String, Value> {
         let mut user = self.user_data_for_audience();
         // `chosen` holds the custom claims that an admin has configured.
         user.chosen.remove("roles");
@@ -194,9 +194,12 @@ impl Access {
 
     /// The account's claims that are embedded in the access token, and the earliest expiry of a
     /// membership in the groups that they name.
-    pub(super) fn token_payload(&self) -> (Map<String, Value>, Time) {
+    pub(super) fn embedded_account_claims(&self) -> (Map<String, Value>, Time) {
         if self.is_keycloak() {
-            return (self.claims_for_apis(), self.profile.applicant.first_end());
+            return (
+                self.keycloak_account_claims(),
+                self.profile.applicant.earliest_membership_expiry(),
+            );
         }
         if self.api.is_none() && self.roles.is_empty() && self.app.values(MAPPED_CLAIM).is_empty() {
             return (Map::new(), Time::NEVER);
@@ -222,7 +225,7 @@ impl Access {
 
     /// The protocol's claims of a token for this client, such as its subject, audience and scopes.
     /// The caller must set the id and the timestamps.
-    pub(super) fn token_claims(
+    pub(super) fn protocol_claims(
         &self,
         view: &ReadView,
         client: &AuthenticatedClient,

@@ -59,9 +59,9 @@ impl Sso<'_> {
             };
             scopes.retain(|scope| current.scopes.contains(scope));
             audiences.retain(|audience| current.audiences.contains(audience));
-            access.claims_for_apis()
+            access.keycloak_account_claims()
         } else {
-            access.account_claims()
+            access.account_claims_for_audience()
         };
         let username = access.profile.account().username();
         Ok(Ok(claims.introspection(&issuer.url, username, user_claims)))
@@ -123,6 +123,6 @@ impl Sso<'_> {
         }
         let access = self.access_by_origin(claims).await?;
         let access = access.ok_or(GrantError::AccessEnded)?;
-        Ok(access.account_claims())
+        Ok(access.account_claims_for_audience())
     }
 }

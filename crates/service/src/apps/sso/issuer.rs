@@ -100,7 +100,7 @@ impl Issuer {
     }
 
     /// The time at which the issuer first had its present host.
-    pub(crate) fn first_at_host(&self) -> Time {
+    pub(crate) fn host_start(&self) -> Time {
         self.site.host_start(self.url.host())
     }
 

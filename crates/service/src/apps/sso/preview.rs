@@ -175,16 +175,20 @@ fn claims(
     if client.app.saml_entity().is_some() {
         let account = &access.profile.account().id;
         return Ok(Preview {
-            assertion: Some(saml::preview(&access.app, &access.user_for_app(), account)),
+            assertion: Some(saml::preview(
+                &access.app,
+                &access.user_data_for_app(),
+                account,
+            )),
             ..Preview::default()
         });
     }
-    let (mut access_token, _) = access.token_payload();
-    access_token.extend(access.token_claims(view, client)?.claims(issuer));
+    let (mut access_token, _) = access.embedded_account_claims();
+    access_token.extend(access.protocol_claims(view, client)?.claims(issuer));
     access_token.retain(|name, _| !VARYING_CLAIMS.contains(&name.as_str()));
     let is_user = access.profile.account().id != access.app.id;
     let id_token = (is_user && access.scopes.contains(OauthScope::Openid)).then(|| {
-        let mut claims = access.user_for_app().claims(&access.scopes);
+        let mut claims = access.user_data_for_app().claims(&access.scopes);
         claims.insert("iss".to_owned(), json!(issuer.as_str()));
         claims.insert("aud".to_owned(), json!(client.app.registration.client_id));
         claims

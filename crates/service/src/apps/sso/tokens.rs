@@ -154,12 +154,16 @@ impl Sso<'_> {
         let services = [&*client.app.account, access.audience()];
         let view = self.service.node.read()?;
         let lifetime_ms = lifetime::access_token_ms(&view, &services)?;
-        let (mut payload, claimed_until) = access.token_payload();
+        let (mut payload, claimed_until) = access.embedded_account_claims();
         let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
-            expires_at_ms: access.end().min(claimed_until).0.min(now_ms + lifetime_ms),
-            ..access.token_claims(&view, client)?
+            expires_at_ms: access
+                .earliest_expiry()
+                .min(claimed_until)
+                .0
+                .min(now_ms + lifetime_ms),
+            ..access.protocol_claims(&view, client)?
         };
         drop(view);
         payload.extend(claims.claims(&issuer.url));

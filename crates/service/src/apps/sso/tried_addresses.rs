@@ -35,7 +35,7 @@ impl Sso<'_> {
             address: address.to_owned(),
         };
         // Propose nothing if the URL matches no pattern, is invalid or known, or the list is full.
-        if !tried.is_due(&app) {
+        if !tried.should_be_listed(&app) {
             return Ok(kind
                 .pending_addresses(&app)
                 .any(|waiting| waiting == address));

@@ -3,7 +3,7 @@
 
 use quorid_directory::{
     DirectoryObject, EditAction, ObjectSelector,
-    client::{AddressKind, TriedAddress, awaits_address},
+    client::{AddressKind, TriedAddress, awaits_redirect_uri},
 };
 use quorid_service::ServiceError;
 
@@ -49,7 +49,7 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
             ]);
         }
     }
-    if rows.is_empty() && !awaits_address(app) {
+    if rows.is_empty() && !awaits_redirect_uri(app) {
         return None;
     }
     let mut lead =

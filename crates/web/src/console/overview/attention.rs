@@ -4,7 +4,7 @@
 use quorid_directory::{Role, provisioning::Pause};
 use quorid_frontend::{
     doctor::{Check, Status, Topic},
-    servers::FRESH,
+    servers::STATUS_AGE_MAX,
 };
 use quorid_languages::Language;
 use quorid_service::{ServiceError, provisioning::State};
@@ -25,7 +25,7 @@ pub(super) async fn sections(
 ) -> Result<(PageSection, Option<PageSection>), ServiceError> {
     let mut checks = Vec::new();
     if visit.has(Role::Operator) {
-        checks = Box::pin(visit.web.run_checks(&visit.caller, FRESH)).await?;
+        checks = Box::pin(visit.web.run_checks(&visit.caller, STATUS_AGE_MAX)).await?;
     }
     let is_about_admins = |check: &Check| check.topic == Topic::AdminRecovery;
     // A missing admin recovery does not fail `quorid doctor`, but can lock everybody out, so show

@@ -9,7 +9,7 @@ use quorid_frontend::backups::{LACKS_SECRET, archive_problem, recoverable_time_m
 use quorid_service::{ServiceError, SsoUpdateError};
 
 use crate::{
-    console::{Reply, authentication::confirmation, cluster::mebibytes, site, visit::Visit},
+    console::{Reply, authentication::confirmation, cluster::format_size, site, visit::Visit},
     html::{
         page::{
             BoundFields, ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
@@ -61,7 +61,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
     let rows = places.iter().map(|place| {
         let last = match place.time_ms {
             0 => vec!["none yet".to_owned()],
-            ms => vec![visit.time(Time(ms)), mebibytes(place.bytes)],
+            ms => vec![visit.time(Time(ms)), format_size(place.bytes)],
         };
         let missing_secret = place.lacks_secret.then_some(LACKS_SECRET);
         let failure = Some(place.error.as_str()).filter(|error| !error.is_empty());

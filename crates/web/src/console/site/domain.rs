@@ -149,7 +149,7 @@ enum ProbeError {
 /// console.
 async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError> {
     let mut issuer = OidcIssuerUrl::normalize(url)?;
-    let mut client = visit.web.apps.clone().with_timeout(PROBE_TIMEOUT);
+    let mut client = visit.web.http_client.clone().with_timeout(PROBE_TIMEOUT);
     let certificates = visit.service().certificates().stored();
     if certificates.is_ok_and(|stored| stored.acme.is_some()) {
         // With ACME, the new domain gets its certificate only after the change, so connect to the

@@ -232,7 +232,7 @@ impl Planner {
         if source.mode != Mode::Live {
             return Ok(());
         }
-        if self.staff.contains(&group.group_name) {
+        if self.staff.is_privileged(&group.group_name) {
             return Err(NamingError::GrantsRole);
         }
         if !["", &source.id].contains(&text(MANAGED_BY)) {

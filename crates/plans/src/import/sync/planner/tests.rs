@@ -261,7 +261,7 @@ fn a_source_lifts_a_flag_without_a_hold_only_if_it_remembers_setting_it() {
     ] {
         let steps = ["admin disabled=true", memory, "ana disabled=false"];
         let ana = run(&writer(Mode::Sync), &steps);
-        let bar = status::bar(Schema::builtin(), &ana.attributes);
+        let bar = status::login_block(Schema::builtin(), &ana.attributes);
         assert_eq!(bar.is_some(), is_disabled, "{memory}");
     }
 }
