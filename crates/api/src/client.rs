@@ -1,4 +1,7 @@
 //! The client of a cluster, and its calls about accounts.
+//!
+//! A call's `plan` has its routing and time limits, and its `trail` records its failed tries. A
+//! client's *session* is not a login: it tracks the revisions that the client has seen.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -413,6 +416,7 @@ impl Client {
             .await
     }
 
+    /// Sends a change with the default time limits. See [`write_by_plan`](Self::write_by_plan).
     pub(crate) async fn write<R: WriteRequest>(&self, request: R) -> Result<R::Answer, Error> {
         let plan = self.plan(CallTargetServers::Leader, true);
         self.write_by_plan(plan, request).await
@@ -450,6 +454,7 @@ impl Client {
         // in it. That is safe only if no earlier try may have been executed: under a new id, the
         // change could be made twice.
         let begun = Instant::now();
+        // `WithLateId` delays the choice of the ID until the session has a recent revision.
         let with_late_id = WithLateId::new(&request, &self.session);
         let result = self.send(&plan, &with_late_id, &mut trail).await;
         let replacement_id = match &result {
@@ -620,6 +625,7 @@ pub(crate) fn creation(account: NewAccount) -> CreateAccountRequest {
     }
 }
 
+/// The password as a field of a request, where an empty string means that there is none.
 fn clear_text(password: Option<Password>) -> String {
     password
         .map(|password| password.reveal().to_owned())

@@ -1,4 +1,8 @@
 //! Calls about the cluster: members, leadership, settings, certificates and feature level.
+//!
+//! A *view* is what one server reports of the members, the term and the leader. A call's `plan` has
+//! its routing and time limits, and its `trail` records its failed tries. The last argument of
+//! `plan` and `long_call_plan` says whether the call is a write.
 
 use std::{future, sync::Arc};
 
@@ -115,6 +119,7 @@ impl Client {
     /// in a tokio runtime.
     pub fn watch_cluster(&self) -> impl Stream<Item = ClusterView> + Send + use<> {
         let mut views = self.inner.caller.finder.views();
+        // Yield the current view first, if there is one, without waiting for a change.
         views.mark_changed();
         let client = self.clone();
         stream::unfold((client, views), |(client, mut views)| async move {

@@ -1,5 +1,8 @@
 //! Classification of failed tries of a call: whether and where the client retries, and whether the
 //! outcome is unknown.
+//!
+//! A *try* sends the request to one server. It is *undecided* if the server neither confirmed nor
+//! rejected the request.
 
 use std::{collections::BTreeMap, error::Error as _, iter, time::Duration};
 
@@ -33,9 +36,13 @@ pub(crate) enum CallTryFailure {
 pub(crate) struct InconclusiveCallFailure {
     /// Whether the server may have executed the request.
     pub(crate) maybe_executed: bool,
+    /// The category of the failure, from which the call's final error is chosen.
     pub(crate) obstacle: Obstacle,
+    /// Description of the failure for users.
     pub(crate) problem: String,
+    /// The TLS error, if no secure connection to the server was possible.
     pub(crate) tls: Option<TlsError>,
+    /// Set if the try timed out or lost its connection, so that the next one gets more time.
     interruption: Option<Interruption>,
 }
 
@@ -50,7 +57,7 @@ impl CallTryFailure {
     pub(crate) fn interruption(&self) -> Option<Interruption> {
         match self {
             Self::Final(_) | Self::Busy(..) | Self::NotLeader(_) => None,
-            Self::Undecided(lost) => lost.interruption,
+            Self::Undecided(undecided) => undecided.interruption,
         }
     }
 
@@ -60,7 +67,7 @@ impl CallTryFailure {
             Self::Final(answer) | Self::Busy(answer, _) | Self::NotLeader(answer) => {
                 &answer.message
             }
-            Self::Undecided(lost) => &lost.problem,
+            Self::Undecided(undecided) => &undecided.problem,
         }
     }
 
@@ -68,12 +75,14 @@ impl CallTryFailure {
     /// lack of one.
     pub(crate) fn obstacle(&self) -> Obstacle {
         match self {
+            // A `Final` rejection normally ends the call, so its obstacle is not reported. The
+            // exception is `ChangeInProgress`, which the retry loop may treat like `Busy`.
             Self::Final(_) | Self::Busy(..) => Obstacle::Busy,
             Self::NotLeader(answer) => match leader_in(answer) {
                 (_, Some(_)) => Obstacle::LeaderSilent,
                 (_, None) => Obstacle::NoLeader,
             },
-            Self::Undecided(lost) => lost.obstacle,
+            Self::Undecided(undecided) => undecided.obstacle,
         }
     }
 
@@ -81,7 +90,7 @@ impl CallTryFailure {
     pub(crate) fn tls(&self) -> Option<&TlsError> {
         match self {
             Self::Final(_) | Self::Busy(..) | Self::NotLeader(_) => None,
-            Self::Undecided(lost) => lost.tls.as_ref(),
+            Self::Undecided(undecided) => undecided.tls.as_ref(),
         }
     }
 }
@@ -147,18 +156,20 @@ impl From<Status> for CallTryFailure {
             // The gRPC error status comes from this client's failed connection, not from a server.
             // Only a `RequestSendError` can prove that the request never arrived.
             let send_error = source.downcast_ref::<RequestSendError>();
+            let maybe_executed = send_error.is_none_or(|send_error| send_error.maybe_arrived);
+            let tls_error = send_error.and_then(|send_error| send_error.tls.as_ref());
             return Self::Undecided(InconclusiveCallFailure {
-                maybe_executed: send_error.is_none_or(|send_error| send_error.maybe_arrived),
-                obstacle: if send_error.is_some_and(|send_error| !send_error.maybe_arrived) {
-                    Obstacle::Unreachable
-                } else {
+                maybe_executed,
+                obstacle: if maybe_executed {
                     Obstacle::Silent
+                } else {
+                    Obstacle::Unreachable
                 },
-                problem: match send_error.and_then(|send_error| send_error.tls.as_ref()) {
-                    Some(refusal) => refusal.problem(),
+                problem: match tls_error {
+                    Some(tls_error) => tls_error.problem(),
                     None => format!("the connection broke: {}", chain(source)),
                 },
-                tls: send_error.and_then(|send_error| send_error.tls.clone()),
+                tls: tls_error.cloned(),
                 interruption: Some(Interruption::Disconnect),
             });
         }
@@ -171,6 +182,7 @@ impl From<Status> for CallTryFailure {
                 Self::Busy(rejected, retry_after.unwrap_or_default())
             }
             (Code::Unavailable, Reason::NotLeader) => Self::NotLeader(rejected),
+            // `NoQuorum` and `Behind` both mean that the request was not executed.
             (Code::Unavailable, Reason::NoQuorum) => {
                 Self::undecided(false, Obstacle::NoMajority, rejected.message)
             }
@@ -263,11 +275,11 @@ mod tests {
             ),
         ] {
             let failure = answered(code, &reason);
-            let CallTryFailure::Undecided(lost) = failure else {
+            let CallTryFailure::Undecided(undecided) = failure else {
                 panic!("{reason} is taken for {failure:?}");
             };
-            assert_eq!(lost.maybe_executed, arrived, "{reason}");
-            assert_eq!(lost.obstacle, obstacle, "{reason}");
+            assert_eq!(undecided.maybe_executed, arrived, "{reason}");
+            assert_eq!(undecided.obstacle, obstacle, "{reason}");
         }
     }
 }

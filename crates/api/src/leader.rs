@@ -269,6 +269,8 @@ impl LeaderFinder {
             tracing::debug!(view.term, known_term, "ignored an old view of the cluster");
             return;
         }
+        // A view of the same term that names no leader overrides the known leader only if it comes
+        // from that leader.
         if let Some(newest) = &newest
             && newest.term == view.term
             && view.leader_id == 0
@@ -291,6 +293,7 @@ impl LeaderFinder {
             .and_then(|server| server.client_address.parse().ok())
             .map(|endpoint| self.server_at(&endpoint));
         self.learn_leader(view.term, leader);
+        // Publish the view only if it differs, so that watchers are not woken without a reason.
         let is_unchanged = newest.is_some_and(|newest| {
             (newest.term, newest.leader_id) == (view.term, view.leader_id)
                 && newest.servers == view.servers
@@ -367,8 +370,10 @@ impl LeaderFinder {
         });
     }
 
+    /// Replaces `servers` by the members in `view`, followed by the other configured servers.
     fn learn_members(&self, view: &ClusterView) {
-        // With `ClientConfig::any_server`, the client uses only the configured servers.
+        // `refuse_if_not_leader` is false exactly if `ClientConfig::any_server` is set. The client
+        // then uses only the configured servers.
         if !self.dialer.refuse_if_not_leader {
             return;
         }

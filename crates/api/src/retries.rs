@@ -25,7 +25,7 @@ use crate::{
     attempt_limits::{Attempt, AttemptLimits},
     backoff::RetryBackoff,
     config::OnDelay,
-    failure::{CallTryFailure, leader_in},
+    failure::{CallTryFailure, InconclusiveCallFailure, leader_in},
     leader::{LastKnownLeaderAndTerm, LeaderFinder},
     proto::GetClusterRequest,
     rpc::{AnyAnswer, AnyRequest},
@@ -132,15 +132,8 @@ impl RetryingRpcSender {
                 None => hinted.take().or_else(|| self.choose(plan, &known, &round)),
             };
             let Some(server) = chosen else {
-                // The round is over, or a server is busy. Report a TLS error now, unless it is
-                // worth waiting for another server that may be restarting.
-                if let Some(refusal) = trail.decisive_tls_error(&self.finder)
-                    && (trail.refused_by_all()
-                        || refusal.is_client_fault()
-                        || start.elapsed() >= RESTART_TIME)
-                {
-                    return Err(refusal.clone().into());
-                }
+                // The round is over, or a server is busy. Pause, unless TLS has failed for good.
+                trail.check_tls(start, &self.finder)?;
                 // `take` ensures that the callback runs only once for each call.
                 if start.elapsed() >= DELAYED_AFTER
                     && let Some(on_delay) = on_delay.take()
@@ -193,18 +186,8 @@ impl RetryingRpcSender {
                 CallTryFailure::NotLeader(rejected) => {
                     hinted = self.leader_hint(plan, &server, &rejected, &round);
                 }
-                CallTryFailure::Undecided(lost) => {
-                    trail.outcome_unknown |= plan.write && lost.maybe_executed;
-                    let is_only_target = matches!(plan.target, CallTargetServers::One(_));
-                    if is_only_target && let Some(refusal) = lost.tls {
-                        return Err(refusal.into());
-                    }
-                    let unreachable = lost.obstacle == Obstacle::Unreachable;
-                    if (is_only_target && unreachable)
-                        || (trail.outcome_unknown && !plan.repeatable)
-                    {
-                        return Err(trail.error(start, &self.finder));
-                    }
+                CallTryFailure::Undecided(undecided) => {
+                    trail.check_retry(plan, undecided, start, &self.finder)?;
                 }
             }
             if Instant::now() >= deadline {
@@ -213,6 +196,7 @@ impl RetryingRpcSender {
         }
     }
 
+    /// Selects the server for the next try. `None` if all eligible ones were tried in this round.
     fn choose(
         &self,
         plan: &CallRoutingAndRetryPolicy,
@@ -251,11 +235,13 @@ impl RetryingRpcSender {
                 // Only this probe was sent, so the change cannot have been executed. A rejection of
                 // the probe is ignored: it also carries a revision, and the change gets its own
                 // response.
-                if let Err(CallTryFailure::Undecided(mut lost)) = view.result {
-                    lost.maybe_executed = false;
-                    return Err(CallTryFailure::Undecided(lost));
+                if let Err(CallTryFailure::Undecided(mut undecided)) = view.result {
+                    undecided.maybe_executed = false;
+                    return Err(CallTryFailure::Undecided(undecided));
                 }
             }
+            // If an earlier try at this server lost its connection, suspend the keep-alive pings
+            // for as long as this guard lives.
             let _suspension = disconnected_at.map(|at| connection.suspend_pings(at));
             sent.store(true, Ordering::Relaxed);
             let answered = message.send(connection, until).await;
@@ -387,6 +373,41 @@ impl FailedCallTries {
             Some(before) => *before = end,
             None => self.failures.push(end),
         }
+    }
+
+    /// Fails with the TLS error that decides the call, unless it is worth waiting for another
+    /// server that may be restarting.
+    fn check_tls(&self, start: Instant, finder: &LeaderFinder) -> Result<(), Error> {
+        if let Some(refusal) = self.decisive_tls_error(finder)
+            && (self.refused_by_all()
+                || refusal.is_client_fault()
+                || start.elapsed() >= RESTART_TIME)
+        {
+            return Err(refusal.clone().into());
+        }
+        Ok(())
+    }
+
+    /// Records whether an undecided try leaves the outcome unknown. Fails if the call must not be
+    /// retried: its only target cannot be reached, or it may have been executed and is not
+    /// repeatable.
+    fn check_retry(
+        &mut self,
+        plan: &CallRoutingAndRetryPolicy,
+        undecided: InconclusiveCallFailure,
+        start: Instant,
+        finder: &LeaderFinder,
+    ) -> Result<(), Error> {
+        self.outcome_unknown |= plan.write && undecided.maybe_executed;
+        let is_only_target = matches!(plan.target, CallTargetServers::One(_));
+        if is_only_target && let Some(refusal) = undecided.tls {
+            return Err(refusal.into());
+        }
+        let unreachable = undecided.obstacle == Obstacle::Unreachable;
+        if (is_only_target && unreachable) || (self.outcome_unknown && !plan.repeatable) {
+            return Err(self.error(start, finder));
+        }
+        Ok(())
     }
 
     /// Whether a server was reached, but has not answered its last try.

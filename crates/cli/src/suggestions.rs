@@ -282,11 +282,13 @@ fn has_option(command: &Command, long_name: &str) -> bool {
 }
 
 /// Returns a hint for an unexpected command-line argument. It may be an option typed before its
-/// subcommand, a value without its option, or the second word of a text that needs quotes.
+/// subcommand, a value without its option, or the second word of a text that needs quotes. `at`
+/// is its index in `words`.
 fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option<String> {
     let (command, name_end) = find_command(cli, &words[..at]);
     let word = &words[at];
     if let Some(option) = word.strip_prefix("--") {
+        // The option may stand before the subcommand that it was meant for, so look ahead for that.
         let subcommand = find_command(command, &words[at..]).0;
         let option = option.split_once('=').map_or(option, |(name, _)| name);
         if option == "email" && has_option(subcommand, "set") {
@@ -298,6 +300,7 @@ fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option
         {
             return Some(format!("--{suggestion}"));
         }
+        // The option is right, but was typed before the name of any command.
         return (name_end == 0 && has_option(subcommand, option))
             .then(|| format!("options of `{}` go after its name", subcommand.get_name()));
     }

@@ -149,7 +149,7 @@ impl AcmeOptions {
         let email = self.email.clone().unwrap_or(stored.email.clone());
         // The root certificate, account binding and profile belong to one CA, so a new CA does not
         // inherit them. The email address is kept.
-        let defaults = if is_new_ca {
+        let inherited = if is_new_ca {
             AcmeSettings::default()
         } else {
             stored
@@ -169,9 +169,9 @@ impl AcmeOptions {
             acme: Some(AcmeSettings {
                 directory,
                 email,
-                root: root.unwrap_or(defaults.root),
-                eab_id: self.eab_id.clone().unwrap_or(defaults.eab_id),
-                profile: self.profile.clone().unwrap_or(defaults.profile),
+                root: root.unwrap_or(inherited.root),
+                eab_id: self.eab_id.clone().unwrap_or(inherited.eab_id),
+                profile: self.profile.clone().unwrap_or(inherited.profile),
             }),
             eab_key: eab_key.map_or_else(String::new, |key| key.reveal().to_owned()),
             // For a new CA, consent was given above: with `--agree-tos` or at the prompt.
@@ -195,6 +195,7 @@ fn ask_for_consent(directory: &str) -> CommandResult {
     Err(CommandFailure::usage(why).hint("--agree-tos"))
 }
 
+/// Changes the ACME settings, waits for the certificate if one is due, and prints the result.
 async fn change(request: ChangeCertificatesRequest, context: &Context) -> CommandResult {
     context.client.change_certificates(request).await?;
     show(&wait(&context.client, context.out).await?, context.out)
@@ -222,6 +223,7 @@ pub(crate) async fn wait(
             warn_of_ports(&status, out);
             return Ok(status);
         }
+        // An error is final for this command only if the servers will not retry soon.
         let has_failed =
             !acme.error.is_empty() && acme.next_attempt_ms > now_ms() + RETRY_WAIT_MAX_MS;
         if has_failed || Instant::now() >= deadline {

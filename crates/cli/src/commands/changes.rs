@@ -102,6 +102,7 @@ pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> Command
     }
     let mut since = since.unwrap_or(0);
     loop {
+        // A page size of 0 selects the server's default.
         let page = context.client.list_changes(since, 0, read).await?;
         for change in &page.changes {
             print_line(change, context)?;
@@ -128,6 +129,7 @@ async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
 pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let mut remaining = args.limit.unwrap_or(usize::MAX);
+    // An account may be given by email address too, which `user_at` resolves.
     let mut object = match parse_object_name(&args.of) {
         HistoryOf::Account(_) => HistoryOf::Account(context.user_at(&args.of, read).await?),
         group @ HistoryOf::Group(_) => group,
@@ -213,6 +215,7 @@ struct DirectoryChangeJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     reverts: Option<u64>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    /// The memberships whose expiry changed.
     ends: &'a [EndChange],
     #[serde(skip_serializing_if = "str::is_empty")]
     reason: &'a str,
@@ -332,6 +335,7 @@ pub(crate) fn describe_author(change: &Change) -> String {
 pub(crate) fn summary(change: &Change) -> String {
     let name = if_empty(&change.display_name, &change.id);
     let done = action(change);
+    // For a change of the directory as a whole, `name` already says what kind of thing changed.
     match kind(&change.name) {
         "settings" | "level" | "reserved name" => format!("{name} {done}"),
         "certificates" => format!("{name} revoked"),

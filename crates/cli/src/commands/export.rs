@@ -17,7 +17,8 @@ use extras::{Cell, Extra, Extras};
 use futures_util::TryStreamExt as _;
 pub(crate) use groups::with_members;
 use indicatif::ProgressBar;
-use quorid_api::Attribute;
+use quorid_api::{Attribute, Read};
+use quorid_directory::Schema;
 use quorid_formats::{AccountFileFormat, is_read_only_attribute};
 use quorid_plans::document::export;
 use serde::Serialize;
@@ -187,6 +188,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
     };
     let format = file.format(default_format)?;
     let read = file.read.read(context)?;
+    // CSV and LDIF read the schema linearizably, whatever `--consistency` says.
     let schema = match format {
         AccountFileFormat::Csv | AccountFileFormat::Ldif => schema::load_schema(context).await?,
         AccountFileFormat::Jsonl => schema::read_schema(context, read).await?,
@@ -202,7 +204,19 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
         }
         return Ok(());
     }
-    let mut destination = CliOutputDestination::overwrite(file.out.as_deref()).await?;
+    write_accounts(file.out.as_deref(), format, with, schema, read, context).await
+}
+
+/// Writes all accounts as CSV or JSON Lines. `with` are the extra columns of `--with`.
+async fn write_accounts(
+    path: Option<&Path>,
+    format: AccountFileFormat,
+    with: Vec<Extra>,
+    schema: &'static Schema,
+    read: Read,
+    context: &Context,
+) -> CommandResult {
+    let mut destination = CliOutputDestination::overwrite(path).await?;
     let is_csv = format == AccountFileFormat::Csv;
     let extras = &Extras::read(with, is_csv, schema, read, context).await?;
     let accounts = context
@@ -227,6 +241,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
                 values.extend(cells.into_iter().map(Cell::into_text));
                 csv_line(&values)
             }
+            // LDIF never gets here, because `run` exports it separately.
             AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&Line {
                 record,
                 extras: extras.columns().zip(cells).collect(),
@@ -256,10 +271,7 @@ mod tests {
     #[test]
     fn csv_quotes_values_and_marks_formulas() {
         let record = AccountRecord::from(account("=ana", "A \"B\", C"));
-        let line = String::from_utf8(csv_line(
-            &record.values(quorid_directory::Schema::builtin()),
-        ))
-        .unwrap();
+        let line = String::from_utf8(csv_line(&record.values(Schema::builtin()))).unwrap();
         assert!(
             line.starts_with("'=ana,\"A \"\"B\"\", C\",") && line.contains(",,0199,2026-"),
             "{line}"

@@ -13,12 +13,18 @@ use std::net::Ipv4Addr;
 use clap::{Args, builder::PossibleValuesParser};
 use quorid_api::{
     Client,
-    proto::{ChangeCertificatesRequest, ChangeSiteRequest, SharedFallback, SharedSettings},
+    proto::{
+        ChangeCertificatesRequest, ChangeSiteRequest, SharedFallback, SharedMailSettings,
+        SharedSettings,
+    },
 };
 use quorid_directory::Time;
 use quorid_languages::Language;
 use quorid_ldap::LdapTreeLayout;
-use quorid_net::certs::{self, LEAF_DAYS};
+use quorid_net::{
+    certs::{self, LEAF_DAYS},
+    named_server::NamedServer,
+};
 use quorid_node::RaftTimingPreset;
 use quorid_oidc::OidcIssuerUrl;
 use quorid_runtime::access::AccessMode;
@@ -28,7 +34,7 @@ use self::{
     ca::ClusterCa,
     https::HttpsOptions,
     proxy::ProxyLines,
-    recovery::{BackupSource, RecoveryOptions},
+    recovery::{BackupKeys, BackupSource, RecoveryOptions},
     report::Report,
     site::{DomainOptions, EmailOptions},
 };
@@ -66,6 +72,8 @@ backups every day. The backup key, which also decrypts the cluster's copy of the
 /// Name of the admin that `quorid init` creates.
 pub(crate) const ADMIN: &str = "admin";
 const PROXY_PORT: u16 = 7480;
+/// The ports for LDAP with TLS and with StartTLS.
+const LDAP_PORTS: [u32; 2] = [636, 389];
 
 #[derive(Args, Debug)]
 pub(crate) struct InitClusterArgs {
@@ -113,7 +121,11 @@ pub(crate) struct InitClusterArgs {
 
 impl InitClusterArgs {
     /// The options for the installation, with the ports that the domain needs.
-    fn install(&self, url: Option<&OidcIssuerUrl>, uses_acme: bool) -> ServerInstallOptions {
+    fn install_options(
+        &self,
+        url: Option<&OidcIssuerUrl>,
+        uses_acme: bool,
+    ) -> ServerInstallOptions {
         let mut install = self.install.clone();
         install.is_temporary = self.unattended;
         if !uses_acme && let Some(url) = url {
@@ -137,6 +149,14 @@ impl InitClusterArgs {
         }
     }
 
+    /// The subject of the new server's certificate.
+    fn server_subject<'a>(&'a self, hosts: &'a [String]) -> certs::NewCertificateSubject<'a> {
+        certs::NewCertificateSubject::Server {
+            name: &self.name,
+            hosts,
+        }
+    }
+
     /// The settings of the configuration file, without email.
     fn settings(
         &self,
@@ -152,7 +172,11 @@ impl InitClusterArgs {
             election_min_ms: timing.election_min_ms,
             election_max_ms: timing.election_max_ms,
             ldap_base: self.ldap.clone().unwrap_or_default(),
-            ldap_ports: self.ldap.iter().flat_map(|_| [636, 389]).collect(),
+            ldap_ports: if self.ldap.is_some() {
+                LDAP_PORTS.to_vec()
+            } else {
+                Vec::new()
+            },
             http_listen: install
                 .proxy_port
                 .map_or_else(String::new, |port| format!("127.0.0.1:{port}")),
@@ -162,6 +186,8 @@ impl InitClusterArgs {
             // The `[fallback]` table has the choices of this command that other settings override.
             fallback: Some(SharedFallback {
                 has_url: url.is_some(),
+                // By default, a server keeps backups and an audit log in its data directory. One
+                // switch controls both, so turn it off if either is unwanted.
                 without_defaults: backup_recipients.is_empty() || self.recovery.no_audit_log,
                 backup_recipients,
                 has_audit_log: !self.recovery.no_audit_log,
@@ -177,97 +203,38 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         return Ok(());
     }
     // Validate the options and the backup first, so that a mistake leaves nothing installed.
-    let backup = args.recovery.open_backup(&args.install, out)?;
-    let url = args.domain.url()?.cloned();
-    let url = url.or_else(|| backup.as_ref().and_then(BackupSource::url));
-    let url = url.as_ref();
-    // The backup's ACME settings stay in use unless the options choose another way to serve HTTPS.
-    let restored_acme = backup.as_ref().and_then(BackupSource::acme);
-    let has_other_https = args.domain.behind_proxy || args.install.files.public_cert.is_some();
-    let uses_acme = args.https.acme || (restored_acme.is_some() && !has_other_https);
-    let acme_request = ChangeCertificatesRequest {
-        remove_acme: restored_acme.is_some() && !uses_acme,
-        ..args.https.request(url, restored_acme)?
-    };
-    let floating_ip = args.https.floating_ip()?;
-    let install = args.install(url, uses_acme);
-    let hosts = args.hosts();
-    if let Some(base) = &args.ldap {
-        LdapTreeLayout::new(base)
-            .or_failure(CommandFailure::usage, "--ldap takes a distinguished name")?;
+    let plan = Plan::new(args, out)?;
+    let url = plan.url.as_ref();
+    let backup = plan.backup.as_ref();
+    // Only a restore with `--force` may replace the admin's existing client configuration.
+    let replaces_client_config = backup.is_some() && args.install.force;
+    let mut admin = args.admin.begin_or_replace(replaces_client_config);
+    if backup.is_some() {
+        let hint = "--force, if that configuration belongs to the lost cluster";
+        admin = admin.map_err(|failure| failure.hint(hint));
     }
-    let applicant = certs::NewCertificateSubject::Server {
-        name: &args.name,
-        hosts: &hosts,
-    };
-    certs::check_applicant(&applicant)?;
-    install
-        .files
-        .check_certificate(url.map(OidcIssuerUrl::host))?;
-    let email = args.email.settings(&install)?;
-    let has_email = email.is_some();
-    let keys = args.recovery.backup_keys(backup.as_ref())?;
-    let admin = args
-        .admin
-        .begin_or_replace(backup.is_some() && install.force);
-    let hint = "--force, if that configuration belongs to the lost cluster";
-    let admin = admin.map_err(|failure| failure.hints(backup.is_some().then_some(hint)))?;
+    let admin = admin?;
     // The cluster can keep the CA key only if there is a backup key to encrypt (seal) it to, and a
     // running server to send it to.
-    let can_seal = !keys.recipients.is_empty() && !install.no_start;
-    let ca = ClusterCa::choose(&admin, backup.as_ref(), can_seal, uses_acme, out)?;
-    // Write the installation: certificates, data directory and configuration. With `--unattended`,
-    // `run_id` marks it as incomplete until `installed.finish()`.
-    let run_id = args.unattended.then(|| format!("init {}", now_ms()));
-    let mut installed = LocalServerInstallation::begin(&install, &args.name, run_id.as_deref())?;
-    let server = installed.server(&hosts[0]);
-    server
-        .check()
-        .or_failure(CommandFailure::usage, "cannot set up this server")?;
+    let can_seal = !plan.keys.recipients.is_empty() && !args.install.no_start;
+    let ca = ClusterCa::choose(&admin, backup, can_seal, plan.uses_acme, out)?;
 
-    // A restore with the same CA revokes the old cluster's server certificates up to this time.
-    // Issue times are whole seconds, so it is just before the current second: the certificate
-    // issued next must stay valid.
-    let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
-    let (certificate, authorities) = issue_certificates(&applicant, &ca, &installed, &admin)?;
-    let mut shared = args.settings(&install, url, keys.recipients.clone());
-    // Prefer storing email as a cluster setting, which backups include. That requires single
-    // sign-on, which can only be set up on a running server.
-    let mut email_request = None;
-    if args.domain.url()?.is_some() && !install.no_start {
-        email_request =
-            email.map(|email| EmailOptions::request(email, installed.take_email_password()));
-    } else {
-        shared.mail = email;
-    }
-    let bootstrap_line = format!("initial_servers = [\"{server}\"]");
-    let config = installed.configuration(&server, &bootstrap_line, &shared);
-    let cluster_id = match &backup {
-        Some(backup) => {
-            let revoke_until = ca.is_reused.then_some(before_certificate);
-            let restored =
-                backup.restore(installed.data_dir(), server.clone(), revoke_until, &keys)?;
-            restored.identity.cluster_id
-        }
-        None => begin_cluster(installed.data_dir(), &args.name)
-            .map_err(|error| CommandFailure::usage(error.to_string()).hint(error.hint()))?,
-    };
-    installed.write(&certificate, &authorities, &config)?;
+    // Write the installation. With `--unattended`, `run_id` marks it as incomplete until
+    // `installation.finish()`.
+    let run_id = args.unattended.then(|| format!("init {}", now_ms()));
+    let mut installation =
+        LocalServerInstallation::begin(&plan.install_options, &args.name, run_id.as_deref())?;
+    let cluster = plan.write_files(&ca, &admin, &mut installation)?;
     let mut report = Report {
-        cluster_id,
-        server,
-        installed: &installed,
+        cluster_id: cluster.id,
+        server: cluster.server,
+        installed: &installation,
         admin_dir: &admin.dir,
         url,
-        proxy: match url {
-            Some(url) if install.proxy_port.is_some() => {
-                Some(ProxyLines::new(url, &shared.http_listen))
-            }
-            _ => None,
-        },
-        floating_ip: floating_ip.as_ref().map(|floating| floating.address),
-        backup: backup.as_ref(),
-        keys,
+        proxy: cluster.proxy,
+        floating_ip: plan.floating_ip.as_ref().map(|floating| floating.address),
+        backup,
+        keys: plan.keys,
         key_file: None,
         has_ca_file: !ca.is_only_in_cluster,
         started: None,
@@ -281,9 +248,9 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let setup = Setup {
         args,
         ca: &ca,
-        email_request,
-        acme_request,
-        floating_ip,
+        email_request: cluster.email_request,
+        acme_request: plan.acme_request,
+        floating_ip: plan.floating_ip,
     };
     let client = runtime
         .block_on(setup.run(&admin, &mut report, out))
@@ -300,13 +267,13 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if url.is_some() && args.access.anonymous_can_write() {
         out.warn(OPEN_ACCESS_WARNING);
     }
-    if let Some(backup) = &backup {
-        backup.advise(has_email, ca.is_reused, out);
+    if let Some(backup) = backup {
+        backup.advise(plan.email.is_some(), ca.is_reused, out);
     }
     // The backup key is shown before the wait, which the user may interrupt.
     report.print(out)?;
     let mut acme_result = Ok(());
-    let waits_for_acme = uses_acme && !args.recovery.drill;
+    let waits_for_acme = plan.uses_acme && !args.recovery.drill;
     if waits_for_acme && let (Some(client), Some(url)) = (&client, url) {
         out.flush()?;
         out.note(&format!("waiting for the certificate for {}", url.host()));
@@ -325,7 +292,139 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if let Some(started) = report.started.take() {
         started.stop()?;
     }
-    installed.finish()
+    installation.finish()
+}
+
+/// What `quorid init` will install, after validation of the options and the backup.
+struct Plan<'a> {
+    args: &'a InitClusterArgs,
+    /// The backup to restore; `None` for an empty cluster.
+    backup: Option<BackupSource<'a>>,
+    /// The public URL: from `--url`, or else from the backup.
+    url: Option<OidcIssuerUrl>,
+    uses_acme: bool,
+    acme_request: ChangeCertificatesRequest,
+    floating_ip: Option<FloatingIp>,
+    install_options: ServerInstallOptions,
+    /// The names in the server's certificate. The first one is the advertised address.
+    hosts: Vec<String>,
+    email: Option<SharedMailSettings>,
+    keys: BackupKeys,
+}
+
+/// A cluster whose files are written, but whose server has not been started.
+struct NewCluster {
+    id: String,
+    server: NamedServer,
+    proxy: Option<ProxyLines>,
+    /// The email settings, if they are not in the configuration file and must still be sent.
+    email_request: Option<ChangeSiteRequest>,
+}
+
+impl<'a> Plan<'a> {
+    fn new(args: &'a InitClusterArgs, out: CliOutputWriter) -> CommandResult<Self> {
+        let backup = args.recovery.open_backup(&args.install, out)?;
+        let url = args.domain.url()?.cloned();
+        let url = url.or_else(|| backup.as_ref().and_then(BackupSource::url));
+        // The backup's ACME settings stay in use unless the options choose another way to serve
+        // HTTPS.
+        let restored_acme = backup.as_ref().and_then(BackupSource::acme);
+        let has_other_https = args.domain.behind_proxy || args.install.files.public_cert.is_some();
+        let uses_acme = args.https.acme || (restored_acme.is_some() && !has_other_https);
+        let acme_request = ChangeCertificatesRequest {
+            remove_acme: restored_acme.is_some() && !uses_acme,
+            ..args.https.request(url.as_ref(), restored_acme)?
+        };
+        let floating_ip = args.https.floating_ip()?;
+        let install_options = args.install_options(url.as_ref(), uses_acme);
+        let hosts = args.hosts();
+        if let Some(base) = &args.ldap {
+            LdapTreeLayout::new(base)
+                .or_failure(CommandFailure::usage, "--ldap takes a distinguished name")?;
+        }
+        certs::check_applicant(&args.server_subject(&hosts))?;
+        install_options
+            .files
+            .check_certificate(url.as_ref().map(OidcIssuerUrl::host))?;
+        let email = args.email.settings(&install_options)?;
+        let keys = args.recovery.backup_keys(backup.as_ref())?;
+        Ok(Self {
+            args,
+            backup,
+            url,
+            uses_acme,
+            acme_request,
+            floating_ip,
+            install_options,
+            hosts,
+            email,
+            keys,
+        })
+    }
+
+    /// Writes the certificates, the data directory and the configuration file.
+    fn write_files(
+        &self,
+        ca: &ClusterCa,
+        admin: &AdminCredentialsFolder,
+        installation: &mut LocalServerInstallation,
+    ) -> CommandResult<NewCluster> {
+        let args = self.args;
+        let url = self.url.as_ref();
+        let server = installation.server(&self.hosts[0]);
+        server
+            .check()
+            .or_failure(CommandFailure::usage, "cannot set up this server")?;
+
+        // A restore with the same CA revokes the old cluster's server certificates up to this time.
+        // Issue times are whole seconds, so it is just before the current second: the certificate
+        // issued next must stay valid.
+        let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
+        let subject = args.server_subject(&self.hosts);
+        let (certificate, authorities) = issue_certificates(&subject, ca, installation, admin)?;
+        let mut shared = args.settings(&self.install_options, url, self.keys.recipients.clone());
+        // Prefer storing email as a cluster setting, which backups include. That requires single
+        // sign-on, which is set up only with `--url`, and only on a running server. A URL from the
+        // backup does not count.
+        let has_url_option = args.domain.url()?.is_some();
+        let email = self.email.clone();
+        let mut email_request = None;
+        if has_url_option && !args.install.no_start {
+            email_request =
+                email.map(|email| EmailOptions::request(email, installation.take_email_password()));
+        } else {
+            shared.mail = email;
+        }
+        let bootstrap_line = format!("initial_servers = [\"{server}\"]");
+        let config = installation.configuration(&server, &bootstrap_line, &shared);
+        let id = match &self.backup {
+            Some(backup) => {
+                let revoke_until = ca.is_reused.then_some(before_certificate);
+                let restored = backup.restore(
+                    installation.data_dir(),
+                    server.clone(),
+                    revoke_until,
+                    &self.keys,
+                )?;
+                restored.identity.cluster_id
+            }
+            None => begin_cluster(installation.data_dir(), &args.name)
+                .map_err(|error| CommandFailure::usage(error.to_string()).hint(error.hint()))?,
+        };
+        installation.write(&certificate, &authorities, &config)?;
+        let proxy = match url {
+            Some(url) if self.install_options.proxy_port.is_some() => {
+                Some(ProxyLines::new(url, &shared.http_listen))
+            }
+            _ => None,
+        };
+        Ok(NewCluster {
+            id,
+            server,
+            proxy,
+            email_request,
+        })
+    }
 }
 
 /// Writes the CA's files and the admin's certificate. Returns the server's certificate and the
@@ -333,7 +432,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
 fn issue_certificates(
     applicant: &certs::NewCertificateSubject<'_>,
     ca: &ClusterCa,
-    installed: &LocalServerInstallation,
+    installation: &LocalServerInstallation,
     admin: &AdminCredentialsFolder,
 ) -> CommandResult<(String, String)> {
     ca.save(admin)?;
@@ -341,7 +440,7 @@ fn issue_certificates(
     let ca_from_files = certs::CertificateAuthority::read(&admin.dir).ok();
     let authority = ca_from_files.as_ref().unwrap_or(&ca.authority);
     authority.issue_admin(ADMIN, &admin.certificate(ADMIN), LEAF_DAYS)?;
-    let public_key = certs::key_of(&installed.certificate().key)?;
+    let public_key = certs::key_of(&installation.certificate().key)?;
     let certificate = authority.sign_for(applicant, &public_key, LEAF_DAYS)?;
     let path = &ca.files.certificate;
     let authorities =

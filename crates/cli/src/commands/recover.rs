@@ -1,6 +1,8 @@
 //! `quorid recover`: makes a new cluster from the data of one server, if a majority of the servers
 //! is lost for good. It can also record new addresses of all members, if they can no longer find
 //! each other.
+//!
+//! The *survivor* is the stopped server whose data directory the new cluster is made from.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -112,6 +114,7 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
          acknowledged, but others were, so all are kept.",
         survivor.server.name, survivor.server_id, last.index, last.term,
     )];
+    // First report what the survivor's own log has lost, then what only the other servers had.
     if let Some(loss) = &survivor.loss {
         lines.push(format!("- Lost: {loss}."));
     } else if survivor.is_log_behind {
@@ -155,6 +158,7 @@ fn confirm(is_sole_server: bool) -> CommandResult {
             "the lost servers will not be able to rejoin with their existing data",
         )
     };
+    // The longer `CONFIRMATION` is accepted for a sole server too.
     let confirms = |answer: String| {
         [words, CONFIRMATION]
             .iter()

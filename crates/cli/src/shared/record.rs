@@ -1,4 +1,5 @@
-//! Fields of an account, as commands show and export them.
+//! Fields of an account, as commands show and export them. Also has the formatting of times and
+//! of two-column text that all commands share.
 
 use std::collections::BTreeMap;
 

@@ -162,6 +162,7 @@ impl DirectoryObject {
             holds.push(Hold::Manual);
         }
         let automatic_count = holds.iter().filter(|hold| **hold != Hold::Manual).count();
+        // One of the `HOLDS_MAX` slots is reserved for the manual hold.
         if automatic_count >= HOLDS_MAX {
             let values_max = HOLDS_MAX - 1;
             return Err(SchemaViolation::TooMany { values_max });
@@ -223,6 +224,7 @@ pub(crate) fn migrate_hold<'a, V: StateView>(
             .filter_map(AttributeValue::as_text);
         edit.attribute == HOLDS || (edit.attribute == DISABLED && texts.any(is_true))
     };
+    // `holds()` is `[Manual]` exactly if the account is disabled without a stored hold.
     if !edits.iter().any(touches_holds)
         || account.holds() != [Hold::Manual]
         || view.level()? < FeatureLevel::HOLDS

@@ -96,9 +96,9 @@ pub(crate) fn confirm_rename<'a, O: ObjectView>(
 ) -> Result<Cow<'a, [AttributeEdit]>, O::Error> {
     let is_manager =
         *principal != Principal::Unauthenticated && principal.account() != Some(account.id);
-    let is_trusted = account.has(SSH_PUBLIC_KEY) || account.has(CONFIRMED_LOGIN_NAME);
+    let has_key_or_confirmation = account.has(SSH_PUBLIC_KEY) || account.has(CONFIRMED_LOGIN_NAME);
     if is_manager
-        && is_trusted
+        && has_key_or_confirmation
         && let Some(confirmation) = confirmation(edits)
         && confirmation.action.values() != account.values(LOGIN_NAME)
         && needs_confirmation(objects, account)?
@@ -138,6 +138,7 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
         None if before.is_some() && *author == ChangeAuthor::Unauthenticated => {
             after.text(CONFIRMED_LOGIN_NAME) != after.username()
         }
+        // Any other creation, rename or new key needs a confirmed name.
         None => has_unconfirmed_name(objects, after)?,
     };
     if is_rejected {

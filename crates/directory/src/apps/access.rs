@@ -11,7 +11,9 @@
 //! decision needs its case in `grant/sweep.rs` and in `report.rs`.
 //!
 //! A *service* is the service account that represents an app or an API. An *M2M app* (machine to
-//! machine) gets tokens in its own name, without a user.
+//! machine) gets tokens in its own name, without a user. The *applicant* is the account that wants
+//! access, with its memberships. A *stranger* is an unauthenticated client that may control an
+//! account, because it created the account or set its password.
 
 mod applicant;
 pub mod entitlements;
@@ -279,6 +281,7 @@ impl Inputs<'_> {
         if let OpenTo::Groups(groups) = &self.open_to {
             admission.require_membership(self.applicant, groups)?;
         }
+        // The *subject* is the value by which the service identifies its users.
         let is_email_missing = Subject::chosen_by(self.service) == Subject::Email
             && Subject::Email.value_for(account).is_none();
         require(!is_email_missing, Refusal::NoSubject)?;

@@ -114,6 +114,7 @@ impl<'a> App<'a> {
             Kind::Machine if self.is_client && !awaits_redirect_uri(self.service) => {
                 &[Kind::Machine]
             }
+            // A `Machine` gets here if it is a plain service account or awaits a redirect URI.
             Kind::App | Kind::Machine => &[Kind::App],
         }
     }

@@ -166,6 +166,7 @@ pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Ite
 /// The names of a service's kinds. A service from below feature level 14 may be both an identity
 /// provider and a client.
 pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
+    // A service that only calls APIs is an M2M app even if the flow is denied to it.
     let only_calls = service.has(CALLS_API) && !is_app(service) && !is_api(service);
     let machine_flow = Flow::ClientCredentials.check(service, FeatureLevel::SUPPORTED);
     let kinds = [

@@ -133,6 +133,7 @@ impl App<'_> {
         };
         let mut claims = STANDARD_CLAIMS.to_vec();
         claims.push(extra);
+        // Add the app's custom claims, whose names are the parts before `=`.
         for pair in self
             .service
             .texts(CLAIM)

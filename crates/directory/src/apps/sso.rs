@@ -111,7 +111,7 @@ impl LoginPageAppearance {
     }
 }
 
-/// Notice that tells an app that a user's single sign-on session has ended. Servers store the
+/// A *notice* that tells an app that a user's single sign-on session has ended. Servers store the
 /// notice until the app has received it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackchannelLogout {
@@ -196,6 +196,7 @@ impl SsoConfiguration {
                 let is_needed = signs_from.is_none_or(|from| has_elapsed(from, Self::SIGNS_FOR_MS));
                 (is_known_to_apps && is_needed).then_some(SigningKeyRotationStep::Activate)
             }
+            // No key is waiting. Publish the next one early enough for apps to know it in time.
             _ => {
                 let publish_after_ms = Self::SIGNS_FOR_MS - Self::PUBLISHED_FOR_MS;
                 let is_due = signs_from.is_none_or(|from| has_elapsed(from, publish_after_ms));
@@ -339,6 +340,7 @@ pub(crate) fn backchannel_logouts<V: StateView>(
     if !ended.iter().any(|token| token.purpose.is_login()) {
         return Ok(Vec::new());
     }
+    // Below this feature level, a back-channel logout is stored without its subject.
     let has_subjects = view.level()? >= FeatureLevel::STATED_ACCESS;
     let mut notices = BTreeMap::new();
     for token in view.tokens_of(account)? {

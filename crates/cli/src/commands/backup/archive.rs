@@ -145,10 +145,13 @@ impl ArchiveOptions {
             Some(requested) => !lineage.is_abandoned && requested.starts_with(&lineage.cluster),
             None => !lineage.is_abandoned,
         });
-        // Exactly one lineage must remain. The length is taken after the `pop`.
-        let why = match (lineages.pop(), lineages.len()) {
+        // Exactly one lineage must remain.
+        let newest = lineages.pop();
+        let other_count = lineages.len();
+        let why = match (newest, other_count) {
             (Some(lineage), 0) => {
                 let until = self.until.unwrap_or(RebuildTarget::Latest);
+                // If the latest timeline was chosen, keep the cluster's others to suggest them.
                 let earlier_timelines = abandoned
                     .into_iter()
                     .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
@@ -179,10 +182,11 @@ impl ClusterArchive {
         directory: &Path,
         out: CliOutputWriter,
     ) -> CommandResult<RebuiltState> {
-        let end = self.lineage.end();
+        let archive_end = self.lineage.end();
         let spinner = ProgressBar::new_spinner();
         let last_progress = Cell::new(Instant::now());
         let last_wait_warning = Cell::new(None::<Instant>);
+        // Without a terminal, the spinner is hidden, so print a line at intervals instead.
         let show = |text: String| {
             if spinner.is_hidden() && last_progress.get().elapsed() >= PROGRESS_INTERVAL {
                 last_progress.set(Instant::now());
@@ -212,7 +216,7 @@ impl ClusterArchive {
             Progress::Loaded(rows) => show(format!("loaded {} rows", HumanCount(rows))),
             Progress::Replayed(point) => show(format!(
                 "replayed up to {point}; the archive ends at revision {}",
-                end.revision
+                archive_end.revision
             )),
         };
         let rebuild = Rebuild {
@@ -226,6 +230,7 @@ impl ClusterArchive {
         let rebuilt = rebuild.run(directory);
         spinner.finish_and_clear();
         let rebuilt = rebuilt.map_err(|error| self.failure(&error))?;
+        // Report the point that was reached, and what the restore has left out.
         let head = &rebuilt.summary.head;
         let point = Point {
             revision: head.revision,
@@ -236,9 +241,9 @@ impl ClusterArchive {
             self.lineage.label(),
             rebuilt.base.revision,
         ));
-        out.note(&if point.revision < end.revision {
+        out.note(&if point.revision < archive_end.revision {
             format!(
-                "changes after {} were not restored, although the archive continues to {end}",
+                "changes after {} were not restored, although the archive continues to {archive_end}",
                 point.time
             )
         } else {
@@ -259,17 +264,7 @@ impl ClusterArchive {
                 "this location has no archived log for the cluster, so only the backup was restored",
             );
         }
-        // The restored settings have the backup keys of that time. Warn if the admin has given a
-        // key that is not among them, because the key may have been replaced since.
-        let recipients = &rebuilt.summary.recipients;
-        let mut given_keys = keys.public.iter().map(ToString::to_string);
-        if !recipients.is_empty() && given_keys.any(|key| !recipients.contains(&key)) {
-            out.warn(&format!(
-                "new backups are encrypted to the key that was in use at the restore point ({}); \
-                 if that key has since been replaced, run: quorid backup set --new-key",
-                recipients.join(", ")
-            ));
-        }
+        warn_of_other_keys(&rebuilt, keys, out);
         Ok(rebuilt)
     }
 
@@ -286,6 +281,20 @@ impl ClusterArchive {
             }
         }
         failure.hints(error.hints())
+    }
+}
+
+/// Warns if the admin has given a key that is not among the restored settings' backup keys. Those
+/// are the keys of the restore point, and may have been replaced since.
+fn warn_of_other_keys(rebuilt: &RebuiltState, keys: &BackupDecryptionKeys, out: CliOutputWriter) {
+    let recipients = &rebuilt.summary.recipients;
+    let mut given_keys = keys.public.iter().map(ToString::to_string);
+    if !recipients.is_empty() && given_keys.any(|key| !recipients.contains(&key)) {
+        out.warn(&format!(
+            "new backups are encrypted to the key that was in use at the restore point ({}); \
+             if that key has since been replaced, run: quorid backup set --new-key",
+            recipients.join(", ")
+        ));
     }
 }
 

@@ -143,7 +143,8 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         backups.access_key = args.access.access_key.unwrap_or_default();
         backups.role = args.access.role.map_or("", BucketRole::as_str).to_owned();
     }
-    // No key was given, so keep the current ones.
+    // No key was given, so keep the current ones. If none are stored, a bucket uses those of a
+    // server's backup directory.
     if backups.recipients.is_empty() {
         backups.recipients = if backups.bucket.is_empty() {
             stored.recipients
@@ -212,8 +213,8 @@ async fn add_ca_recipients(
     if status.ca_key.is_empty() {
         return Ok(Vec::new());
     }
-    // While `is_only_ca_key` is set, the servers reject backup keys that cannot decrypt the CA key.
-    // Clear it, because the CA key is lost anyway.
+    // `is_only_ca_key` means that no file has the CA key, so the servers reject backup keys that
+    // cannot decrypt their copy. Clear it, because the CA key is lost anyway.
     if is_old_key_lost {
         let change = ChangeCertificatesRequest {
             is_only_ca_key: Some(false),
@@ -222,11 +223,12 @@ async fn add_ca_recipients(
         context.client.change_certificates(change).await?;
         return Ok(Vec::new());
     }
-    let has_file = quorid_net::certs::CertPaths::authority(ca.dir(context))
+    let has_ca_key_file = quorid_net::certs::CertPaths::authority(ca.dir(context))
         .key
         .exists();
-    // The CA key exists in a file elsewhere, so warn instead of asking for the old backup key.
-    if !status.is_only_ca_key && !has_file && ca.keys.identities.is_empty() {
+    // The CA key is in a file on another host, and the old backup key was not given. Warn instead
+    // of asking for it: the change cannot lose the CA key.
+    if !status.is_only_ca_key && !has_ca_key_file && ca.keys.identities.is_empty() {
         context.out.warn("the CA key stays encrypted to the old backup key; keep that key until you have run: quorid \
             cert manage");
         return Ok(Vec::new());
@@ -337,6 +339,7 @@ fn show(site: &SiteSettings, context: &Context) -> CommandResult {
         context.out.note("changes since the last backup are not archived; try: quorid cluster settings --set log_archive=1");
     }
     let json = json!({ "settings": site.backups, "places": places(site), "gap": site.backup_gap });
+    // `backup_gap` says why the backups would not survive the loss of a host, or is empty.
     let verdict = match site.backup_gap.as_str() {
         "" => "a recent backup that includes the keys was verified, and would survive the loss of a host"
             .to_owned(),

@@ -137,7 +137,8 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
             args.name
         ));
     }
-    // Ask only one question. An unknown name needs none, because the leader rejects it.
+    // The question about fault tolerance replaces the usual confirmation. An unknown name needs
+    // neither, because the leader rejects it.
     if tolerance_warning.is_some() && !args.confirmation.yes && can_ask() {
         let question = format!("Remove {} anyway?", args.name);
         confirm(question, "nothing was changed").await?;
@@ -189,7 +190,11 @@ async fn is_running(name: &str, context: &Context) -> CommandResult<bool> {
         return Ok(false);
     };
     let address = &voter.client_address;
-    let request = context.client.server_status(address, false, 0);
+    let with_digest = false;
+    let min_revision = 0;
+    let request = context
+        .client
+        .server_status(address, with_digest, min_revision);
     let Ok(Ok(status)) = timeout(PROBE_TIMEOUT, request).await else {
         return Ok(false);
     };
@@ -251,6 +256,7 @@ pub(crate) fn view_table(view: &ClusterView) -> String {
     table.to_string()
 }
 
+/// Validates a `HOST:PORT` argument, and returns it as it was typed.
 fn address(text: &str) -> Result<String, String> {
     text.parse::<Endpoint>()
         .map(|_| text.to_owned())

@@ -67,6 +67,7 @@ pub(crate) struct ClusterMemberStatus {
 
 pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
+    // A comparison of digests needs every server, so it waits for those that are still starting.
     let query = if args.digest {
         StatusQuery::Started
     } else {
@@ -125,6 +126,8 @@ pub(super) async fn request_statuses(
     join_all(requests).await
 }
 
+/// Asks one server for its status. The last two arguments of `server_status` are whether to compute
+/// a digest, and the revision that the server must have applied.
 async fn request_status(
     address: &str,
     context: &Context,
@@ -235,14 +238,14 @@ pub(crate) fn to_text(
         .collect();
     // If all servers have the same version, it is shown above the table of servers, which then fits
     // into 80 columns.
-    let version = match versions.len() {
+    let common_version = match versions.len() {
         1 => versions.first(),
         _ => None,
     };
     let columns = [
         "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
     ];
-    let column_count = if version.is_some() {
+    let column_count = if common_version.is_some() {
         columns.len() - 1
     } else {
         columns.len()
@@ -279,7 +282,7 @@ pub(crate) fn to_text(
     }
     let levels = FeatureLevels::from_members(members);
     let level = levels.map(|levels| format!(", feature level {}", levels.level));
-    let version = version.map(|version| format!(", version {version}"));
+    let version = common_version.map(|version| format!(", version {version}"));
     let mut lines = vec![format!(
         "cluster {}{}{}\n{table}",
         escape(&view.cluster_id),

@@ -39,6 +39,7 @@ pub(super) struct LdifExporter<'a> {
     read: Read,
     schema: &'static Schema,
     tree: LdapTreeLayout,
+    /// Buffer for the LDIF text that has not been passed to the destination yet.
     text: LdifWriter,
     /// DN of each account that another LDAP entry refers to, by account id. None if the account
     /// does not exist.
@@ -68,7 +69,7 @@ impl<'a> LdifExporter<'a> {
             let why = format!("`{base}` is not a distinguished name: {why}");
             CommandFailure::usage(why).hint("--base dc=example,dc=org")
         })?;
-        let mut entries = Self {
+        let mut exporter = Self {
             context,
             read,
             schema,
@@ -77,8 +78,8 @@ impl<'a> LdifExporter<'a> {
             referenced: HashMap::new(),
             services: HashSet::new(),
         };
-        entries.write_parent_entries(base)?;
-        Ok(entries)
+        exporter.write_parent_entries(base)?;
+        Ok(exporter)
     }
 
     /// Writes all accounts and then all groups as LDIF. The order matters: the DNs of group members
@@ -204,6 +205,7 @@ impl<'a> LdifExporter<'a> {
         standard.extend(members);
         let mut placeholders = Vec::new();
         // OpenLDAP does not accept the object classes `posixGroup` and `groupOfNames` in one entry.
+        // A POSIX group therefore needs `extensibleObject` to have `member` attributes.
         let classes = match (is_posix, has_members) {
             (true, true) => &["posixGroup", "extensibleObject"][..],
             (true, false) => &["posixGroup"],
@@ -297,6 +299,7 @@ impl<'a> LdifExporter<'a> {
     ) -> CommandResult<Option<String>> {
         Ok(match LdapValueFormat::for_syntax(definition.syntax) {
             LdapValueFormat::Flag => Some(value.to_uppercase()),
+            // Converts RFC 3339 to LDAP's GeneralizedTime, such as `20270104093000Z`.
             LdapValueFormat::Time => Some(value.replace(['-', ':', 'T'], "")),
             LdapValueFormat::Account => self.referenced_dn(value).await?,
             LdapValueFormat::Text => Some(value.to_owned()),

@@ -168,6 +168,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     let claimed_attributes = add_attributes(&site, schema, args.options.dry_run, context).await?;
     // Read the schema again, because it now has the added attributes.
     let schema = schema::load_schema(context).await?;
+    // `providers` stays empty until `migrate` has created the identity providers.
     let rules = UserRules {
         columns: args.options.columns(schema, update)?,
         owner,
@@ -179,6 +180,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     };
     import.schema = rules.columns.schema.clone();
 
+    // Set up the report and migrate. The summary is printed even after an error or Ctrl-C.
     let origin = SourceInfo {
         name: format!("`{}`", args.path.display()),
         bytes: Some(export.bytes()),
@@ -237,8 +239,9 @@ async fn migrate(
         report,
         client,
     };
-    // Restore the objects that an earlier run deleted and the realm has again. This comes before
-    // `leave`, because a restored group has its old members.
+    // Restore the objects that an earlier run deleted and the realm has again. Then `leave` removes
+    // users from the groups that they no longer have in Keycloak. The order matters, because a
+    // restored group has its old members.
     migration.restore(client, &mut printer).await?;
     memberships
         .leave(&migration, &plan, site.factor_group(), client)
@@ -413,6 +416,7 @@ async fn warn_about_session_limits(site: &Site, context: &Context) -> CommandRes
         DirectorySetting::SessionIdle,
         DirectorySetting::SessionLifetime,
     ];
+    // `session_limits_s` has Keycloak's limits in the same order as `session_settings`.
     for (setting, limit_s) in session_settings.into_iter().zip(site.session_limits_s) {
         let Some(limit_s) = limit_s else { continue };
         let limit_ms = limit_s.saturating_mul(1_000).max(setting.min_value());

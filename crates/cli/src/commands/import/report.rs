@@ -1,4 +1,7 @@
 //! Report of an import: progress bar, rejected lines and summary.
+//!
+//! A *sync* is an import that makes the directory match its source, so it can also disable users
+//! and remove them from groups. A *line* is one record of the source, even if that is not a file.
 
 use std::{fmt, io::Write as _, time::Instant};
 
@@ -117,11 +120,13 @@ pub(super) struct ImportReporter {
     /// None if nobody was deleted.
     deleted: Option<u64>,
     sync: Option<SyncResults>,
+    /// What messages call one record of the source: a line or an entry.
     unit: Noun,
     /// Whether the import source has only groups. Then the report's main counts are of groups, not
     /// of accounts.
     pub(super) only_groups: bool,
     is_dry_run: bool,
+    /// Highest line number that has been processed; 0 if none has.
     last_line: u64,
     /// The files of a source that has several, each with the byte position of its last record.
     pub(super) files: Vec<(String, u64)>,
@@ -250,8 +255,8 @@ impl ImportReporter {
 
     /// Returns the result of a sync, as the servers record it for the source.
     pub(super) fn source_run(&self, abort_error: Option<&CommandFailure>) -> SourceRun {
-        let partial = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
-        let failure = abort_error.or(partial);
+        let sync_failure = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
+        let failure = abort_error.or(sync_failure);
         SourceRun {
             error: failure.map_or_else(String::new, |failure| failure.message.clone()),
             summary: self.counts_text(),
@@ -339,9 +344,10 @@ impl ImportReporter {
         let dry_run = self.is_dry_run;
         let seconds = self.stop_clock();
         self.report_ignored();
-        let incomplete = self.sync.as_mut().and_then(|sync| sync.failure.take());
+        let sync_failure = self.sync.as_mut().and_then(|sync| sync.failure.take());
         let summary = if self.out.is_json() {
-            let mut summary = self.summary(abort_error.is_none() && incomplete.is_none(), seconds);
+            let mut summary =
+                self.summary(abort_error.is_none() && sync_failure.is_none(), seconds);
             if let Some(invited) = invited {
                 summary["invitations"] = json!(invited);
             }
@@ -361,7 +367,7 @@ impl ImportReporter {
         };
         // Choose the command's result. A sync that was applied only in part comes first, then an
         // error that stopped the import, then rejected lines and values.
-        if let Some(failure) = incomplete {
+        if let Some(failure) = sync_failure {
             return Err(failure.after(source));
         }
         let counts = self.counts_text();

@@ -2,7 +2,8 @@
 //! left alone.
 //!
 //! The *copy* is the data of the stopped server, and *lost* changes are those that only the copy
-//! has.
+//! has. A `NetEffect` combines all lost changes of one object. An object that they created gets a
+//! new ID when it is created again in the cluster.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -40,6 +41,7 @@ pub(super) async fn redo(
 ) -> CommandResult<Vec<String>> {
     let effects = net_effect::combine(copy.schema(), &difference.lost);
     let created = effects.iter().filter(|effect| effect.is_created);
+    // A change without an object ID concerns the whole directory, and is never reapplied.
     let directory_changes = difference.lost.iter().filter(|change| change.id.is_empty());
     let mut redo = LostChangeWriter {
         client,
@@ -130,6 +132,7 @@ impl<'a> LostChangeWriter<'a> {
         let name = object_name(effect, id);
         let later = self.later(id);
         let exists = self.find(&name).await?.is_some();
+        // Repeat a deletion or a restore only if the cluster has not changed the object since.
         if exists && effect.is_deleted {
             if later.is_some() {
                 let why = "not deleted, because it has since been changed in the cluster";
@@ -180,10 +183,12 @@ impl<'a> LostChangeWriter<'a> {
             .map(|(attribute, change)| (attribute.clone(), change.after.clone()))
             .collect();
         // Each run of the command derives the same request ids, so it gets the object that an
-        // earlier run has created.
+        // earlier run has created. They consist of the last revision that both histories share and
+        // the low 64 bits of the old object ID. Flipping one bit gives the second attempt's ID.
         let (_, random) = object_id(effect)?.uuid().as_u64_pair();
-        let seen = Revision(self.difference.last_common.unwrap_or(0));
-        let derived = [random, random ^ 1].map(|random| Some(RequestId::new(seen, random).uuid()));
+        let last_common = Revision(self.difference.last_common.unwrap_or(0));
+        let derived =
+            [random, random ^ 1].map(|random| Some(RequestId::new(last_common, random).uuid()));
         let id = match self.try_create(effect, values.clone(), derived).await? {
             // The derived request IDs may have expired, or may replay a rejection from an earlier
             // run, so retry with new ones.
@@ -406,6 +411,7 @@ impl<'a> LostChangeWriter<'a> {
                 self.warn(effect, &format!("its member {name} is missing"));
                 continue;
             };
+            // If the cluster has changed this membership since, its change wins.
             if let Some(later) = self.later(group)
                 && let Some(&is_member) = later.members.get(&id.to_string())
             {

@@ -1,4 +1,7 @@
 //! Configuration file of a newly installed server.
+//!
+//! A server that joins a cluster copies its settings from an existing one, the *other server*. The
+//! *counterpart* of that server's listen address is the address that matches it on this host.
 
 use std::path::Path;
 
@@ -43,74 +46,32 @@ impl LocalServerInstallation {
         let listen = ListenAddresses::for_server(server);
         let client_port = self.options.client_port();
         let peer_port = self.options.peer_port;
+        // All fields are listed, so that a new setting does not compile until it is handled.
         let SharedSettings {
             access,
             self_rename,
             heartbeat_ms: _,
             election_min_ms: _,
             election_max_ms: _,
-            ldap_base,
-            ldap_ports,
+            ldap_base: _,
+            ldap_ports: _,
             password_length_min: _,
             has_password_length_min: _,
             client_listen,
             peer_listen,
-            ldap_listen,
-            http_listen,
-            http_proxies,
+            ldap_listen: _,
+            http_listen: _,
+            http_proxies: _,
             url,
             mail,
             language,
-            fallback,
+            fallback: _,
             floating_ip: _,
             has_acme: _,
         } = shared;
-        // The `[fallback]` table has values that apply only if they are set nowhere else. Its paths
-        // are chosen for this host.
-        let fallback = fallback.clone().unwrap_or_default();
-        let has_backups = !fallback.backup_recipients.is_empty();
-        let fallback = FallbackConfigSection {
-            url: fallback.has_url.then(|| url.clone()),
-            backup_directory: has_backups.then(|| self.backup_dir()),
-            backup_recipients: has_backups.then_some(fallback.backup_recipients),
-            audit_log: fallback.has_audit_log.then(|| self.audit_log()),
-            defaults: fallback.without_defaults.then_some(false),
-        };
-        let ldap = match ldap_base.as_str() {
-            "" => String::new(),
-            base => {
-                // `quorid init` names only the ports.
-                let addresses = if ldap_listen.is_empty() {
-                    let ports = ldap_ports.iter();
-                    ports.map(|port| format!("{}:{port}", listen.any)).collect()
-                } else {
-                    listen.counterparts(ldap_listen)
-                };
-                let listen = toml::Value::from(addresses);
-                let base = quoted(base);
-                format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
-            }
-        };
-        // The port for reverse proxies is that of the other server, unless `--proxy-port` is given.
-        let http_listen = match (http_listen.rsplit_once(':'), self.options.proxy_port) {
-            (Some((host, _)), Some(port)) => format!("{host}:{port}"),
-            _ => http_listen.clone(),
-        };
-        let http = match http_listen.as_str() {
-            "" => HTTP_EXAMPLE.to_owned(),
-            // This port has no TLS, so never expose it to more networks than the other server does.
-            theirs if listen.would_widen(theirs) => format!(
-                "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
-                 http_listen = {}\n# http_proxies = {}\n",
-                quoted(theirs),
-                toml::Value::from(http_proxies.clone())
-            ),
-            theirs => format!(
-                "http_listen = {}\nhttp_proxies = {}\n",
-                quoted(&listen.counterpart(theirs)),
-                toml::Value::from(http_proxies.clone())
-            ),
-        };
+        let fallback = self.fallback_section(shared);
+        let ldap = ldap_table(shared, &listen);
+        let http = self.proxy_lines(shared, &listen);
         let client_listen = quoted(&listen.reachable_counterpart(client_listen, client_port));
         let peer_listen = quoted(&listen.reachable_counterpart(peer_listen, peer_port));
         let timing = timing(shared);
@@ -177,6 +138,44 @@ impl LocalServerInstallation {
             quoted(&server.peer_address),
             quoted(access),
         )
+    }
+
+    /// The `[fallback]` table, whose values apply only if they are set nowhere else. Its paths are
+    /// chosen for this host.
+    fn fallback_section(&self, shared: &SharedSettings) -> FallbackConfigSection {
+        let fallback = shared.fallback.clone().unwrap_or_default();
+        let has_backups = !fallback.backup_recipients.is_empty();
+        FallbackConfigSection {
+            url: fallback.has_url.then(|| shared.url.clone()),
+            backup_directory: has_backups.then(|| self.backup_dir()),
+            backup_recipients: has_backups.then_some(fallback.backup_recipients),
+            audit_log: fallback.has_audit_log.then(|| self.audit_log()),
+            defaults: fallback.without_defaults.then_some(false),
+        }
+    }
+
+    /// The lines for the port that reverse proxies connect to. Without a port, a commented example.
+    fn proxy_lines(&self, shared: &SharedSettings, listen: &ListenAddresses) -> String {
+        // The port for reverse proxies is that of the other server, unless `--proxy-port` is given.
+        let http_listen = match (shared.http_listen.rsplit_once(':'), self.options.proxy_port) {
+            (Some((host, _)), Some(port)) => format!("{host}:{port}"),
+            _ => shared.http_listen.clone(),
+        };
+        match http_listen.as_str() {
+            "" => HTTP_EXAMPLE.to_owned(),
+            // This port has no TLS, so never expose it to more networks than the other server does.
+            theirs if listen.would_widen(theirs) => format!(
+                "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
+                 http_listen = {}\n# http_proxies = {}\n",
+                quoted(theirs),
+                toml::Value::from(shared.http_proxies.clone())
+            ),
+            theirs => format!(
+                "http_listen = {}\nhttp_proxies = {}\n",
+                quoted(&listen.counterpart(theirs)),
+                toml::Value::from(shared.http_proxies.clone())
+            ),
+        }
     }
 
     /// Returns the `[mail]` table, commented out if a missing file would prevent the server from
@@ -248,6 +247,23 @@ impl LocalServerInstallation {
         }
         gaps
     }
+}
+
+/// The `[ldap]` table; empty if the cluster does not serve LDAP.
+fn ldap_table(shared: &SharedSettings, listen: &ListenAddresses) -> String {
+    if shared.ldap_base.is_empty() {
+        return String::new();
+    }
+    // `quorid init` names only the ports.
+    let addresses = if shared.ldap_listen.is_empty() {
+        let ports = shared.ldap_ports.iter();
+        ports.map(|port| format!("{}:{port}", listen.any)).collect()
+    } else {
+        listen.counterparts(&shared.ldap_listen)
+    };
+    let addresses = toml::Value::from(addresses);
+    let base = quoted(&shared.ldap_base);
+    format!("\n[ldap]\nlisten = {addresses}\nbase = {base}\n")
 }
 
 fn quoted(text: &str) -> String {

@@ -1,4 +1,8 @@
 //! Rules for requesting, sending and ending invitations.
+//!
+//! An invitation is an email with a *link*: a token with which a user sets their first password. A
+//! client requests it, which *queues* it. A server then issues a link, sends the email and reports
+//! the result. The invitation is *answered* once the user has a credential.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -97,6 +101,7 @@ pub(crate) fn follow_account<V: StateView>(
         let account = account.id;
         return Ok(Some(StateChangeEvent::InvitationRemoved { account }));
     }
+    // `None` keeps the state. A credential answers any invitation, even one that has failed.
     let state = match invitation.state.stage() {
         InvitationStage::Answered => None,
         _ if has_credential(account) => Some(InvitationState::Answered { time, revision }),
@@ -243,6 +248,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             time,
             reason: reason.clone(),
         };
+        // Keep the link whenever the email may have arrived.
         let (state, keeps_link) = match &delivery.outcome {
             DeliveryOutcome::Accepted => {
                 let expires = token

@@ -97,6 +97,7 @@ pub(crate) fn keep_edited_app_closed<V: StateView>(
         && view.level()? >= FeatureLevel::SAFE_DEFAULTS
         && assigned_groups(view, &after.id)?.is_empty()
     {
+        // An unrestricted service has no `open_to`.
         close(after, "");
     }
     Ok(())

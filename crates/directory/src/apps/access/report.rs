@@ -177,12 +177,12 @@ impl<'a, V: StateView> Report<'a, V> {
     /// Finds the accounts to examine.
     pub fn candidates(&self) -> Result<Candidates, V::Error> {
         let timeline = self.period.first.timeline;
-        let groups = match self.scope {
+        let admitted = match self.scope {
             Scope::All => OpenTo::Everybody,
             Scope::Service(id) => self.period.open_to(&id)?,
             Scope::Group(id) => OpenTo::Groups(vec![id]),
         };
-        let mut accounts = match (self.account, &groups) {
+        let mut accounts = match (self.account, &admitted) {
             (Some(account), _) => BTreeSet::from([account]),
             (None, OpenTo::Everybody) => timeline.accounts()?,
             (None, OpenTo::Groups(groups)) => {
@@ -218,6 +218,7 @@ impl<'a, V: StateView> Report<'a, V> {
         let with_unassigned = with_refused && self.account.is_some();
         let mut entries = self.catalog.entries(account, with_unassigned)?;
         let is_role = |entry: &Entry| entry.resource.kind == ResourceKind::Role;
+        // A privileged account without a role can get one, so add an entry that says so.
         if self.query.only_privileged && self.scope == Scope::All && !entries.iter().any(is_role) {
             entries.extend(self.catalog.reachable_role(account)?);
         }
@@ -235,6 +236,7 @@ impl<'a, V: StateView> Report<'a, V> {
             }
         }
         if let Some(since) = self.query.unused_since {
+            // `None`, for an app that was never opened, is less than any day.
             entries.retain(|entry| is_user_at_app(entry) && entry.last_opened < Some(since.day()));
         }
         Ok(entries)
@@ -284,6 +286,8 @@ impl<'a, V: StateView> Report<'a, V> {
     /// Whether membership in `group` can affect this report. `resource` has the versions of the
     /// queried resource, and is empty if the report covers all.
     fn depends_on(&self, group: &DirectoryObject, resource: &[DirectoryObject]) -> bool {
+        // A value of `grants` begins with the name of a service. For an API, the grants at all
+        // services count, because any of them may be its client.
         let is_about = |name: &str| {
             resource.is_empty()
                 || resource

@@ -36,8 +36,9 @@ pub(crate) fn check_change<O: ObjectView>(
     if after.kind != ObjectKind::Service || view.level()? < FeatureLevel::STATED_ACCESS {
         return Ok(());
     }
-    let is_both = |service| is_provider(service) && is_oauth_client(service);
-    if is_both(after) && before.is_some_and(|before| !is_both(before)) {
+    let is_provider_and_client = |service| is_provider(service) && is_oauth_client(service);
+    if is_provider_and_client(after) && before.is_some_and(|before| !is_provider_and_client(before))
+    {
         return reject_violation(
             view.schema(),
             PROVIDER_ISSUER,
@@ -61,6 +62,8 @@ pub(crate) fn check_change<O: ObjectView>(
             attribute: other,
             key: id.into(),
         };
+        // The owner of the value conflicts only if it uses the value as a client ID: the username
+        // of an account that is not a client does not count.
         if let Some(holder) = view.unique_value_owner(&key)?
             && holder != after.id
             && let Some(holder) = view.object(&holder)?

@@ -126,8 +126,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Compares as Keycloak does. A pattern that begins with `/` was at Keycloak's own host, which its
-/// export does not name.
+/// Whether an address matches a pattern by Keycloak's rules. A pattern that begins with `/` is
+/// relative to Keycloak's own host. The export does not name that host, so any host matches.
 fn matches(pattern: &str, address: &str) -> bool {
     let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));

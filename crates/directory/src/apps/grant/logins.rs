@@ -271,17 +271,17 @@ impl<'a, V: StateView> Logins<'a, V> {
                 continue;
             }
             // A back-channel logout addresses one app in one session.
-            let login = (grant.app, grant.session);
+            let app_session = (grant.app, grant.session);
             match check_grant(self.view, user, token, self.now)? {
                 Ok(_) => {
-                    valid.insert(login);
+                    valid.insert(app_session);
                 }
-                Err(InvalidGrant::Refused(_)) => denied.push((token.id, login)),
+                Err(InvalidGrant::Refused(_)) => denied.push((token.id, app_session)),
                 Err(invalid) => lost.extend(invalid.is_loss().then_some(token.id)),
             }
         }
-        for (id, login) in denied {
-            if valid.contains(&login) {
+        for (id, app_session) in denied {
+            if valid.contains(&app_session) {
                 self.end_grant(&id, GrantState::Revoked);
             } else {
                 lost.insert(id);
@@ -297,6 +297,7 @@ impl<'a, V: StateView> Logins<'a, V> {
             let target = Target::Provisioning(&app);
             return Ok(access::decide(self.view, user, target, self.now)?.is_err());
         }
+        // The app no longer exists, so decide by the groups that still list it.
         let groups = access::assigned_groups(self.view, app)?;
         Ok(user.is_stranger
             || (!groups.is_empty() && user.memberships_in(&groups).next().is_none()))
@@ -307,6 +308,7 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.prune();
         let mut events = backchannel_logouts(self.view, self.now, &self.account, &self.to_notify)?;
         if self.view.level()? >= FeatureLevel::BOUNDED_WORK {
+            // Update the stored deadlines of the sessions to match the working copy.
             let [before, after] = [&self.before, &self.tokens].map(|tokens| {
                 tokens
                     .values()
@@ -318,6 +320,7 @@ impl<'a, V: StateView> Logins<'a, V> {
             let added = after.difference(&before).copied();
             events.extend(added.map(StateChangeEvent::DeadlineStored));
         }
+        // Store the new and changed tokens. Those that are then left in `before` were removed.
         for (id, token) in self.tokens {
             if self.before.remove(&id).as_ref() != Some(&token) {
                 events.push(token.into_event());
@@ -345,12 +348,13 @@ impl<'a, V: StateView> Logins<'a, V> {
             )
         });
         let mut apps = BTreeSet::new();
-        let mut logins = BTreeSet::new();
+        let mut app_sessions = BTreeSet::new();
         let mut redundant = Vec::new();
         for (token, grant) in grants.into_iter().rev() {
             let represents_app = apps.insert(grant.app) && !token.is_expired(self.now);
-            let represents_login = logins.insert((grant.app, grant.session)) && has_session(grant);
-            if grant.state.is_final() && !represents_app && !represents_login {
+            let represents_session =
+                app_sessions.insert((grant.app, grant.session)) && has_session(grant);
+            if grant.state.is_final() && !represents_app && !represents_session {
                 redundant.push(token.id);
             }
         }

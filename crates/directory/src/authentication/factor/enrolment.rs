@@ -1,7 +1,8 @@
 //! Rules for adding and removing second factors.
 //!
 //! Passkeys and authenticator apps are *reusable* factors, unlike recovery codes. A [`Remedy`] is
-//! an event, such as a first factor, that revokes some of the user's sessions and tokens.
+//! an event, such as a first factor, that revokes some of the user's sessions and tokens. A factor
+//! is stored as a token. It is *unconfirmed* if a stolen password would have been enough to add it.
 
 use std::collections::BTreeSet;
 
@@ -80,15 +81,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = find_account(view, *account)?;
         check_own_change(view, self.stamp.time, self.principal, &account)?;
         let tokens = view.tokens_of(&account.id)?;
-        let is_known =
+        let is_duplicate =
             |new: &NewSecondFactor| tokens.iter().any(|known| known.digest == new.digest);
         let first_reusable = factors.iter().find(|factor| is_reusable(factor.kind));
         // A form that is sent twice adds nothing, and recovery codes alone do not count as MFA.
-        if factors.iter().any(is_known)
+        if factors.iter().any(is_duplicate)
             || (first_reusable.is_none() && !has_second_factor(&account))
         {
             return Ok(Execution::unchanged(account));
         }
+        // Passkeys accumulate. A new factor of another kind replaces the existing ones of its kind.
         let is_replaced_kind =
             |kind| kind != SecondFactorKind::Passkey && factors.iter().any(|new| new.kind == kind);
         let is_replaced_token =
@@ -169,6 +171,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account: account.id,
             });
         }
+        // Only recovery codes can be left in `kept`, and they do not count as MFA by themselves.
         if reusable_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }

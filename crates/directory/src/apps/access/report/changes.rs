@@ -1,4 +1,7 @@
 //! Gains and losses of access, and their causes in the history.
+//!
+//! An [`Entry`] is the access of one account to one resource at one moment. Changes are found by
+//! comparing an account's entries before and after each history record that can affect them.
 
 use std::collections::BTreeSet;
 
@@ -112,6 +115,8 @@ impl<V: StateView> Report<'_, V> {
                 .recorded(revision)?
                 .expect("the index was made from this state");
             let stamp = record.stamp().clone();
+            // The state just before the record, but at the record's time. It differs from the
+            // moment after the record only by the record's own effect.
             let before = timeline.at(Revision(revision.0 - 1), stamp.time);
             let after_record = entries_at(Moment { revision, ..before })?;
             let differences = |before: &[Entry], cause: Option<&Cause>| {
@@ -158,6 +163,8 @@ impl<V: StateView> Report<'_, V> {
             &entries_at(last)?,
             Some(&by_time),
         ));
+        // With `only_privileged`, omit an account that was privileged at neither end of the period,
+        // unless one of its roles changed in between.
         let concerns_role = |change: &Change| change.resource.kind == ResourceKind::Role;
         if self.query.only_privileged
             && !changes.iter().any(concerns_role)

@@ -172,6 +172,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
             return Ok(Vec::new());
         };
         let mut applicant = Applicant::read(&self.moment, account, self.moment.time)?;
+        // If anyone may create accounts (`is_open`), also search the history for signs that an
+        // unauthenticated client controls this one.
         applicant.is_stranger |=
             timeline.is_open && is_held_by_stranger(timeline.present, &applicant.account)?;
         let mut entries = self.service_entries(&applicant, with_unassigned)?;
@@ -218,6 +220,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         }];
         let mut apis = Vec::new();
         for (service, open_to) in self.services.values() {
+            // Skip a service that is restricted to groups which the account is not in.
             if !with_unassigned
                 && *open_to != OpenTo::Everybody
                 && applicant.memberships_in(open_to.groups()).next().is_none()
@@ -237,10 +240,11 @@ impl<'a, V: StateView> Catalog<'a, V> {
             };
             let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
             if let Ok(admission) = &mut decision {
-                let shared = Entitlements::widest(applicant, service).roles;
+                // Add the roles that a client from Keycloak would get with all optional scopes.
+                let entitled_roles = Entitlements::widest(applicant, service).roles;
                 admission
                     .roles
-                    .extend(shared.iter().map(|role| role.text()));
+                    .extend(entitled_roles.iter().map(|role| role.text()));
             }
             if is_user && let Ok(source) = decision.clone() {
                 calls.push(Call {
@@ -392,6 +396,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(owners)
     }
 
+    /// Builds an entry from a decision, with the names and owners of the groups in its paths.
     fn entry(
         &self,
         account: &DirectoryObject,

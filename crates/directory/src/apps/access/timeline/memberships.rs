@@ -7,6 +7,9 @@
 //! There are two gaps: the deletion of a group does not list its members as changes, and no
 //! deletion records when memberships expire. These are filled from earlier records, and from the
 //! memberships that restoring the deleted object would bring back.
+//!
+//! The *end* of a membership is its expiry. The *start* is the revision after which the timeline
+//! indexes the history, and `present` is the current state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -161,8 +164,8 @@ impl Events {
         Ok(())
     }
 
-    /// Adds the memberships that restoring a deleted object would bring back. For a *suspended*
-    /// group, that includes the accounts that are still stored as its members.
+    /// Adds the memberships that restoring a deleted object would bring back. A *suspended* group
+    /// is deleted, but its accounts are still stored as its members, so those are added too.
     fn add_restorable<V: StateView>(
         &mut self,
         view: &V,
@@ -246,21 +249,21 @@ impl<V: StateView> Timeline<'_, V> {
             .flat_map(|deletion| &deletion.revisions);
         // Whether the group was deleted after `revision` and before the next event. Such a deletion
         // has removed the membership without a record, so only earlier events give its state.
-        let is_deleted_first = deletions.any(|deleted| {
+        let is_group_deleted_first = deletions.any(|deleted| {
             revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
         });
         let recorded_expiry = match (earlier.last(), later.first()) {
             // The deletion hides the state, so use the last earlier event, unless the member has
             // silently left the group since.
             (Some(last), _)
-                if is_deleted_first && self.was_restored_without_group(last, revision)? =>
+                if is_group_deleted_first && self.was_restored_without_group(last, revision)? =>
             {
                 Some(ABSENT)
             }
-            (Some(last), _) if is_deleted_first => after(last),
+            (Some(last), _) if is_group_deleted_first => after(last),
             (_, None) => return Ok(None),
             // The next event brings the membership back, so it did not exist until then.
-            (_, Some(next)) if !is_deleted_first && matches!(next.step, Step::Restored) => {
+            (_, Some(next)) if !is_group_deleted_first && matches!(next.step, Step::Restored) => {
                 Some(ABSENT)
             }
             (_, Some(next)) => before(next),
@@ -278,7 +281,7 @@ impl<V: StateView> Timeline<'_, V> {
                 .unwrap_or(Time::NEVER),
         };
         // A restore does not bring back a membership that has expired meanwhile.
-        if is_deleted_first
+        if is_group_deleted_first
             && let Some(last) = earlier.last()
             && self.expired_while_deleted(last, end, revision)?
         {
@@ -295,6 +298,7 @@ impl<V: StateView> Timeline<'_, V> {
         end: Time,
         until: Revision,
     ) -> Result<bool, V::Error> {
+        // If the group was last deleted before the expiry, all earlier restores were in time.
         if end == ABSENT || self.deletions()[&last.group].time < end {
             return Ok(false);
         }

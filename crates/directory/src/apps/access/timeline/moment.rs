@@ -1,4 +1,7 @@
 //! The directory at one point of a timeline, as a view for the decision about access.
+//!
+//! A `Timeline` is an index of the history. A [`Moment`] starts from `present`, the current state,
+//! and undoes the changes after its revision. The *end* of a membership is its expiry.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -148,6 +151,7 @@ impl<V: StateView> Moment<'_, V> {
             let mut candidates: BTreeSet<_> = timeline.recorded_groups(member).collect();
             candidates.extend(present.keys());
             for group in candidates {
+                // `former_end` is `None` if the membership has not changed since this moment.
                 let end = match timeline.former_end(member, &group, self.revision)? {
                     Some(end) => (end != ABSENT).then_some(end),
                     None => present.get(&group).copied(),
@@ -195,6 +199,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
         let cache = &timeline.cache.indexed;
         let has_key = |value: &AttributeValue| SearchKey::new(key.attribute, value) == *key;
         cache.get((key.clone(), self.revision), || {
+            // Check the objects that have the value now, and those that had it earlier.
             let former = timeline.index.former_values.get(key);
             let mut candidates = former.cloned().unwrap_or_default();
             candidates.extend(timeline.present.indexed(key)?);
@@ -222,6 +227,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
     }
 
     fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, V::Error> {
+        // The first later change of the setting tells its value at this moment.
         let mut changes = self.timeline.index.settings.iter();
         match changes
             .find(|(revision, change)| *revision > self.revision && change.setting == setting)
