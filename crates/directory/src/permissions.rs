@@ -108,7 +108,7 @@ pub enum Role {
     HelpDesk,
     /// The role whose members can create, change and delete accounts and groups that have no role.
     UserManager,
-    /// The role whose members can do every operation, including changes of the cluster.
+    /// The admin role, whose members can do every operation, including changes of the cluster.
     Operator,
 }
 
@@ -388,39 +388,7 @@ fn check_roles<O: ObjectView>(
         }
         Action::Create(..) => Err(role_needed(Role::UserManager)),
         Action::Change(target, edits, password) => {
-            // A SCIM client may add or lift its own hold, which disables a user that it
-            // provisioned, even if the user is privileged.
-            if password == PasswordAction::Keep
-                && caller.has(Role::UserManager)
-                && let Some(client) = principal.account()
-                && is_own_hold(objects, &client, target, edits)?
-            {
-                return Ok(());
-            }
-            let level = level_on(target)?;
-            let required_level = match password {
-                PasswordAction::Set => AccessLevel::Password,
-                // The lowest access level is enough here, because `check_edits` checks the right to
-                // change each attribute.
-                PasswordAction::Keep if !edits.is_empty() => AccessLevel::Password,
-                PasswordAction::Keep | PasswordAction::Remove => AccessLevel::Owner,
-            };
-            if level < required_level {
-                return Err(denial(objects, &caller, target, Role::UserManager)?);
-            }
-            let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-            // Only admins rename a privileged account.
-            if level == AccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
-                return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
-            }
-            // Groups grant scopes and roles by service name. If clients identify a service by a URL
-            // or an alias, it would keep working after taking another service's name, and would get
-            // that service's grants.
-            let has_other_name = is_api(target) || target.has(CLIENT_ALIAS);
-            if level < AccessLevel::Admin && is_rename && has_other_name {
-                return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
-            }
-            check_edits(schema, level, edits)
+            check_change(objects, principal, &caller, target, edits, password)
         }
         // The password alone must not be enough to delete an account with MFA.
         Action::Delete(target)
@@ -434,57 +402,8 @@ fn check_roles<O: ObjectView>(
             }
             Err(denial(objects, &caller, target, Role::UserManager)?)
         }
-        // `TokenPurpose::Program` is an API token, and `TokenPurpose::Grant` a login to an app.
         Action::CreateToken(target, purpose) => {
-            let is_own_account = principal.account() == Some(target.id);
-            // What it takes to create an API token for another account.
-            let (required_level, role) = match target.kind {
-                ObjectKind::Service => (AccessLevel::Manager, Role::UserManager),
-                ObjectKind::User | ObjectKind::Group => (AccessLevel::Admin, Role::Operator),
-            };
-            match purpose {
-                // An unauthenticated client may request a password reset link, but never sees it: a
-                // server sends the link to the account's email address.
-                TokenPurpose::PasswordLink
-                    if caller == Caller::Anyone
-                        && target.kind == ObjectKind::User
-                        && target.has(MAIL) =>
-                {
-                    if is_privileged(objects, &target.id)? {
-                        Err(role_needed(Role::Operator))
-                    } else {
-                        Ok(())
-                    }
-                }
-                // Creating a password reset link needs the same right as setting the password.
-                TokenPurpose::PasswordLink => {
-                    let set_password = Action::Change(target, &[], PasswordAction::Set);
-                    check_permissions(objects, now, principal, set_password)
-                }
-                TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::Grant
-                    if is_own_account =>
-                {
-                    Ok(())
-                }
-                // Only admins create client secrets, because whoever has an app's secret can
-                // receive users' logins to the app.
-                TokenPurpose::ClientSecret if caller.has(Role::Operator) => Ok(()),
-                TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
-                // Any client may start an OAuth device login for an app, because the device gets no
-                // access until a user approves it.
-                TokenPurpose::DeviceLogin if is_app(target) => Ok(()),
-                TokenPurpose::DeviceLogin => Err(role_needed(Role::Operator)),
-                // No client can log in to the web console or to an app as another account.
-                TokenPurpose::Session
-                | TokenPurpose::Grant
-                | TokenPurpose::SecondFactor(_)
-                | TokenPurpose::RememberedDevice
-                | TokenPurpose::ProviderSecret => {
-                    reject(Rejection::PasswordNeeded { account: target.id })
-                }
-                TokenPurpose::Program if level_on(target)? >= required_level => Ok(()),
-                TokenPurpose::Program => Err(denial(objects, &caller, target, role)?),
-            }
+            check_create_token(objects, now, principal, &caller, target, purpose)
         }
         Action::RevokeTokens(target) | Action::ChangeFactors(target) => {
             // `Anyone` has the owner's level on a user without credentials, which must not extend
@@ -522,6 +441,106 @@ fn check_roles<O: ObjectView>(
         Action::Invite | Action::ReadInvitations => Err(role_needed(Role::HelpDesk)),
         Action::Operate if caller.has(Role::Operator) => Ok(()),
         Action::Operate => Err(role_needed(Role::Operator)),
+    }
+}
+
+/// Checks [`Action::Change`]. `caller` is `principal` with its roles.
+fn check_change<O: ObjectView>(
+    objects: &O,
+    principal: &Principal,
+    caller: &Caller,
+    target: &DirectoryObject,
+    edits: &[AttributeEdit],
+    password: PasswordAction,
+) -> Result<(), ExecutionError<O::Error>> {
+    let schema = objects.schema();
+    // A SCIM client may add or lift its own hold, which disables a user that it
+    // provisioned, even if the user is privileged.
+    if password == PasswordAction::Keep
+        && caller.has(Role::UserManager)
+        && let Some(client) = principal.account()
+        && is_own_hold(objects, &client, target, edits)?
+    {
+        return Ok(());
+    }
+    let level = caller.level(objects, target)?;
+    let required_level = match password {
+        PasswordAction::Set => AccessLevel::Password,
+        // The lowest access level is enough here, because `check_edits` checks the right to
+        // change each attribute.
+        PasswordAction::Keep if !edits.is_empty() => AccessLevel::Password,
+        PasswordAction::Keep | PasswordAction::Remove => AccessLevel::Owner,
+    };
+    if level < required_level {
+        return Err(denial(objects, caller, target, Role::UserManager)?);
+    }
+    let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
+    // Only admins rename a privileged account.
+    if level == AccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
+        return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
+    }
+    // Groups grant scopes and roles by service name. If clients identify a service by a URL
+    // or an alias, it would keep working after taking another service's name, and would get
+    // that service's grants.
+    let has_other_name = is_api(target) || target.has(CLIENT_ALIAS);
+    if level < AccessLevel::Admin && is_rename && has_other_name {
+        return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
+    }
+    check_edits(schema, level, edits)
+}
+
+/// Checks [`Action::CreateToken`]. `caller` is `principal` with its roles.
+/// [`TokenPurpose::Program`] is an API token, and [`TokenPurpose::Grant`] a login to an app.
+fn check_create_token<O: ObjectView>(
+    objects: &O,
+    now: Time,
+    principal: &Principal,
+    caller: &Caller,
+    target: &DirectoryObject,
+    purpose: TokenPurpose,
+) -> Result<(), ExecutionError<O::Error>> {
+    let is_own_account = principal.account() == Some(target.id);
+    // What it takes to create an API token for another account.
+    let (required_level, role) = match target.kind {
+        ObjectKind::Service => (AccessLevel::Manager, Role::UserManager),
+        ObjectKind::User | ObjectKind::Group => (AccessLevel::Admin, Role::Operator),
+    };
+    match purpose {
+        // An unauthenticated client may request a password reset link, but never sees it: a
+        // server sends the link to the account's email address.
+        TokenPurpose::PasswordLink
+            if *caller == Caller::Anyone && target.kind == ObjectKind::User && target.has(MAIL) =>
+        {
+            if is_privileged(objects, &target.id)? {
+                Err(role_needed(Role::Operator))
+            } else {
+                Ok(())
+            }
+        }
+        // Creating a password reset link needs the same right as setting the password.
+        TokenPurpose::PasswordLink => {
+            let set_password = Action::Change(target, &[], PasswordAction::Set);
+            check_permissions(objects, now, principal, set_password)
+        }
+        TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::Grant if is_own_account => {
+            Ok(())
+        }
+        // Only admins create client secrets, because whoever has an app's secret can
+        // receive users' logins to the app.
+        TokenPurpose::ClientSecret if caller.has(Role::Operator) => Ok(()),
+        TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
+        // Any client may start an OAuth device login for an app, because the device gets no
+        // access until a user approves it.
+        TokenPurpose::DeviceLogin if is_app(target) => Ok(()),
+        TokenPurpose::DeviceLogin => Err(role_needed(Role::Operator)),
+        // No client can log in to the web console or to an app as another account.
+        TokenPurpose::Session
+        | TokenPurpose::Grant
+        | TokenPurpose::SecondFactor(_)
+        | TokenPurpose::RememberedDevice
+        | TokenPurpose::ProviderSecret => reject(Rejection::PasswordNeeded { account: target.id }),
+        TokenPurpose::Program if caller.level(objects, target)? >= required_level => Ok(()),
+        TokenPurpose::Program => Err(denial(objects, caller, target, role)?),
     }
 }
 

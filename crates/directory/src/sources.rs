@@ -94,7 +94,7 @@ pub struct SyncRequest {
     /// Number of users whose loss of access the admin has approved. It matters only if the sync
     /// exceeds the deletion threshold, which stops mass changes.
     pub approved: u32,
-    /// Whether existing accounts that can log in may be adopted.
+    /// Whether the source may take over existing accounts that can log in.
     pub adopts: bool,
 }
 
@@ -397,7 +397,10 @@ pub(crate) fn hash_for_link(
         before.text(PASSWORD_SOURCE) == link
             && (time.is_empty() || time == after.text(SOURCE_PASSWORD_TIME))
     };
-    (!link.is_empty() && !before.is_some_and(keeps_password)).then(|| unmatched_hash(revision))
+    if link.is_empty() || before.is_some_and(keeps_password) {
+        return None;
+    }
+    Some(unmatched_hash(revision))
 }
 
 /// A hash that matches no password. It differs for each revision, so that earlier logins become

@@ -73,6 +73,8 @@ impl WorkingMethods {
         let allowed = links(user).filter(|link| sole_provider.is_none_or(|id| id == link.provider));
         let provider = has_usable_link(view, now, allowed)?;
         let request = Action::CreateToken(user, TokenPurpose::PasswordLink);
+        // Ask the rules whether an unauthenticated client may request the link. Below
+        // `SAFE_DEFAULTS`, they create none for a user whose password an LDAP source checks.
         let reset_email = support.sends_email
             && (!has_source || view.level()? >= FeatureLevel::SAFE_DEFAULTS)
             && authorize(view, now, &Principal::Unauthenticated, request)?.is_ok();

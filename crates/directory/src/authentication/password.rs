@@ -53,13 +53,15 @@ impl ClearTextPassword {
     /// password, such as the variation selector of an emoji.
     pub fn parse_login(text: &str) -> Result<Self, MalformedPasswordReason> {
         let typed = Zeroizing::new(text.to_owned());
-        let is_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
+        let is_plain_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
         match Self::parse(text) {
             Ok(Self { normal, .. }) => Ok(Self {
                 typed: (normal != typed).then_some(typed),
                 normal,
             }),
-            Err(_) if is_text && !text.is_empty() => Ok(Self {
+            // The text cannot be normalised, but an imported hash may match it, so the typed text
+            // takes the place of the normalised one.
+            Err(_) if is_plain_text && !text.is_empty() => Ok(Self {
                 normal: typed,
                 typed: None,
             }),

@@ -219,7 +219,7 @@ pub struct AccountToken {
     /// Time from which the token is invalid; `None` if it never expires.
     pub expires: Option<Time>,
     /// Time of the token's last use; `None` if it was never used. The time is rounded down to the
-    /// day (UTC), for a web console session to five minutes.
+    /// day (UTC); for a session, a second factor or a remembered device, to five minutes.
     pub used_at: Option<Time>,
     /// Idle time-out of a browser session, in ms. `None` for other tokens, and for sessions that
     /// began before feature level 8.
@@ -250,7 +250,7 @@ impl AccountToken {
     pub const IDLE_MAX_MS: u64 = 60 * 60 * 1_000;
     /// Time without use after which an app loses its access to a user's data, in ms.
     const GRANT_IDLE_MAX_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
-    /// Resolution with which the last use of a web console session is stored, in ms.
+    /// Resolution of `used_at` for sessions, second factors and remembered devices, in ms.
     const IDLE_STEP_MS: u64 = 5 * 60 * 1_000;
 
     /// A read-only token without a label, an expiry, or any data that only some purposes have.
@@ -374,7 +374,7 @@ impl AccountToken {
     }
 
     /// Rounds the time of a token's use down to the resolution with which it is stored: a day, or
-    /// five minutes for a web console session.
+    /// five minutes for a session, a second factor or a remembered device.
     pub(crate) fn rounded_use_time(&self, now: Time) -> Time {
         match self.purpose {
             TokenPurpose::Program

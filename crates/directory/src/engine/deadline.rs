@@ -107,8 +107,9 @@ pub(crate) fn follow_validity(
         .map(StateChangeEvent::DeadlineRemoved)
         .collect();
     // Reschedule both attributes, because they may have shared a removed deadline. Skip deletions
-    // (`origin` is set), where `account` still has its last values.
-    if changed.count() > 0 && record.origin.is_none() {
+    // (only their records have `origin`), where `account` still has its last values.
+    let is_deletion = record.origin.is_some();
+    if changed.count() > 0 && !is_deletion {
         events.extend(schedule(account, record.stamp.time));
     }
     events
@@ -138,7 +139,8 @@ pub(crate) fn session_deadline(token: &AccountToken) -> Option<Deadline> {
     Some(DueTask::EndSession(token.id).at(token.expires?))
 }
 
-/// One step of [`DueTask::ScheduleSessions`].
+/// One step of [`DueTask::ScheduleSessions`]: schedules the expiry of the sessions among the next
+/// tokens after `after`, and converts these tokens to the form that `level` stores.
 pub(crate) fn upgrade_tokens<V: StateView>(
     view: &V,
     now: Time,
@@ -205,6 +207,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             DueTask::ScheduleAccounts(after) => {
                 let objects = view.objects_after(&after, STEP_ROWS)?;
                 events.extend(objects.iter().flat_map(|object| schedule(object, now)));
+                // If the batch is full, more objects may follow.
                 let last = objects.get(STEP_ROWS - 1);
                 events.extend(last.map(|last| requeue(DueTask::ScheduleAccounts(last.id))));
             }

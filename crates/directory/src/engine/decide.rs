@@ -1,5 +1,8 @@
 //! Executes commands, each request at most once. The outcome is stored and returned to every retry
 //! of the request.
+//!
+//! Calls of `is_planted` switch on deliberate bugs for the simulation. In a release build they are
+//! always false.
 
 use crate::{
     accounts::account_invitation::follow_account,
@@ -99,7 +102,7 @@ pub fn decide_with<V: StateView>(
         return reject_for_level(retention, view, revision, command.time, needed);
     }
     let fingerprint = command.fingerprint();
-    let (now, mut events) = set_clock(retention, view, command.time)?;
+    let (now, events) = set_clock(retention, view, command.time)?;
     let to_outcome = |result| CommandOutcome {
         fingerprint,
         revision,
@@ -120,8 +123,7 @@ pub fn decide_with<V: StateView>(
 
     // The request has no stored outcome. If its id is so old that the outcome may have been
     // removed, it must be rejected, because it might otherwise be executed twice.
-    let made_at = command.request.made_at();
-    let age_check = match made_at {
+    let age_check = match command.request.made_at() {
         RequestEpoch::Revision(seen) => retention.check_revision(seen, revision),
         RequestEpoch::Time(time) => retention.check_time(time, view.timed_requests_floor()?, now),
     };
@@ -134,6 +136,26 @@ pub fn decide_with<V: StateView>(
         let outcome = to_outcome(Err(request_reused(command)));
         return Ok(Decision::without_execution(outcome, events));
     }
+
+    execute_new_request(retention, view, revision, command, fingerprint, now, events)
+}
+
+/// Executes a request that has no stored outcome. `now` is the directory's clock, and `events`
+/// already has the event that sets it, if any.
+fn execute_new_request<V: StateView>(
+    retention: &Retention,
+    view: &V,
+    revision: Revision,
+    command: &Command,
+    fingerprint: RequestFingerprint,
+    now: Time,
+    mut events: Vec<StateChangeEvent>,
+) -> Result<Decision, V::Error> {
+    let to_outcome = |result| CommandOutcome {
+        fingerprint,
+        revision,
+        result,
+    };
 
     // Execute the operation. The `follow_*` functions then add the events that keep dependent state
     // consistent with it: rule-based groups, invitations, deadlines, membership requests and
@@ -203,7 +225,7 @@ pub fn decide_with<V: StateView>(
         outcome: outcome.clone(),
     });
     forget_outcomes(retention, view, revision, &mut events)?;
-    if matches!(made_at, RequestEpoch::Time(_)) {
+    if matches!(command.request.made_at(), RequestEpoch::Time(_)) {
         forget_timed_outcomes(retention, view, &mut events)?;
     }
     let record_bytes = recorded.as_ref().map_or(0, |record| record.bytes());

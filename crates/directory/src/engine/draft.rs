@@ -73,6 +73,7 @@ impl<'a, V: StateView> Draft<'a, V> {
     ) -> Result<Result<(), Rejection>, V::Error> {
         let mut result = self.execute_one(revision, command)?;
         while result.is_ok() && !self.rule_passes.is_empty() {
+            // Do what the leader would do: each `PassDeadline` applies a rule to the next users.
             let step = Command {
                 operation: Operation::PassDeadline,
                 ..command.clone()
@@ -102,6 +103,7 @@ impl<'a, V: StateView> Draft<'a, V> {
         &self.objects
     }
 
+    /// The memberships that were added or removed, or whose expiry changed. One may occur twice.
     pub(crate) fn changed_memberships(&self) -> impl Iterator<Item = &GroupMembership> {
         self.memberships.keys().chain(&self.timed)
     }
@@ -314,6 +316,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
 
     fn objects_after(&self, id: &ObjectId, limit: usize) -> Result<Vec<DirectoryObject>, V::Error> {
         let changes = self.objects.range((Bound::Excluded(id), Bound::Unbounded));
+        // Each change may delete a stored object, so read that many more to still reach `limit`.
         let stored = self
             .base
             .objects_after(id, limit.saturating_add(changes.clone().count()))?;

@@ -1,4 +1,8 @@
 //! The rules of each operation: its changes, or the reason why it is rejected.
+//!
+//! A *verifier* is a password hash. A *tombstone* keeps a deleted object so that it can be
+//! restored. Calls of `is_planted` switch on deliberate bugs for the simulation; in a release build
+//! they are always false.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -533,6 +537,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             events.extend(upgrade_tokens(self.view, self.stamp.time, &first, to)?);
         }
         if crosses(FeatureLevel::SAFE_DEFAULTS) {
+            // These protections turn on even where a 0 is stored.
             for setting in DirectorySetting::ON_SINCE_SAFE_DEFAULTS {
                 if self.view.stored_setting(setting)? == Some(0) {
                     let reset = SettingChange::reset(setting);
@@ -670,7 +675,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         edit(view, &mut after, edits, next_posix_number.as_ref())?;
         check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
         check_username(view, &stamp.actor, Some(&before), &after)?;
+        // If the change links the user to an LDAP source, or shows a new password there, a hash
+        // that matches no password replaces the stored one.
         let verifier = hash_for_link(Some(&before), &after, revision).or(verifier);
+        // A rename must not move the default home directory, so store the old one explicitly.
         if let Some(home) = before.preserve_home(&after, edits)
             && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME
         {
@@ -708,7 +716,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if verifier_changed && !keeps_password {
             after.password_version = verifier.as_ref().map(|_| revision);
         }
-        // A first passkey from a link has the effects of a new password.
+        // A first passkey, added with a reset link, has the effects of a new password.
         let is_new_password = verifier_changed && !matches!(hash_change, HashChange::Rehash(_));
         let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
         let credential_changed = is_new_password || is_first_factor;
@@ -733,34 +741,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
 
-        // Revoke the sessions and tokens that the change invalidates.
-        let now = after.changed.time;
-        let keeps_sessions = credential_changed && is_own_session(view, changes.password_by, &id)?;
-        let loses_email = before
-            .values(MAIL)
-            .iter()
-            .any(|email| !after.has_address(email));
-        if credential_changed && !keeps_sessions {
-            events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
-        } else if !after.may_log_in(now) {
-            events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
-        } else if keeps_sessions {
-            // Revoke reset links, which were issued while the account had no password.
-            events.extend(end_tokens(view, now, &id, |token| {
-                token.purpose == TokenPurpose::PasswordLink
-            })?);
-        } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
-            events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
-        }
-        // Below level 16, `Remedy::PasswordChanged` keeps API tokens. They are revoked only here,
-        // when a trusted password replaces one that an unauthenticated client has set.
-        if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
-            && view.level()? < FeatureLevel::SAFE_DEFAULTS
-        {
-            events.extend(end_tokens(view, now, &id, |token| {
-                token.purpose == TokenPurpose::Program
-            })?);
-        }
+        events.extend(revocations_for_change(
+            view,
+            &before,
+            &after,
+            credential_changed,
+            changes.password_by,
+        )?);
         let record = ChangeRecord {
             members: members.changes,
             ends: members.ends,
@@ -768,6 +755,49 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         Ok(Execution::object(after, record, events))
     }
+}
+
+/// The events that revoke the sessions and tokens which a change of an object invalidates.
+/// `credential_changed` says whether the password has changed or a first MFA method was added, and
+/// `password_by` is as in [`ObjectEdits`].
+fn revocations_for_change<V: StateView>(
+    view: &V,
+    before: &DirectoryObject,
+    after: &DirectoryObject,
+    credential_changed: bool,
+    password_by: Option<&Principal>,
+) -> RuleResult<V, Vec<StateChangeEvent>> {
+    let id = before.id;
+    let mut events = Vec::new();
+    let now = after.changed.time;
+    let keeps_sessions = credential_changed && is_own_session(view, password_by, &id)?;
+    let loses_email = before
+        .values(MAIL)
+        .iter()
+        .any(|email| !after.has_address(email));
+    if credential_changed && !keeps_sessions {
+        events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
+    } else if !after.may_log_in(now) {
+        events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
+    } else if keeps_sessions {
+        // The user has set a first credential in their own session. Revoke only the reset
+        // links, which were issued while the account had no password.
+        events.extend(end_tokens(view, now, &id, |token| {
+            token.purpose == TokenPurpose::PasswordLink
+        })?);
+    } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
+        events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
+    }
+    // Below level 16, `Remedy::PasswordChanged` keeps API tokens. They are revoked only here,
+    // when a trusted password replaces one that an unauthenticated client has set.
+    if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
+        && view.level()? < FeatureLevel::SAFE_DEFAULTS
+    {
+        events.extend(end_tokens(view, now, &id, |token| {
+            token.purpose == TokenPurpose::Program
+        })?);
+    }
+    Ok(events)
 }
 
 /// Whether the password is being set in a session of the same account. That is only possible for a
@@ -831,6 +861,7 @@ pub(crate) fn unique_value_events<V: StateView>(
         .map(|(key, _)| key)
         .collect();
     let mut assignments = Vec::new();
+    // The number of its own reserved former usernames that the object takes back.
     let mut reclaimed = 0;
     for (key, value) in after.unique_keys(schema) {
         if released.remove(&key) {

@@ -78,15 +78,19 @@ pub struct MemoryState {
     staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
     deferred_redactions: BTreeMap<ObjectId, Revision>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
+    /// The memberships that ended with a deletion, each after the id of the deleted object.
     former_memberships: BTreeSet<(ObjectId, GroupMembership)>,
     reserved: BTreeMap<UsernameReservation, Time>,
     expiries: BTreeSet<Expiry>,
     outcomes: BTreeMap<RequestId, CommandOutcome>,
+    /// Only rises. Request ids that carry a time are checked against it, because the outcomes of
+    /// older ones may have been removed.
     timed_requests_floor: Time,
     changes: BTreeMap<Revision, HistoryRecord>,
     mentions: BTreeSet<(ObjectId, Revision)>,
     changes_bytes: u64,
     changes_floor: Revision,
+    /// The counter from which POSIX numbers are assigned.
     next_number: u64,
     settings: BTreeMap<DirectorySetting, u64>,
     revoked: BTreeMap<HolderName, Time>,
@@ -595,6 +599,8 @@ impl ObjectView for MemoryState {
 impl DirectoryHistoryReader for MemoryState {
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Infallible> {
         let stored = self.changes.get(&revision);
+        // The records of a purged object are redacted over several commands. Readers already get
+        // them redacted, with `keeps_permissions`.
         if let Some(HistoryRecord::Object(record)) = stored
             && self.deferred_redactions.contains_key(&record.id)
         {

@@ -226,7 +226,8 @@ pub(crate) struct GroupMemberChanges {
 /// membership).
 ///
 /// A membership lasts while it has an [`Origin`], which says who added it. `writer` is the origin
-/// of this change. A source removes only its own origin, so a member that it removes may stay.
+/// of this change. A source of users, such as an HR file, removes only its own origin, so a member
+/// that it removes may stay.
 pub(crate) fn change_members<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -258,6 +259,7 @@ pub(crate) fn change_members<V: StateView>(
             current.settle(&membership, &mut changed.events)?;
         }
         changed.events.extend(origins_event);
+        // Then the expiry. Only a member has one, and it stays unless `ends` names the member.
         let stored_expiry = view.membership_end(&group.id, &member)?;
         let old_expiry = if was_member { stored_expiry } else { None };
         let requested_expiry = ends.get(&member).copied().unwrap_or(old_expiry);
@@ -582,6 +584,7 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
                 return Ok(groups.clone());
             }
             let groups = self.view.groups_of(id)?;
+            // Cache only groups: each new member is looked up once, but their groups repeat.
             if *id != member {
                 self.parent_cache.insert(*id, groups.clone());
             }

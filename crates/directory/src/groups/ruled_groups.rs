@@ -187,6 +187,7 @@ fn follow_user<V: StateView>(
         if matches && !is_admin(view, principal)? && is_privileged(view, &group_id)? {
             return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
+        // An existing user may already be in or out of the group, as the rule requires.
         if record.change_kind != ObjectChangeKind::Created {
             let current = CurrentGroupMembers::read(view, &group_id)?;
             if matches == current.contains(&membership)? {
@@ -268,25 +269,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         if rule.is_none() && pass.kind != RulePassKind::Withdrawing {
             return Ok(self.without_record(events));
         }
-        let batch_size = self.retention.settled_members_max;
-        let objects = view.objects_after(&pass.after, batch_size)?;
-        // After a full batch, more objects may follow. A deadline that is due at once continues the
-        // pass.
-        if objects.len() == batch_size
-            && let Some(last) = objects.last()
-        {
-            let rest = DueTask::ApplyRule(RulePass {
-                after: last.id,
-                ..pass
-            });
-            events.push(StateChangeEvent::DeadlineStored(rest.at(self.stamp.time)));
-        }
+        let objects = self.next_rule_batch(pass, &mut events)?;
         let mut group = before.clone();
         group.set_version(self.revision, self.stamp.clone());
         let mut record = ChangeRecord {
             reason: REASON.to_owned(),
             ..ChangeRecord::between(Some(&before), &group)
         };
+        // Only a rule that an admin has set may add members to a privileged group.
         let may_add = pass.kind == RulePassKind::Promoting || !is_privileged(view, &group.id)?;
         let current = CurrentGroupMembers::read(view, &group.id)?;
         let mut validator = MemberValidator::new(view, group.id);
@@ -342,6 +332,28 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         events.push(StateChangeEvent::ObjectStored(group.clone()));
         Ok(Execution::object(group, record, events))
+    }
+
+    /// Reads the next objects of a pass, and adds the event that schedules the rest.
+    fn next_rule_batch(
+        &self,
+        pass: RulePass,
+        events: &mut Vec<StateChangeEvent>,
+    ) -> Result<Vec<DirectoryObject>, V::Error> {
+        let batch_size = self.retention.settled_members_max;
+        let objects = self.view.objects_after(&pass.after, batch_size)?;
+        // After a full batch, more objects may follow. A deadline that is due at once continues the
+        // pass.
+        if objects.len() == batch_size
+            && let Some(last) = objects.last()
+        {
+            let rest = DueTask::ApplyRule(RulePass {
+                after: last.id,
+                ..pass
+            });
+            events.push(StateChangeEvent::DeadlineStored(rest.at(self.stamp.time)));
+        }
+        Ok(objects)
     }
 }
 

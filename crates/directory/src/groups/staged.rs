@@ -145,6 +145,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
         }
+        // The first step opens the change, if there is room. A later one must continue it.
         let staged_changes = view.staged_changes()?;
         let is_new =
             step.earlier_steps == 0 && staged_changes.iter().all(|staged| staged.id != change);

@@ -234,16 +234,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         else {
             return reject(Rejection::OutOfScope { needed: None });
         };
-        let group = view.object(&joining.group)?;
-        let latest_expiry = group
-            .as_ref()
-            .map(|group| latest_end(view, group, account, now));
         // A missing group and one that the user may not join get the same error.
-        let (Some(latest_expiry), Some(group)) = (latest_expiry.transpose()?.flatten(), group)
-        else {
+        let Some(group) = view.object(&joining.group)? else {
+            return Err(role_needed(Role::UserManager));
+        };
+        let Some(latest_expiry) = latest_end(view, &group, account, now)? else {
             return Err(role_needed(Role::UserManager));
         };
         let current_expiry = view.membership_end(&group.id, account)?;
+        // A permanent member neither gets an expiry nor leaves this way.
         if current_expiry.is_none() && view.groups_of(account)?.contains(&group.id) {
             return Ok(Execution::unchanged(group));
         }
@@ -254,6 +253,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         } else if has_fresh_factor(view, (session.created.time, session.login), now)?
             && has_confirmed_factor(&view.tokens_at(account, None)?)
         {
+            // The login has just used MFA, and the user has a factor that cannot have been added
+            // with only a stolen password.
             members.add.push(selector);
             let requested_expiry = latest_expiry.min(now.after(joining.duration_ms));
             ends.insert(*account, current_expiry.max(Some(requested_expiry)));

@@ -1,5 +1,8 @@
 //! Records of object changes: author, time, and the values before and after. They never contain a
 //! password or its hash.
+//!
+//! To *purge* or *erase* a deleted object is to remove its personal data. Its records are then
+//! *redacted*: they lose their names and values.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -391,6 +391,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
+/// The events that end the reservation of a username, and free the name.
 pub(crate) fn end_reservation(reservation: UsernameReservation) -> [StateChangeEvent; 2] {
     let key = reservation.key.clone();
     [
@@ -411,7 +412,8 @@ pub(crate) fn remove_expired<V: StateView>(
     if view.next_expirations(1)?.iter().all(|due| due.time > now) {
         return Ok(());
     }
-    // Below this level, a tombstone outlives a command that gives its object a membership.
+    // Below `PUNCTUAL_EXPIRY`, an expired tombstone is left to a later command if this command
+    // gives its object a membership.
     let membership_delays_expiry = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
     for due in view.next_expirations(EXPIRED_MAX)? {
         let should_skip = |event| {
@@ -571,6 +573,7 @@ pub(crate) fn find_owner<V: StateView>(
     };
     Ok(match view.reserved_until(&reserved)? {
         Some(until) if until > now => {
+            // The former owner may be gone. Then report the kind of the object that asks.
             let kind = existing.map_or(object.kind, |holder| holder.kind);
             owned_by_other(kind, OwnershipReason::Reserved(until))
         }

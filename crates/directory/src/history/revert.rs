@@ -98,52 +98,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 check_untouched(view, target, &object, &record)?;
                 self.delete(object)?
             }
-            ObjectChangeKind::Changed => {
-                let mut edits = inverse_edits(&record);
-                // A change of second factors is rejected below, with a clearer error than
-                // "read-only attribute".
-                edits.retain(|edit| edit.attribute != SECOND_FACTORS);
-                // An inactive account that is enabled again gets a new warning.
-                if record.attributes.contains_key(&DISABLED) {
-                    edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
-                }
-                // A removed member is added back with its previous expiry, unless that has passed.
-                let ends: BTreeMap<_, _> = record
-                    .ends
-                    .iter()
-                    .map(|end| (end.member, end.before))
-                    .collect();
-                let now = self.stamp.time;
-                let would_have_expired =
-                    |id| matches!(ends.get(&id), Some(Some(end)) if *end <= now);
-                let mut members_to_revert = record.members.clone();
-                members_to_revert.retain(|change| !would_have_expired(change.member));
-                let members =
-                    (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
-                // Attributes and members need different permissions. A change of members alone
-                // skips the checks for attributes.
-                if members.is_none() || !edits.is_empty() {
-                    self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
-                    if let Some(why) = record.irreversible_reason() {
-                        return Err(irreversible(target, why));
-                    }
-                    check_attributes(view, target, &object, &record)?;
-                }
-                if members.is_some() {
-                    self.check_permissions(Action::ChangeMembers(&object))?;
-                    let nothing_to_revert = members_to_revert.is_empty() && edits.is_empty();
-                    if nothing_to_revert || !record.members_with_new_end().is_empty() {
-                        return Err(irreversible(target, Irreversible::Timed));
-                    }
-                    check_members(view, target, &object, &record, &members_to_revert)?;
-                }
-                let changes = ObjectEdits {
-                    members: members.as_ref(),
-                    ends: &ends,
-                    ..ObjectEdits::attributes(&edits)
-                };
-                self.change(object, &changes)?
-            }
+            ObjectChangeKind::Changed => self.revert_change(target, object, &record)?,
             ObjectChangeKind::Deleted => {
                 self.check_permissions(Action::Delete(&object))?;
                 // The object exists, so it has been restored since this deletion.
@@ -155,6 +110,59 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         };
         Ok(mark_as_revert(target, execution))
+    }
+
+    /// Reverts the edits of attributes and members in `record`, which has the revision `target`.
+    fn revert_change(
+        self,
+        target: Revision,
+        object: DirectoryObject,
+        record: &ChangeRecord,
+    ) -> RuleResult<V> {
+        let view = self.view;
+        let mut edits = inverse_edits(record);
+        // A change of second factors is rejected below, with a clearer error than
+        // "read-only attribute".
+        edits.retain(|edit| edit.attribute != SECOND_FACTORS);
+        // An inactive account that is enabled again gets a new warning.
+        if record.attributes.contains_key(&DISABLED) {
+            edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
+        }
+        // A removed member is added back with its previous expiry, unless that has passed.
+        let ends: BTreeMap<_, _> = record
+            .ends
+            .iter()
+            .map(|end| (end.member, end.before))
+            .collect();
+        let now = self.stamp.time;
+        let would_have_expired = |id| matches!(ends.get(&id), Some(Some(end)) if *end <= now);
+        let mut members_to_revert = record.members.clone();
+        members_to_revert.retain(|change| !would_have_expired(change.member));
+        let members =
+            (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
+        // Attributes and members need different permissions. A change of members alone
+        // skips the checks for attributes.
+        if members.is_none() || !edits.is_empty() {
+            self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
+            if let Some(why) = record.irreversible_reason() {
+                return Err(irreversible(target, why));
+            }
+            check_attributes(view, target, &object, record)?;
+        }
+        if members.is_some() {
+            self.check_permissions(Action::ChangeMembers(&object))?;
+            let nothing_to_revert = members_to_revert.is_empty() && edits.is_empty();
+            if nothing_to_revert || !record.members_with_new_end().is_empty() {
+                return Err(irreversible(target, Irreversible::Timed));
+            }
+            check_members(view, target, &object, record, &members_to_revert)?;
+        }
+        let changes = ObjectEdits {
+            members: members.as_ref(),
+            ends: &ends,
+            ..ObjectEdits::attributes(&edits)
+        };
+        self.change(object, &changes)
     }
 }
 
@@ -250,6 +258,7 @@ fn check_untouched<V: StateView>(
     } else {
         Some(object.version)
     };
+    // A version or a mention after `target` means that the object was touched.
     let later = newest.filter(|newest| *newest > target);
     // A large change of a group's members takes effect before the history mentions each member.
     if later.is_some() || is_unsettled_member(view, object)? {

@@ -176,8 +176,8 @@ impl SearchFilter {
             Ok(combined)
         };
         Ok(Some(match self {
-            Self::And(filters) => return combine(filters, false),
-            Self::Or(filters) => return combine(filters, true),
+            Self::And(filters) => return combine(filters, /* decisive */ false),
+            Self::Or(filters) => return combine(filters, /* decisive */ true),
             Self::Not(filter) => {
                 return Ok(filter.evaluate(objects, object)?.map(|matches| !matches));
             }
@@ -305,6 +305,7 @@ impl SearchFilter {
             return Ok(respelled.chain(like).collect());
         }
         let key = row.syntax.key(value);
+        // Each alias is another stored spelling with its owner, and may match only that owner.
         let aliases = aliases(objects, &UniqueValueKey { attribute, key })?;
         let owner_filter = |(text, owner)| Self::And(vec![Self::Ids([owner].into()), equal(text)]);
         Ok(aliases.into_iter().map(owner_filter).collect())
@@ -340,6 +341,7 @@ impl SearchFilter {
     /// misses values that equal this one only by LDAP's rules; [`key_variants`] lists those.
     pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
         self.find_required(&|filter| {
+            // A pattern without wildcards (`is_whole`) is an equality, with its text in `prefix`.
             if let Self::Like { attribute, like } = filter {
                 let is_equality = like.is_whole
                     && like.comparison == Comparison::Ldap

@@ -533,6 +533,7 @@ impl DirectoryObject {
     pub fn violation(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
         let violation_of = |(number, values): (&AttributeNumber, &Vec<AttributeValue>)| {
             let violation = match schema.by_number(*number) {
+                // An attribute that this version does not know may have any values, but needs one.
                 None => values.is_empty().then_some(SchemaViolation::Value),
                 Some(attribute) => self.attribute_violation(attribute, values),
             };

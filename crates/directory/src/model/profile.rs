@@ -305,6 +305,7 @@ pub(crate) fn rejected_character(text: &str, error: Error) -> Option<CodepointIn
     }
 }
 
+/// Classifies why PRECIS has rejected a character.
 fn fault(info: &CodepointInfo) -> CharacterError {
     let character = char::from_u32(info.cp);
     if character.is_some_and(char::is_control) {

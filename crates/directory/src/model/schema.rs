@@ -94,7 +94,7 @@ impl Schema {
 
     /// The attribute with this number.
     pub fn by_number(&self, number: AttributeNumber) -> Option<&SchemaAttribute> {
-        // Fast path: numbers are mostly contiguous, so try the matching index first.
+        // Fast path: numbers begin at 1 and are mostly contiguous, so try the index `number - 1`.
         let guess = self.rows.get((number.0 as usize).wrapping_sub(1));
         if let Some(row) = guess.filter(|row| row.number == number) {
             return Some(row);

@@ -137,6 +137,7 @@ pub(crate) fn respell_removals(
         {
             let stored = object.values(edit.attribute);
             let keys: Vec<_> = stored.iter().map(|value| syntax.key(value)).collect();
+            // `missing` are the removed addresses that the object does not have as spelled.
             let missing = removed
                 .iter()
                 .filter(|value| !keys.contains(&syntax.key(value)));
@@ -168,6 +169,7 @@ impl<'a> Part<'a> {
     }
 }
 
+/// Splits a value into the pieces that can each have another spelling, and those between them.
 fn parts(syntax: AttributeSyntax, text: &str) -> Vec<Part<'_>> {
     if syntax == AttributeSyntax::LoginName {
         name_parts(text)

@@ -2,6 +2,9 @@
 //!
 //! A *link* connects a user to their account at an upstream identity provider. It is unrelated to a
 //! password reset link, which is a token.
+//!
+//! A user who is *bound* to a provider has to log in through it. When a server acts on a provider's
+//! answer, the command's principal is the token that stores the provider's client secret.
 
 use super::{
     Link, Permission, Refusal, Step, bound_to, check_binding, followed_claims, has_usable_link,
@@ -185,6 +188,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         )?;
         let mut edits = [edits, &[replace_links([link.clone()])]].concat();
         if Permission::Names.is_set_on(&provider) {
+            // This provider is trusted to choose usernames, so the new one counts as confirmed.
             edits.extend(confirmation(&edits));
         }
         let user = self.new_object(id, ObjectKind::User);
@@ -220,6 +224,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.change(group, &changes)
     }
 
+    /// Begins a session for the linked user, whose account must be `id`.
     fn log_in_by_link(
         self,
         link: &Link,
@@ -373,9 +378,9 @@ pub(crate) fn check_edits<V: ObjectView>(
     object: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> RuleResult<V, ()> {
-    let follows =
+    let sets_followed_claim =
         edits.iter().any(|edit| edit.attribute == FOLLOWS_CLAIM) && object.has(FOLLOWS_CLAIM);
-    if follows && (object.has(ROLE) || is_privileged(view, &object.id)?) {
+    if sets_followed_claim && (object.has(ROLE) || is_privileged(view, &object.id)?) {
         return reject_violation(
             view.schema(),
             FOLLOWS_CLAIM,

@@ -51,7 +51,8 @@ pub struct Line {
     pub app: ObjectId,
     /// Whether a login of the user to the app is known.
     pub has_login: bool,
-    /// Whether the first login, or the present username, dates from feature level 16 or later.
+    /// Whether the user needs a confirmed username for this app, if the app demands one. It is set
+    /// if the first login, or the present username, dates from feature level 16 or later.
     /// Otherwise a user who has logged in keeps this app even with an unconfirmed username.
     pub checks_name: bool,
     /// Start of the last day (UTC) on which the user logged in to the app, or the app refreshed
@@ -255,6 +256,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut checklist = self.view.checklist(&mark.account)?.unwrap_or_default();
         checklist.add(mark.app).done_mark = mark.is_done.then(|| self.stamp.clone());
+        // The mark is stored only for a user who has left.
         let event = has_departed.then(|| checklist.into_event(mark.account));
         Ok(self.without_record(event.into_iter().collect()))
     }

@@ -1,5 +1,8 @@
 //! Finds the objects that a change affects at a SCIM target, and those that are exempt from the
 //! deletion threshold, which makes mass changes wait for an admin's approval.
+//!
+//! A *copy* records what the target has of one user, group or membership. A *comparison* checks all
+//! objects against their copies, not only those of recent changes.
 
 use std::collections::BTreeSet;
 
@@ -189,6 +192,7 @@ impl Consequences {
         } else {
             self.exempt_users.extend(removed);
         }
+        // Many additions are ordinary changes, which are not exempt from the threshold.
         if added.len() > exempt_max {
             self.changed_objects.extend(added);
         } else {

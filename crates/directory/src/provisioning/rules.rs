@@ -3,6 +3,9 @@
 //!
 //! A *target* is an app's SCIM server or webhook endpoint. A *copy* ([`RemoteCopy`]) records what a
 //! SCIM target has of one user, group or membership.
+//!
+//! A *comparison* checks all objects against their copies. A *namesake* is an active account at the
+//! target that has a user's name or email address, but is not managed from here.
 
 use std::collections::BTreeMap;
 
@@ -149,7 +152,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Approve(count), Protocol::Scim) => {
                 progress.approved_deactivations = *count;
                 progress.is_comparing = true;
-                // One number approves both kinds: deactivations first, and creations with the rest.
+                // If creations wait too, `count` covers the pending deactivations first, and what
+                // is left of it approves creations.
                 if progress.pending_creations > 0 {
                     progress.approved_creations =
                         count.saturating_sub(progress.pending_deactivations);
@@ -157,6 +161,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
             (Control::Rewind(to), Protocol::Webhook) => {
+                // Webhooks continue after `to`, which may also be ahead of the cursor. Those after
+                // `lost_after`, up to `lost_until`, were skipped.
                 let to = self.revision.min(*to);
                 if to > progress.cursor {
                     progress.skip_to(to);

@@ -2,6 +2,10 @@
 //!
 //! The target gets all users who have access to the app, and the groups assigned to it. Groups are
 //! flat there: their members are the active users in them at any depth.
+//!
+//! An *item* is a user, a group or a membership, and its *copy* records what the target has of it.
+//! To *adopt* an account at the target is to take it over instead of creating one. A *comparison*
+//! checks all objects against their copies.
 
 use sha2::{Digest as _, Sha256};
 
@@ -228,64 +232,8 @@ impl<'v, V: StateView> Scope<'v, V> {
         let own_copy = membership_copies.remove(&Item::from(*id));
         let mut plan = Plan::default();
         let mut groups = Vec::new();
-        // First, the desired state of the object itself; `None` if it does not concern the target.
-        let desired_state = match self.view.object(id)? {
-            _ if !self.has_groups && own_copy.as_ref().is_some_and(|copy| copy.is_group) => {
-                Some(DesiredState::Unmanaged)
-            }
-            Some(account) if account.kind == ObjectKind::User => {
-                let applicant = Applicant::without_grants(self.view, account, self.now)?;
-                let account = &applicant.account;
-                let was_sent = own_copy
-                    .as_ref()
-                    .is_some_and(|copy| !copy.is_only_observed());
-                let target = if self.adopts_by_name && !was_sent {
-                    Target::Adoption(self.app)
-                } else {
-                    Target::Provisioning(self.app)
-                };
-                match access::decide(self.view, &applicant, target, self.now)? {
-                    Ok(admission) => {
-                        if self.has_groups {
-                            // Each path is a chain of nested groups that ends at one that is
-                            // assigned to the app.
-                            groups.extend(admission.paths.iter().filter_map(|path| path.last()));
-                        }
-                        Some(DesiredState::User(Box::new(self.scim_user(account))))
-                    }
-                    // A user who is blocked before they are first provisioned may already have an
-                    // account at the target.
-                    Err(Refusal::Blocked(_)) => {
-                        Some(self.inactive(account, /* is_admitted */ true))
-                    }
-                    // The user is disabled or has expired. Even if they were never sent, their
-                    // offboarding checklist needs to know whether the target has an account.
-                    Err(_) if super::has_left(account, self.now) => {
-                        plan.is_for_checklist = own_copy.is_none();
-                        Some(self.inactive(account, /* is_admitted */ false))
-                    }
-                    Err(refusal) => {
-                        plan.lacks_access =
-                            refusal != Refusal::Stranger && account.may_log_in(self.now);
-                        was_sent.then(|| self.inactive(account, /* is_admitted */ false))
-                    }
-                }
-            }
-            Some(group) if own_copy.is_some() || self.groups().binary_search(id).is_ok() => {
-                Some(DesiredState::Group(group.group_name().to_owned()))
-            }
-            Some(_) => None,
-            // The object is deleted. It has a tombstone for as long as it can be restored.
-            None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
-                Some(account) if account.kind == ObjectKind::User => {
-                    plan.is_for_checklist = own_copy.is_none();
-                    Some(self.inactive(&account, /* is_admitted */ false))
-                }
-                _ if own_copy.is_none() => None,
-                Some(group) => Some(DesiredState::Group(group.group_name().to_owned())),
-                None => Some(DesiredState::Purged),
-            },
-        };
+        // First, the step of the object itself.
+        let desired_state = self.desired_state(id, own_copy.as_ref(), &mut plan, &mut groups)?;
         if matches!(desired_state, Some(DesiredState::Inactive { .. })) {
             plan.evidence_after = self.evidence_after(id)?;
         }
@@ -330,6 +278,75 @@ impl<'v, V: StateView> Scope<'v, V> {
             },
         }));
         Ok(plan)
+    }
+
+    /// The state that the object itself should have; `None` if it does not concern the target. Also
+    /// sets `lacks_access` and `is_for_checklist` of `plan`, and adds to `groups` those in which
+    /// the target should list a user.
+    fn desired_state(
+        &self,
+        id: &ObjectId,
+        own_copy: Option<&RemoteCopy>,
+        plan: &mut Plan,
+        groups: &mut Vec<ObjectId>,
+    ) -> Result<Option<DesiredState>, V::Error> {
+        Ok(match self.view.object(id)? {
+            _ if !self.has_groups && own_copy.is_some_and(|copy| copy.is_group) => {
+                Some(DesiredState::Unmanaged)
+            }
+            Some(account) if account.kind == ObjectKind::User => {
+                let applicant = Applicant::without_grants(self.view, account, self.now)?;
+                let account = &applicant.account;
+                let was_sent = own_copy.is_some_and(|copy| !copy.is_only_observed());
+                let target = if self.adopts_by_name && !was_sent {
+                    Target::Adoption(self.app)
+                } else {
+                    Target::Provisioning(self.app)
+                };
+                match access::decide(self.view, &applicant, target, self.now)? {
+                    Ok(admission) => {
+                        if self.has_groups {
+                            // Each path is a chain of nested groups that ends at one that is
+                            // assigned to the app.
+                            groups.extend(admission.paths.iter().filter_map(|path| path.last()));
+                        }
+                        Some(DesiredState::User(Box::new(self.scim_user(account))))
+                    }
+                    // The user passes all checks of access, but may not log in. Even if they were
+                    // never provisioned, they may already have an account at the target.
+                    Err(Refusal::Blocked(_)) => {
+                        Some(self.inactive(account, /* is_admitted */ true))
+                    }
+                    // The user is disabled or has expired. Even if they were never sent, their
+                    // offboarding checklist needs to know whether the target has an account.
+                    Err(_) if super::has_left(account, self.now) => {
+                        plan.is_for_checklist = own_copy.is_none();
+                        Some(self.inactive(account, /* is_admitted */ false))
+                    }
+                    Err(refusal) => {
+                        // `Stranger` means that an unauthenticated client has created the account
+                        // or set its password.
+                        plan.lacks_access =
+                            refusal != Refusal::Stranger && account.may_log_in(self.now);
+                        was_sent.then(|| self.inactive(account, /* is_admitted */ false))
+                    }
+                }
+            }
+            Some(group) if own_copy.is_some() || self.groups().binary_search(id).is_ok() => {
+                Some(DesiredState::Group(group.group_name().to_owned()))
+            }
+            Some(_) => None,
+            // The object is deleted. It has a tombstone for as long as it can be restored.
+            None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
+                Some(account) if account.kind == ObjectKind::User => {
+                    plan.is_for_checklist = own_copy.is_none();
+                    Some(self.inactive(&account, /* is_admitted */ false))
+                }
+                _ if own_copy.is_none() => None,
+                Some(group) => Some(DesiredState::Group(group.group_name().to_owned())),
+                None => Some(DesiredState::Purged),
+            },
+        })
     }
 
     /// The revision after which a response counts as evidence: the user's departure or the last

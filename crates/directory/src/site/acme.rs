@@ -2,6 +2,9 @@
 //!
 //! **Invariant:** an attempt is stored before the CA is contacted, and an order before it is used.
 //! So neither failovers nor a restart loop create more orders than the back-off allows.
+//!
+//! The *cluster secret* encrypts the private keys in the state. Each `secret` below is only its
+//! fingerprint, which shows whether it has been replaced since.
 
 use crate::model::Time;
 

@@ -26,8 +26,8 @@ use crate::{
 pub struct Certificates {
     /// Revision of the last change; 0 before the first.
     pub version: Revision,
-    /// A backup of an earlier revision is missing the CA key, the ACME settings or the first
-    /// certificate.
+    /// Revision from which a new backup is due: an earlier one is missing the current CA key, the
+    /// ACME settings or the first certificate.
     pub backup_due: Revision,
     /// The CA's certificate and key, encrypted once for each backup key.
     pub ca_key: Vec<SealedKey>,

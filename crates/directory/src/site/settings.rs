@@ -103,7 +103,8 @@ settings! {
     DormantLimit: "dormant_limit", "if the number of inactive users exceeds this limit, no users \
         are warned or disabled",
         unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;
-    /// Length of a read lease, in ms; 0 gives none. A change may wait that long.
+    /// Length of a read lease, in ms: the time for which a server may answer reads without asking
+    /// the others. 0 disables leases. A change may have to wait for a lease to expire.
     ReadLease: "read_lease", "how long a server can answer reads without contacting the other servers",
         unit: Milliseconds, default: 0, range: 0..=3_000, level: LIFECYCLE;
     /// 1 if the log is archived beside encrypted scheduled backups, otherwise 0.

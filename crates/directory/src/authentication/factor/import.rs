@@ -3,6 +3,9 @@
 //!
 //! A new user gets them in the command that creates the account, so the password never works
 //! without them.
+//!
+//! Each factor is stored as a token of the user. Passkeys and authenticator apps are *reusable*
+//! factors; recovery codes are not.
 
 use super::{
     NewSecondFactor, SecondFactorKind,
@@ -137,7 +140,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .map(|factor| factor_token(factor, id, &self.stamp))
             .collect();
         kept.extend(added.iter().cloned());
-        // Recovery codes end with the last other factor.
+        // If no passkey or authenticator app is left, the recovery codes are removed too.
         if reusable_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }
@@ -170,6 +173,8 @@ fn set_credential_attributes(
     factors: &[AccountToken],
     imported: &ImportedCredentials,
 ) {
+    // A link that the user already has stays as it is. An old link is dropped if its provider is in
+    // `unlinked`, or if the import has a new link to that provider.
     let is_linked = |new: &Link| links(user).any(|link| link.key() == new.key());
     let is_replaced = |old: &Link| {
         imported.unlinked.contains(&old.provider)

@@ -1,4 +1,7 @@
 //! Rules for logins with a second factor.
+//!
+//! Second factors and remembered devices are stored as tokens of the user. A factor is
+//! *unconfirmed* if it was added with only the password, which may have been stolen.
 
 use super::{
     FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin, SecondFactorProof,
@@ -71,7 +74,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             self.check_permissions(action)?;
         }
         let mut events = Vec::new();
-        // The user has also used a password reset link, so all their factors are confirmed.
+        // `confirms` means that the user has also used a password reset link. Together with a
+        // factor, that confirms all their factors.
         if login.confirms && method.used_factor() {
             confirm(&mut factor);
             for mut other in view.tokens_at(&account.id, None)? {
@@ -154,6 +158,7 @@ fn use_factor<E>(
         return Ok(factor.into_event());
     };
     check_unlocked(credential, now)?;
+    // Reject a replay: each use of an authenticator app or a passkey raises `next_step` below.
     if proof.step < credential.next_step && !is_planted(PlantedBug::CodeAcceptedTwice) {
         return Err(factor_rejection(factor.id));
     }

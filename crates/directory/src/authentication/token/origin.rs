@@ -1,4 +1,8 @@
 //! How a token was authorized: by MFA, an admin, only a password, or an identity provider.
+//!
+//! A user's API token is *trusted* if an admin or a login with MFA created it. Feature level 16
+//! (`SAFE_DEFAULTS`) began to record this, so older tokens have `is_trusted: None` until they are
+//! upgraded. A *grant* is the token of a user's login to an app.
 
 use super::{AccountToken, TokenPurpose};
 use crate::{

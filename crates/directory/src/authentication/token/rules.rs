@@ -1,4 +1,8 @@
 //! Rules for creating, using and revoking tokens.
+//!
+//! A *grant* is the token of a user's login to an app. Sessions and grants together are *logins*.
+//! From the feature level `GRANT_STATES` on, [`Logins`] adds and removes them; the code for lower
+//! levels remains so that old log entries replay with the same result.
 
 use std::cmp::Reverse;
 
@@ -219,9 +223,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             record_origin(view, self.principal, account, &mut token)?;
         }
 
-        // Remove the tokens that have expired or are replaced. With grant states, `Logins` does
-        // that for sessions and grants, and reads the grants itself: `tokens_at(.., None)` omits
-        // them.
+        // Remove the tokens that have expired or are replaced. From `GRANT_STATES` on, `Logins`
+        // does that for sessions and grants. It reads the grants itself, so only the other tokens
+        // are read here, with `tokens_at(.., None)`. Below that level, `sessions` is empty.
         let has_grant_states = view.level()? >= FeatureLevel::GRANT_STATES;
         let tokens = if has_grant_states {
             view.tokens_at(&account.id, None)?
@@ -385,6 +389,7 @@ pub(crate) fn revokes_itself(
     let Principal::Token { id, account } = principal else {
         return false;
     };
+    // `selected` comes from `find_tokens`, which lists a session before its grants.
     match selected {
         [token] if token.purpose == TokenPurpose::Grant => token.id == *id,
         [token] if token.purpose == TokenPurpose::PasswordLink => {

@@ -64,6 +64,8 @@ impl Command {
             } => {
                 hash.tag(1).tag(kind.byte()).edits(edits);
                 hash.flag(verifier.is_some());
+                // An empty list adds nothing, not even its length. Stored fingerprints depend on
+                // that.
                 if members.is_empty() {
                     &mut hash
                 } else {

@@ -1,4 +1,7 @@
 //! The owners of a group, and the changes of its members that they may make.
+//!
+//! A *privileged* group is one whose members have a role or can get one. A group's *review period*
+//! is the longest membership that an owner can grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -194,9 +197,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             Term::Milliseconds(ms) => Some(now.after(ms)),
             Term::Permanent => None,
         };
-        if latest_expiry
-            .is_some_and(|latest_expiry| expiry.is_none_or(|expiry| expiry > latest_expiry))
-        {
+        let outlasts_review =
+            latest_expiry.is_some_and(|latest| expiry.is_none_or(|expiry| expiry > latest));
+        if outlasts_review {
             return refuse(Refusal::BeyondReview);
         }
         // Removed members are looked up only to reject groups that are not members.

@@ -271,6 +271,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 self.change_as_owner(group, &members, Term::Default, &request.reason)
             }
             Authority::Role => {
+                // As with an owner's approval, the membership lasts for the group's review period,
+                // if it has one.
                 let end = Review::for_group(&group).map(|review| now.after(review.period_ms));
                 let ends = BTreeMap::from([(user.id, end)]);
                 self.change_timed(group, &members, &ends, &request.reason)

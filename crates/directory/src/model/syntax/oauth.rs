@@ -237,6 +237,8 @@ impl OauthSyntax {
                     && path.len() <= PATH_MAX
                     && !path.contains(&String::new());
                 check_shape(is_path && is_template(claim), MAPPED_CLAIM)?;
+                // `path[0]` is the top-level claim. Only the whole name can be a replaceable one,
+                // so nothing can be nested in a registered claim.
                 let is_mappable = !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name);
                 accept_if(is_mappable, MAPPABLE_CLAIM)
             }

@@ -175,6 +175,7 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let key_type = fields.next().unwrap_or_default();
     let key = fields.next().unwrap_or_default();
     let blob = STANDARD.decode(key).unwrap_or_default();
+    // The data begins with the length of the key type in four bytes, and then the type.
     let embedded_type = blob
         .split_first_chunk::<4>()
         .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
