@@ -1,4 +1,7 @@
 //! Account that a line of an import file describes.
+//!
+//! A *sync* is an import that also removes what its source no longer has, such as the access of
+//! users who have left.
 
 use std::fmt;
 
@@ -164,8 +167,8 @@ impl ParsedAccount {
             AccountField::Attribute(attribute)
                 if attribute.name == "manager" && self.has_manager_number() => {}
             AccountField::Attribute(attribute) => {
-                let mut known = self.attributes.iter_mut();
-                match known.find(|known| known.name == attribute.name) {
+                let mut attributes = self.attributes.iter_mut();
+                match attributes.find(|known| known.name == attribute.name) {
                     Some(_) if field.is_single() => return duplicate_error(),
                     Some(known) => known.values.extend(values),
                     None => self.attributes.push(Attribute {
@@ -271,6 +274,7 @@ impl ParsedAccount {
         Some(self.attribute(name)?.values.first()?.trim())
     }
 
+    /// Whether `manager` already refers to an account by its employee number.
     fn has_manager_number(&self) -> bool {
         self.value("manager")
             .is_some_and(|manager| manager.starts_with(BY_EMPLOYEE_NUMBER))
@@ -300,7 +304,8 @@ impl ParsedAccount {
     /// Sets the attribute `disabled` or `expires`. If several columns set it, the strictest value
     /// wins. An invalid value wins over all others, so that the server rejects it.
     pub(super) fn limit_logins(&mut self, name: &str, value: String) {
-        // Orders values from strict to lenient: invalid, `true`, then `false` or a later time.
+        // The sort key orders values from strict to lenient. An invalid value (`None`) is first.
+        // Then `disabled` has `true` before `false`, and `expires` has earlier times first.
         let leniency = |text: &str| {
             let row = Schema::builtin().by_name(name).ok()?;
             let value = row.syntax.parse(text).ok()?.to_string();

@@ -2,6 +2,10 @@
 //!
 //! A column gets its fields by *name* (`--map`, or the field's own name), or else by *alias* (a
 //! preset for an HR system, or a name that another system uses).
+//!
+//! A *late* field is one that was added after version 0.2.0. Existing files may use its name for
+//! something else, so a column provides it only under the conditions in `may_provide` and
+//! `alias_fields`. `Origin` says whether a file is an export of Quorid.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -78,7 +82,12 @@ impl<'s> AccountField<'s> {
 
     /// The fields that users can have, for lists from which somebody chooses.
     pub fn for_users(schema: &'s Schema) -> impl Iterator<Item = Self> {
-        Self::all(schema).filter(|field| !matches!(field, Self::Attribute(row) if !row.kinds.contains(&ObjectKind::User)))
+        Self::all(schema).filter(|field| {
+            let Self::Attribute(attribute) = field else {
+                return true;
+            };
+            attribute.kinds.contains(&ObjectKind::User)
+        })
     }
 
     /// Column name of the account field in import files.
@@ -352,6 +361,7 @@ impl<'s> ImportColumnRules<'s> {
             || (origin == Origin::Export && column == attribute.name)
     }
 
+    /// Like [`Self::may_provide`], but also for fields that are not attributes.
     fn may_provide_field(&self, column: &str, field: AccountField<'_>, origin: Origin) -> bool {
         let AccountField::Attribute(attribute) = field else {
             // Scripts for 0.4 rely on `--ignore-others` to skip a column of this name.
@@ -464,12 +474,14 @@ impl<'s> ImportColumnRules<'s> {
             None => return Ok(account),
         };
         match derived {
-            // If the template yields no name, `has_derived_name` with an empty `login_name` makes
-            // `review` decide on the row.
+            // `name` is `None` if the row is missing a value that the template needs. `review`
+            // recognizes that by `has_derived_name` with an empty `login_name`, and then skips,
+            // rejects or warns about the row.
             Ok(name) => {
                 account.login_name = name.unwrap_or_default();
                 account.has_derived_name = true;
             }
+            // The derived name is invalid, but the row can still update an existing user.
             Err(_) if self.can_match(&account) => {}
             Err(why) => return Err(why),
         }
@@ -480,6 +492,28 @@ impl<'s> ImportColumnRules<'s> {
     /// username, because it may be a termination that a sync must apply.
     fn can_match(&self, account: &ParsedAccount) -> bool {
         self.update && account.value("employee_number").is_some()
+    }
+
+    /// Checks that the `fields` of a CSV header suffice to identify an account and to give it a
+    /// full name. `has_skipped` says whether an unknown column was ignored.
+    fn check_name_columns(
+        &self,
+        fields: &[(AccountField<'s>, usize)],
+        has_skipped: bool,
+    ) -> Result<(), String> {
+        let has = |name: &str| fields.iter().any(|(field, _)| field.name() == name);
+        if !has("login_name") && !has("id") {
+            self.check_derivable(has, has_skipped)?;
+        }
+        // New users would get their username as full name, although an ignored column may have
+        // the real one.
+        if !self.update
+            && !self.ignored_others().is_empty()
+            && !FULL_NAME_FIELDS.into_iter().any(has)
+        {
+            return Err(missing_column("real_name"));
+        }
+        Ok(())
     }
 
     /// Checks that a file without usernames has the columns to derive them from. `has` says whether
@@ -508,6 +542,7 @@ impl<'s> ImportColumnRules<'s> {
         if self.skips(column) {
             return Some(Vec::new());
         }
+        // The preset's meaning of a column wins over its name, and `alias_fields` applies it.
         if self.preset_fields(column).is_some() {
             return None;
         }
@@ -720,22 +755,11 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             };
             return Err(format!("{advice}{}", unknown_names("column", &unknown)));
         }
-        // Check that the columns suffice to name an account.
-        let find_field = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
-        let username = find_field("login_name").map(|(_, index)| *index);
-        if username.is_none() && find_field("id").is_none() {
-            self.check_derivable(|name| find_field(name).is_some(), has_skipped)?;
-        }
-        // New users would get their username as full name, although an ignored column may have
-        // the real one.
-        if !self.update
-            && !self.ignored_others().is_empty()
-            && !FULL_NAME_FIELDS
-                .iter()
-                .any(|name| find_field(name).is_some())
-        {
-            return Err(missing_column("real_name"));
-        }
+        self.check_name_columns(&fields, has_skipped)?;
+        let username = fields
+            .iter()
+            .find(|(field, _)| field.name() == "login_name")
+            .map(|(_, index)| *index);
         Ok(CsvHeader {
             count: cells.len(),
             fields,
@@ -787,8 +811,7 @@ pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     )
 }
 
-/// Begins an error message about unknown names, for example ``columns not recognised: `one`, `two`
-/// ``.
+/// Begins an error message about unknown names, such as "columns not recognized: `a`, `b`".
 pub(super) fn not_recognised(what: &str, names: &[&str]) -> String {
     let plural = if names.len() == 1 { "" } else { "s" };
     format!("{what}{plural} not recognized: `{}`", names.join("`, `"))

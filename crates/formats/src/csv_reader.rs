@@ -16,6 +16,7 @@ const MISQUOTED: &str = "a closing quote is followed by something other than a s
 pub(super) struct CsvRecord {
     /// Number of the line in which the record begins, from 1.
     pub(super) line: u64,
+    /// The cells of the record, or the message for one that is misquoted or too long.
     pub(super) fields: Result<Vec<Vec<u8>>, &'static str>,
     /// Whether the file ends without a line break after this record.
     pub(super) at_end: bool,
@@ -35,6 +36,7 @@ impl<R: Read> CsvReader<R> {
         limit: ImportLineLengthLimit,
         is_column: impl Fn(&str) -> bool,
     ) -> io::Result<Self> {
+        // Read ahead until a complete line has at least two known column names.
         let has_header = |text: &[u8]| {
             let whole_lines = &text[..text.iter().rposition(is_break).unwrap_or(0)];
             let (_, known_columns) = best_separator(whole_lines, &is_column);
@@ -139,6 +141,7 @@ fn is_well_quoted(mut text: &[u8], fields: &csv::ByteRecord) -> bool {
     for field in fields {
         let mut length = field.len();
         if text.starts_with(b"\"") {
+            // Quote the parsed field again, with its inner quotes doubled, and compare.
             let parts: Vec<_> = field.split(|byte| *byte == b'"').collect();
             let quoted = [b"\"", &*parts.join(&b"\"\""[..]), b"\""].concat();
             if !text.starts_with(&quoted) {
@@ -146,6 +149,7 @@ fn is_well_quoted(mut text: &[u8], fields: &csv::ByteRecord) -> bool {
             }
             length = quoted.len();
         } else if field.trim_ascii_start().starts_with(b"\"") {
+            // A space precedes the opening quote, so the parser took the quotes for text.
             return false;
         }
         // Skip the field and its separator.
@@ -161,10 +165,12 @@ fn without_spaces_around_quotes(record: &[u8], separator: u8) -> Vec<u8> {
     let mut parts: Vec<_> = record.split(|byte| *byte == b'"').collect();
     // Every other part is outside the quotes.
     for part in parts.iter_mut().step_by(2) {
+        // Drop the spaces between a closing quote and the next separator or line break.
         let start = part.iter().position(is_text).unwrap_or(part.len());
         if part.get(start).is_none_or(is_boundary) {
             *part = &part[start..];
         }
+        // Drop the spaces between a separator and an opening quote.
         if let Some(last) = part.iter().rposition(is_text)
             && is_boundary(&part[last])
         {
@@ -187,7 +193,7 @@ struct LineFeeder<R> {
     bytes_max: usize,
     /// Number of the line in which the current record begins.
     first_line: u64,
-    /// Unlike the input's line number, this also counts a carriage return alone.
+    /// Number of the next line. Unlike that of `input`, it also counts a lone carriage return.
     line: u64,
     /// The last byte that the parser has got.
     previous: u8,
@@ -205,11 +211,8 @@ impl<R: Read> Read for LineFeeder<R> {
             return Err(io::Error::other(why));
         }
         let ahead = self.input.fill_buf()?;
-        let mut length = ahead
-            .split_inclusive(is_break)
-            .next()
-            .unwrap_or_default()
-            .read(buffer)?;
+        let mut next_line = ahead.split_inclusive(is_break).next().unwrap_or_default();
+        let mut length = next_line.read(buffer)?;
         self.input.consume(length);
         // At the end of the file, add a missing line break.
         if length == 0 && !is_break(&self.previous) {

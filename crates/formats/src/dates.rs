@@ -62,6 +62,7 @@ impl Calendar {
         let date = self.date(parts, is_dotted)?;
         let (time, offset) = time_of_day(rest).ok_or(NOT_A_DATE)?;
         let local = date.to_datetime(time.unwrap_or_default());
+        // Times before 1970 cannot be stored. Such a start is long past, so 1970 serves as well.
         match date.year() {
             ..1970 if boundary == Boundary::Start => return Ok(Some("1970-01-01".to_owned())),
             ..1970 => return Err("is before 1970; leave the field empty if there is no date"),
@@ -69,8 +70,8 @@ impl Calendar {
             9999 => return Ok(Some(local.strftime(RFC_3339).to_string())),
             _ => {}
         }
-        // Many systems write a day as its midnight, with the offset of their own servers. Such a
-        // last day ends at the next midnight.
+        // A last day at 00:00 means the whole day, so access ends at the next midnight. Many
+        // systems write days like that, with the UTC offset of their own servers.
         let is_whole_last_day = boundary == Boundary::LastDay && local.time() == Time::midnight();
         let explicit_zone = offset.map(TimeZone::fixed);
         // For a whole day, the file's time zone takes precedence over an offset in the text. For an
@@ -130,6 +131,7 @@ impl Calendar {
 
 /// Splits a text into the three numbers or words of its date, and the rest.
 fn split_date(text: &str) -> Option<([&str; 3], &str)> {
+    // A date without separators, such as `20261231`.
     if text.len() == 8 && text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Some(([&text[..4], &text[4..6], &text[6..]], ""));
     }
@@ -139,6 +141,7 @@ fn split_date(text: &str) -> Option<([&str; 3], &str)> {
         if index > 0 {
             rest = rest.trim_start_matches(['-', '/', '.', ',', ' ']);
         }
+        // A part ends at a separator, or where digits and letters meet, as in `31Dec2026`.
         let is_number = rest.starts_with(|c: char| c.is_ascii_digit());
         let end =
             rest.find(|c: char| !c.is_ascii_alphanumeric() || c.is_ascii_digit() != is_number);
@@ -150,6 +153,8 @@ fn split_date(text: &str) -> Option<([&str; 3], &str)> {
         .then_some((parts, rest))
 }
 
+/// Builds a date from its parts. The year has two or four digits, and the month is a number or an
+/// English name.
 fn date(year: &str, month: &str, day: &str) -> Option<Date> {
     let year_format = match year.len() {
         4 => "%Y",

@@ -3,6 +3,10 @@
 //! The entries can also come from an LDAP server that is synced. In POSIX terms, an account's
 //! *primary group* is the one that its `gidNumber` names, and its *private group* is a group with
 //! the account's own name and number.
+//!
+//! Entries in different organizational units can have the same name; they are *namesakes*. If such
+//! an entry has an immutable ID, groups refer to it by a unique substitute for its name, its
+//! *handle*.
 
 mod account;
 mod active_directory;
@@ -69,22 +73,24 @@ enum Origin {
 /// Converter from the entries of an LDIF file to accounts and groups. Entries refer to each other
 /// in any order, so references are resolved after the last entry.
 pub struct LdifImportConverter<'s> {
+    /// What each LDAP attribute is imported as, and where the entries come from.
     names: AttributeMapping<'s>,
     accounts: CompressedImportLines,
     groups: Vec<LdifGroup>,
+    /// The account or group that each DN names.
     dns: LdifDnIndex,
     /// The entries that were read, by their immutable ID. A server can return one twice.
     identities: Identities,
     /// The entries that have the name of an earlier entry.
     namesakes: Namesakes,
-    /// For each account with a POSIX number (`uidNumber`), the key that its private group would
-    /// have.
+    /// The [`private_group_key`] of each account that has a POSIX number (`uidNumber`).
     private_groups: HashSet<NameDigest>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
     primary_groups: Vec<PrimaryGroupMembership>,
     /// The memberships that Active Directory records only in `primaryGroupID`.
     windows_groups: PrimaryGroups,
-    /// The attributes that the server maintains. `None` for a file, whose import removes no values.
+    /// The attributes that the LDAP server maintains: a sync removes them from an account whose
+    /// entry has no value. `None` for a file, whose import removes no values.
     maintained: Option<MaintainedAttributes>,
     ignored: IgnoredLdifItemCounts,
     /// Names of the LDAP attributes that are neither mapped nor ignored.
@@ -387,6 +393,7 @@ impl<'s> LdifImportConverter<'s> {
             Err(why) => return self.push_line(position, Err(InvalidImportLine::new("", why))),
         };
         let parsed = ParsedLdifEntry::new(&entry);
+        // Skip an entry that was already read with the same immutable ID and DN.
         if !self.is_new(&parsed) {
             return;
         }
@@ -415,6 +422,7 @@ impl<'s> LdifImportConverter<'s> {
             self.ignored.entries += 1;
             return;
         };
+        // An invalid entry keeps its immutable ID, so that a sync knows which account it is about.
         let account = account.map_err(|mut bad| {
             let key = tracking::key(&parsed, self.names.schema);
             bad.source_id = key.map(|key| key.values.concat()).unwrap_or_default();
@@ -510,15 +518,16 @@ impl<'s> LdifImportConverter<'s> {
                 }
                 line.attributes.insert(row.name.to_string(), values);
             }
+            // An attribute that accounts can have is not unknown, so on a group it is only counted.
             Err(ImportTarget::Unknown) if !self.names.is_account_attribute(name) => {
-                self.unknown(name)
+                self.record_unknown(name)
             }
             Err(_) => self.ignored.count_value(format!("{name} of groups")),
         }
     }
 
     /// Records an attribute that has no mapping, so that `finish` fails, unless it is ignored.
-    fn unknown(&mut self, attribute: &str) {
+    fn record_unknown(&mut self, attribute: &str) {
         if !self.names.ignores_unknown(attribute) {
             self.unknown.insert(attribute.to_owned());
         }

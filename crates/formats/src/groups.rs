@@ -57,6 +57,7 @@ impl<'s> GroupField<'s> {
         let rows = schema.rows().iter();
         let of_groups =
             rows.filter(|row| row.kinds.contains(&ObjectKind::Group) && row.number != GROUP_NAME);
+        // Attributes added after version 0.3.0 go last, so that older columns keep their positions.
         let (appended, in_place): (Vec<_>, Vec<_>) = of_groups.partition(|row| is_appended(row));
         [Self::Name]
             .into_iter()
@@ -222,6 +223,8 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     fn of_json(&self, text: &[u8]) -> serde_json::Result<Result<ParsedGroup, InvalidImportLine>> {
         const KEYS: [&str; 5] = ["group_name", "attributes", "members", "member_groups", "id"];
         let mut object: serde_json::Map<_, _> = serde_json::from_slice(text)?;
+        // `ParsedGroup` rejects unknown keys, so remove those that `--ignore` or `--ignore-others`
+        // skips.
         let key_count = object.len();
         object.retain(|key: &String, _| {
             !self.0.ignores(key)

@@ -71,6 +71,7 @@ pub(super) fn line(
     let bad = |message: String| InvalidImportLine::new(&username, message);
     let error_prefix = error_prefix.map_err(bad)?;
     let origin = Origin::detect(|name| members.0.iter().any(|(key, _)| key == name));
+    // Add each member to the account. Unknown keys are collected, so that one error names them all.
     let mut seen_keys = BTreeSet::new();
     let mut fields_with_value = BTreeSet::new();
     let mut unknown = Vec::new();
@@ -113,6 +114,7 @@ pub(super) fn line(
     let uses_email =
         !has_name_key && !line.account.is_foreign && defaults_to_email(has, has_skipped);
     let line = columns.finish(line, uses_email).map_err(bad)?;
+    // An update needs no username, because it can find the account by other fields.
     if columns.update {
         return Ok(line);
     }
@@ -135,6 +137,7 @@ fn put<'s>(
     value: &Value,
     columns: &ImportColumnRules<'s>,
 ) -> Result<(), String> {
+    // Record an explicit `null`: a sync removes the attribute, whereas a plain import keeps it.
     if let (AccountField::Attribute(attribute), Value::Null) = (columns.stored_field(field), value)
     {
         line.account.nulls.push(attribute.name.to_string());
@@ -180,6 +183,8 @@ fn put_attributes(
                 put(line, AccountField::Attribute(row), &key, &value, columns)?
             }
             None if columns.ignores_unknown(&key) => {}
+            // A required attribute, or one that is unknown or that this key may not provide, is
+            // passed on unparsed for the server to validate.
             Some(_) | None => {
                 let values = texts(&key, &value)?;
                 if !values.is_empty() {

@@ -63,7 +63,7 @@ pub trait ImportLineParser: Clone {
     const LIMIT: ImportLineLengthLimit;
     /// Keys under which the exports of other systems have their array of objects, in lower case.
     const ARRAY_KEYS: &'static [&'static str];
-    /// Whether a row such as `Total,,,2003` is skipped. A group may well have that name.
+    /// Whether a row such as `Total,,,2003` is skipped. Not for groups, which may have that name.
     const SKIPS_TOTALS: bool = false;
 
     /// Interprets the header of a CSV file. Errors name unknown, duplicate and missing columns.
@@ -304,7 +304,7 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
         storage: Box<dyn ImportBlockStorage>,
     ) -> Result<Self, String> {
         match format {
-            // These files have no extension of their own, and so count as CSV.
+            // Files of htpasswd and Authelia have no extension of their own, and so arrive as CSV.
             AccountFileFormat::Csv if let Some(kind) = foreign::Kind::detect(&mut input)? => {
                 let lines = kind.read(input, &columns)?.into_iter().map(Ok);
                 Ok(Self::new(FormatReader::Entries(Box::new(lines))))
@@ -320,6 +320,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Opens a CSV file and reads its header.
     pub fn open_csv(input: TextDecodingReader<R>, columns: &C) -> Result<Self, String> {
         let (reader, names, _) = read_header(input, columns)?;
+        // Fail if the header is not valid in the encoding of the file.
         reader.input().decoded(&names.concat())?;
         let texts = trimmed(&names);
         let header = columns
@@ -352,6 +353,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             is_in_object,
         }) = JsonFileShape::detect(ahead, is_array_key)
         {
+            // Skip to just after the opening bracket.
             input.consume(offset + 1);
             return Ok(Self::new(FormatReader::Array {
                 input,
@@ -499,6 +501,7 @@ fn reject_utf16(input: &mut TextDecodingReader<impl BufRead>) -> Result<(), Stri
     Ok(())
 }
 
+/// Reads a whole LDIF file, and converts its entries to accounts and groups.
 fn read_entries<R: BufRead>(
     mut input: TextDecodingReader<R>,
     columns: ImportColumnRules<'_>,
@@ -615,7 +618,8 @@ fn is_total(cells: &[Vec<u8>]) -> bool {
     TOTALS.iter().any(|total| word.eq_ignore_ascii_case(total))
 }
 
-/// Fails if missing fields show that the file is cut off.
+/// Fails if a record with fewer than `count` fields shows that the file is cut off. That holds for
+/// a last line without a line break, and with `is_strict` for any line.
 fn check_complete(
     record: &CsvRecord,
     count: usize,
@@ -736,6 +740,8 @@ fn next_json<R: BufRead, C: ImportLineParser>(
         } else if let Err(why) = input.decoded(&text)
             && text.trim_ascii_end().ends_with(b"}")
         {
+            // A complete object has a wrong encoding. A line without its closing brace may be cut
+            // off inside a character instead, which the JSON parser reports below.
             Err(InvalidImportLine::new("", why))
         } else {
             match columns.of_json(&text) {

@@ -157,6 +157,7 @@ fn simplified(name: &str) -> String {
             'đ' | 'ð' => simple.push('d'),
             'ı' => simple.push('i'),
             '-' => simple.push('-'),
+            // Drop the typographic apostrophe, and combining accents that NFC left separate.
             '’' | '\u{300}'..='\u{36f}' => {}
             other if other.is_whitespace() || other.is_ascii_punctuation() => {}
             other => simple.push(other),

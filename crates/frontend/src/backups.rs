@@ -19,7 +19,8 @@ pub const LACKS_SECRET: &str = "it is not encrypted, so it does not include the 
 
 /// Maximum lag of the archive before it is reported as a problem. The alert has the same limit.
 const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
-/// The gap that a restore drill reports.
+/// What [`Frontend::backup_gap`] returns in a restore drill: a test restore that is cut off from
+/// external systems.
 pub(crate) const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
 
 /// A place for scheduled backups. A server has at most one of each kind.
@@ -102,6 +103,7 @@ impl Frontend {
         let mut places = self.backups.places.lock();
         places.remove(&kind);
         places.extend(place.map(|place| (kind, place)));
+        // The time of the newest backup among the qualifying places, in Unix seconds; 0 if none.
         let newest = |qualifies: fn(&BackupPlace) -> bool| {
             let times = places
                 .values()

@@ -105,6 +105,7 @@ impl Frontend {
         &self,
         stored: AtRevision<Certificates>,
     ) -> Result<AtRevision<CertificateStatus>, ServiceError> {
+        // A maximum age of zero asks every server now, instead of using a cached report.
         let report = self.all_servers_within(Duration::ZERO).await?.site();
         let backup_recipients = self.backup_recipients(&report)?;
         let mut servers = report.certificates;
@@ -159,10 +160,12 @@ impl Frontend {
                 let keys = request.ca_key.iter().map(sealed_key);
                 certificates.ca_key = keys.collect::<Result<_, _>>()?;
             }
-            let is_only = request
+            // The cluster can hold the only copy of the CA key only if it stores one.
+            let is_only_copy = request
                 .is_only_ca_key
                 .unwrap_or(certificates.is_only_ca_key);
-            certificates.is_only_ca_key = is_only && !certificates.ca_key.is_empty();
+            certificates.is_only_ca_key = is_only_copy && !certificates.ca_key.is_empty();
+            // Check a new key only now, because the check depends on `is_only_ca_key`.
             if !request.ca_key.is_empty() {
                 self.check_ca_key(certificates)?;
             }
@@ -187,6 +190,7 @@ impl Frontend {
                 HttpsError::PortFailed(ports.error.clone())
             });
         }
+        // The cluster has a usable certificate, but this server has none in use.
         if ports.expires_ms == 0 && !self.lacks_certificate(&acme) {
             return Err(HttpsError::NotInstalled);
         }
@@ -325,6 +329,7 @@ impl Frontend {
             .service
             .certificates()
             .renewals_revoked_until(&server)?;
+        // New renewals must be signed later than both the stored ones and the last revocation.
         if signed <= revoked_until.max(stored_signed.unwrap_or_default()) {
             return Err(invalid(
                 "renewals",

@@ -185,6 +185,7 @@ impl Metrics {
             self.recent.record_leader(&observed, || clock.now());
             self.elections.inc_by(observed.term.saturating_sub(term));
             term = term.max(observed.term);
+            // `leader` keeps the last known leader, so its re-election does not count as a change.
             if observed.leader.is_some() && observed.leader != leader {
                 self.leader_changes.inc();
                 leader = observed.leader;

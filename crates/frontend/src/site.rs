@@ -60,6 +60,7 @@ impl Frontend {
         request: &ChangeSiteRequest,
     ) -> Result<(), SsoUpdateError> {
         let sso = self.service.sso();
+        // Reading the settings also authorizes the caller, before any server is contacted.
         let stored = sso.current_site(caller).await?.value;
         if sso.site()?.is_none() {
             return Err(SsoUpdateError::NoIssuer);
@@ -215,7 +216,7 @@ impl Frontend {
     }
 }
 
-/// A secret in clear text, and encrypted.
+/// A secret in both forms: its clear text for immediate use, and its ciphertext for storage.
 pub(crate) type Secret = (Zeroizing<String>, Vec<u8>);
 
 /// Why an SMTP server or a bucket failed its test.

@@ -214,6 +214,7 @@ impl Frontend {
         let schema = self.service.objects().schema();
         let validated = self.service.sources().client()?.validate(&source, &schema);
         validated.map_err(|(setting, why)| invalid(setting, why))?;
+        // Without a bind DN, the bind is anonymous and needs no password.
         let mut secret = Zeroizing::default();
         if !source.bind_dn.is_empty() {
             // Reuse the stored password only for known URLs, and the same bind DN and TLS settings.

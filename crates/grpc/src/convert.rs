@@ -85,6 +85,8 @@ pub(crate) fn new_account(
         posix_number_edit(request.assign_posix_number),
     ];
     Ok(CreateRequest {
+        // The order matters: `password_hash` checks that the request has no clear-text password
+        // too, and `password` then takes that out of the request.
         verifier: password_hash(&request.password, &mut request.password_hash)?,
         password: password(&mut request.password)?,
         request: request_id(&request.request_id)?,
@@ -331,6 +333,7 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
         .strip_prefix('"')
         .and_then(|rest| rest.strip_suffix('"'))
         .unwrap_or(etag);
+    // `from_str_radix` alone would also accept a leading `+`.
     let is_hex = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     u64::from_str_radix(digits, 16)
         .ok()

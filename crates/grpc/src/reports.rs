@@ -124,6 +124,8 @@ impl GrpcCall<'_> {
     }
 }
 
+/// Parses the part that all access reports share: the account and resource to report on, the point
+/// in history, and the page.
 fn request(query: proto::AccessQuery) -> Result<Request, RequestError> {
     let account = (!query.account.is_empty()).then(|| convert::account_name(&query.account));
     Ok(Request {
@@ -222,6 +224,7 @@ fn page<T>(page: &Page<T>) -> proto::AccessPage {
     }
 }
 
+/// Converts an entry: what the holder gets at the resource, or why access is denied.
 fn entry(entry: Entry) -> proto::AccessEntry {
     let message = proto::AccessEntry {
         account: Some(holder(entry.holder)),
@@ -258,6 +261,7 @@ fn refusal_text(refusal: Refusal) -> String {
     }
 }
 
+/// Converts a change of access, with its cause: a scheduled time, or a record of the audit history.
 fn change(change: Change) -> proto::AccessChange {
     let message = proto::AccessChange {
         account: Some(holder(change.holder)),

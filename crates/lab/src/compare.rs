@@ -172,8 +172,8 @@ pub async fn run(
         test_data.reset(&sessions).await?;
         let mut durations = [Duration::ZERO; 2];
         // Alternate in each round which of the two compared kinds of requests runs first.
-        let first = round as usize % 2;
-        for side in [first, 1 - first] {
+        let first_side = round as usize % 2;
+        for side in [first_side, 1 - first_side] {
             let result = send_all(measured_sessions, test_data.requests(side, round)).await?;
             durations[side] = result.elapsed;
             sides[side].add(result)?;

@@ -328,6 +328,7 @@ impl LoadTestPlan {
         if !is_lookup || choices == 0 {
             return None;
         }
+        // `choice` is an index into `usernames` followed by `created_names`.
         let choice = random.random_range(0..choices);
         self.usernames
             .get(choice)

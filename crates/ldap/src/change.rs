@@ -1,4 +1,7 @@
 //! LDAP requests that change entries: add, modify, modify DN, delete and password modify.
+//!
+//! An account's *primary group* is the group that its `gidNumber` names. Setting that attribute
+//! makes the account a member of the group.
 
 use ldap3_proto::{
     control::LdapControl,
@@ -185,6 +188,7 @@ impl LdapServerSession {
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
         let mut attempts = 1;
         loop {
+            // `before` has what the controls need of the entry as it is before the change.
             let before = self
                 .evaluate_controls(unit, &selector, &request_controls)
                 .await?;
@@ -229,14 +233,14 @@ impl LdapServerSession {
             let draft = LdapMembersDraft::new(&reader, object.id, is_permissive);
             members = Some(draft.apply_all(tree, &entry_changes.members).await?);
         }
-        // Adding and deleting single members needs no version, so that such requests do not wait
-        // for each other.
-        let replaces = |change: &LdapAttributeModification| {
+        // Replacing or deleting all members depends on the version that was read. Adding and
+        // deleting single members does not, so that such requests do not conflict.
+        let affects_all_members = |change: &LdapAttributeModification| {
             change.action == LdapModificationKind::Replace || change.values.is_empty()
         };
         // `expected_version` makes the change fail if the entry has changed since it was read here.
-        let needs_version =
-            entry_changes.depends_on_version || entry_changes.members.iter().any(replaces);
+        let needs_version = entry_changes.depends_on_version
+            || entry_changes.members.iter().any(affects_all_members);
         let gid_number = entry_changes.primary_group.take();
         let change = ChangeRequest {
             expected_version: needs_version.then_some(object.version),

@@ -112,6 +112,7 @@ impl LdapMessageStream {
         shrink_if_empty(self.io.write_buffer_mut());
         let mut deadline = Instant::now() + self.idle_timeout;
         loop {
+            // Both a timeout and the end of the stream return `None`.
             match timeout_at(deadline, self.io.next()).await.ok()?? {
                 Ok(LdapDecodeProgress::Started) => deadline = Instant::now() + RECEIVE_TIMEOUT,
                 Ok(LdapDecodeProgress::Long) => {
@@ -248,13 +249,15 @@ impl Decoder for LdapRequestDecoder {
             let why = format!("a message can be at most {} bytes", self.bytes_max);
             return Err(io::Error::other(why));
         }
+        // The caller reserves memory, sets `has_reservation`, and then decodes again.
         if size.is_some_and(|size| size > SHORT_BYTES_MAX) && !self.has_reservation {
             return Ok(Some(LdapDecodeProgress::Long));
         }
         let Some(size) = size.filter(|size| *size <= bytes.len()) else {
             // The message is incomplete. Its start is reported once, which starts
             // `RECEIVE_TIMEOUT`.
-            let is_new = !bytes.is_empty() && !std::mem::replace(&mut self.has_started, true);
+            let is_new = !bytes.is_empty() && !self.has_started;
+            self.has_started |= is_new;
             return Ok(is_new.then_some(LdapDecodeProgress::Started));
         };
         self.has_started = false;
@@ -365,6 +368,7 @@ fn replace_binary_values(request: &mut StructureTag) {
                 bytes.push(0);
             }
         }
+        // The filter is the last field of a search request but one; the attributes follow it.
         (SEARCH, [.., filter, _]) => ber::undefine_binary_conditions(filter),
         _ => {}
     }

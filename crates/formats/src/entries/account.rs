@@ -1,4 +1,7 @@
 //! Conversion of an LDIF entry to an account.
+//!
+//! An account's *primary group* is the one that its `gidNumber` names. A *lock* is an attribute
+//! that disables the account or limits when it can log in.
 
 use std::collections::BTreeMap;
 
@@ -72,6 +75,7 @@ impl<'s> LdifImportConverter<'s> {
     ) -> Result<ParsedAccount, InvalidImportLine> {
         let mut builder = AccountBuilder::default();
         builder.line.service = Some(kind == ObjectKind::Service);
+        // The value in the DN goes first, because a single-valued field keeps its first value.
         let from_rdn = parsed.rdn.iter();
         let from_rdn = from_rdn.map(|rdn| (rdn.attribute.as_str(), vec![rdn.value.as_bytes()]));
         let from_body = parsed.values.iter();
@@ -82,7 +86,8 @@ impl<'s> LdifImportConverter<'s> {
         // `unixHomeDirectory` before `homeDirectory`.
         attributes.sort_by_key(|(name, _)| {
             let is_preferred = ["displayname", "unixhomedirectory"].contains(name);
-            (!is_preferred, *name == "samaccountname")
+            let is_fallback = *name == "samaccountname";
+            (!is_preferred, is_fallback)
         });
         for (name, values) in attributes {
             let added = self.add_attribute(&mut builder, name, &values, kind);
@@ -90,6 +95,8 @@ impl<'s> LdifImportConverter<'s> {
         }
         let primary_group = builder.primary_group.take();
         let mut line = builder.finish();
+        // Reject an Active Directory entry whose status or expiry cannot be read. Importing it
+        // could let a disabled user log in.
         if self.names.reads_windows_attribute("useraccountcontrol") && hides_status(parsed) {
             let why = "its userAccountControl is not readable, so the account may be disabled; give the --bind user \
                 read access, or add --ignore userAccountControl";
@@ -178,7 +185,7 @@ impl<'s> LdifImportConverter<'s> {
                 self.ignored.count_value(what);
             }
             ImportTarget::Dropped => self.ignored.count_value(name),
-            ImportTarget::Unknown => self.unknown(name),
+            ImportTarget::Unknown => self.record_unknown(name),
             // The LDAP attribute `cn` of a service account is ignored without a message, because
             // the object class requires one.
             ImportTarget::OfAnotherKind if name != "cn" => {
@@ -233,6 +240,8 @@ impl<'s> AccountBuilder<'s> {
             }
             (*text).to_owned()
         });
+        // Fields with several values take them all. So do `disabled` and `expires`, for which
+        // `ParsedAccount::put` keeps the strictest.
         if !field.has_one_column() {
             values.try_for_each(|value| self.line.put(field, vec![value]))?;
             return Ok(true);
@@ -253,9 +262,11 @@ impl<'s> AccountBuilder<'s> {
         let scheme = text.strip_prefix('{').and_then(|text| text.split_once('}'));
         // In password hashes from `/etc/shadow`, these values mean that the account has no
         // password.
-        let is_none = |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
+        let means_no_password =
+            |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
         match scheme {
-            Some((scheme, hash)) if scheme.eq_ignore_ascii_case("crypt") && is_none(hash) => {}
+            Some((scheme, hash))
+                if scheme.eq_ignore_ascii_case("crypt") && means_no_password(hash) => {}
             _ if has_hash_scheme(text) || text.starts_with('$') || is_hash(text) => {
                 self.line.password_hash = Some(text.to_owned())
             }

@@ -12,7 +12,7 @@ use crate::{
 pub(crate) const KEYCLOAK: &str =
     "this is a Keycloak export, which `quorid migrate keycloak` imports in full; ";
 
-/// Keys that only describe Auth0's or Okta's own records.
+/// Keys that only describe Auth0's or Okta's own records, separated by spaces. They are dropped.
 const BOOKKEEPING: &str = "_ID _embedded _id _links _tmp_is_unique activated alt_id connection created created_at email_verified \
     identifiers identities lastLogin lastUpdated last_ip last_login last_password_reset logins_count nickname passwordChanged \
     password_set_date phone_verified picture realmId statusChanged tenant transitioningToStatus type updated_at version";
@@ -41,6 +41,8 @@ pub(crate) fn rewrite(
     let is_auth0_user =
         has("user_id") && (has("email_verified") || has("identities") || has_auth0_id);
     let is_auth0_hash = (has("_id") || has("_ID")) && (has("tenant") || has("connection"));
+    // Choose the converter. An object with `login_name` already has Quorid's keys, and of a
+    // Keycloak user only the password is converted.
     let convert = if has("login_name") {
         return Ok("");
     } else if is_keycloak {
@@ -103,6 +105,7 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
         );
     }
     let factors = [take("multifactor"), take("mfa_factors")];
+    // Anything but an empty array counts as MFA, so an unknown shape also drops the hash.
     let has_factor = factors
         .iter()
         .flatten()
@@ -142,6 +145,7 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
     ]
 }
 
+/// Converts an Okta user. The members of its `profile` move to the top level of `user`.
 fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(String, Value)> {
     // Okta exports no hashes.
     user.remove("credentials");

@@ -4,6 +4,9 @@
 //! In this module, `source` is the client as Keycloak exported it, and `record` holds the
 //! attributes that it gets in Quorid. `Record::note` and `Record::advise` add a message for the
 //! admin; the latter adds a command.
+//!
+//! `source.rest` and `realm.rest` hold the JSON members that have no field of their own.
+//! `source.has(key)` tests a boolean setting among the client's attributes.
 
 mod addresses;
 mod mappers;
@@ -163,6 +166,7 @@ impl Client {
     /// Translates the client ID, grants, token settings and secret of an OIDC client. Returns
     /// whether users log in to it.
     fn translate_oidc(&mut self, context: &Context<'_>, source: &realm::Client) -> bool {
+        // The client keeps its ID only if Quorid would store it unchanged.
         match AttributeSyntax::Oauth(OauthSyntax::ClientId).parse(&source.client_id) {
             Ok(id) if id.to_string() == source.client_id => {
                 self.alias = Some(source.client_id.clone())
@@ -173,14 +177,17 @@ impl Client {
                 "",
             ),
         }
-        let is_api = source.flag_or("bearerOnly", false);
+        // Choose the grants. A bearer-only client is an API: it accepts tokens, but requests none.
+        let is_bearer_only = source.flag_or("bearerOnly", false);
         let is_public = source.flag_or("publicClient", false);
         let service_account = context.survey.service_accounts.get(&source.client_id);
         let is_direct_only = source.flag_or("directGrantsOnly", false);
-        let has_code_flow = !is_api && source.flag_or("standardFlowEnabled", !is_direct_only);
-        let has_device_flow = !is_api && source.has("oauth2.device.authorization.grant.enabled");
+        let has_code_flow =
+            !is_bearer_only && source.flag_or("standardFlowEnabled", !is_direct_only);
+        let has_device_flow =
+            !is_bearer_only && source.has("oauth2.device.authorization.grant.enabled");
         let has_logins = has_code_flow || has_device_flow;
-        self.is_machine = !is_api
+        self.is_machine = !is_bearer_only
             && !is_public
             && source.flag_or("serviceAccountsEnabled", false)
             && service_account.is_none_or(|user| user.enabled);
@@ -219,6 +226,7 @@ impl Client {
             }
         }
 
+        // Translate the protections of requests and tokens, and then the credentials.
         let pkce = source.attribute("pkce.code.challenge.method");
         record.put_flag(PUBLIC_CLIENT, is_public);
         record.put_flag(NEEDS_PKCE, !pkce.is_empty());
@@ -254,10 +262,9 @@ impl Client {
     fn translate_login_flow(&mut self, realm: &Realm, source: &realm::Client) {
         let requirements = flows::requirements(realm, source);
         let record = &mut self.record;
-        if record.values(REDIRECT_URI).is_empty()
-            && record.values(REDIRECT_PATTERN).is_empty()
-            && self.is_machine
-        {
+        let has_no_redirect =
+            record.values(REDIRECT_URI).is_empty() && record.values(REDIRECT_PATTERN).is_empty();
+        if has_no_redirect && self.is_machine {
             // Nobody can log in, so the login flow must not disable the service account. Remove the
             // login grants instead, so that a redirect URI added later does not allow weaker
             // logins.
@@ -359,6 +366,7 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
         "client.session.max.lifespan",
         "clientSessionMaxLifespan",
     );
+    // In Keycloak, -1 means that an access token lasts as long as the session.
     let access_s = match source.attribute("access.token.lifespan").as_str() {
         "-1" => session_s,
         _ => source

@@ -73,6 +73,8 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
         None => find(realm, realm_alias),
     };
     let client_level = requested_level(realm, client);
+    // The export may not have the flow. If it is Keycloak's built-in one, only a requested level
+    // above 1 calls for MFA. What any other flow required is unknown.
     let Some(flow) = flow else {
         let is_built_in = (override_id, realm_alias) == (None, "browser");
         return Requirements {
@@ -101,44 +103,8 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
         .passes(flow)
     };
     let passes = |proof| passes_with(client_level, proof);
-    // Each level of the flow, with the seconds for which a session keeps it.
-    let conditions = all_steps
-        .iter()
-        .filter(|step| authenticator(step) == LEVEL_CONDITION);
-    let max_ages: BTreeMap<_, _> = conditions
-        .filter_map(|step| {
-            let settings = settings(realm, step)?;
-            Some((
-                number(&settings["loa-condition-level"])?,
-                number(&settings["loa-max-age"]),
-            ))
-        })
-        .collect();
-    // A client can request a level by its number or by a name. The client's names are added last,
-    // so they override the realm's.
-    let numbers = max_ages.keys().map(|level| (level.to_string(), *level));
-    let mut levels: BTreeMap<_, _> = numbers.collect();
-    for map in level_maps(realm, client).iter().rev() {
-        let named = map.as_object().into_iter().flatten();
-        levels.extend(named.filter_map(|(name, level)| Some((name.clone(), number(level)?))));
-    }
-    // Give each level the weakest login that passes it: a password (`pwd`), MFA (`mfa`), or else a
-    // phishing-resistant one (`phr`).
-    let levels = levels.into_iter().map(|(name, level)| {
-        // Keycloak refuses a level above those of the flow.
-        let is_reachable = level <= max_ages.keys().copied().max().unwrap_or(1);
-        let strength = if is_reachable && passes_with(level, Proof::Password) {
-            "pwd"
-        } else if is_reachable && passes_with(level, Proof::Code) {
-            "mfa"
-        } else {
-            "phr"
-        };
-        match max_ages.get(&level).copied().flatten() {
-            Some(seconds) => format!("{name}={strength}:{seconds}"),
-            None => format!("{name}={strength}"),
-        }
-    });
+    let max_ages = max_ages(realm, &all_steps);
+    let levels = acr_levels(realm, client, &max_ages, passes_with);
     // The highest level of the flow that does not exceed the client's applies, or else the flow's
     // lowest. If its maximum age is 0, a session never satisfies it.
     let effective_level = max_ages
@@ -172,10 +138,62 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
     Requirements {
         needs_factor: !passes(Proof::Password),
         needs_fresh_login: unknown.is_none() && (expires_at_once || !passes(Proof::Session)),
-        levels: levels.collect(),
+        levels,
         unknown,
         digest: digest(&[&descriptions.collect::<Value>().to_string()], 8),
     }
+}
+
+/// Each level of a flow, with the seconds for which a session keeps it, if the flow sets them.
+fn max_ages(realm: &Realm, all_steps: &[&Value]) -> BTreeMap<u64, Option<u64>> {
+    let conditions = all_steps
+        .iter()
+        .filter(|step| authenticator(step) == LEVEL_CONDITION);
+    conditions
+        .filter_map(|step| {
+            let settings = settings(realm, step)?;
+            Some((
+                number(&settings["loa-condition-level"])?,
+                number(&settings["loa-max-age"]),
+            ))
+        })
+        .collect()
+}
+
+/// The levels that a client can request, as values of `acr_level`: `NAME=STRENGTH[:MAX_AGE]`.
+/// `passes_with` says whether a proof passes the flow when a level is requested.
+fn acr_levels(
+    realm: &Realm,
+    client: &realm::Client,
+    max_ages: &BTreeMap<u64, Option<u64>>,
+    passes_with: impl Fn(u64, Proof) -> bool,
+) -> Vec<String> {
+    // A client can request a level by its number or by a name. The client's names are added last,
+    // so they override the realm's.
+    let numbers = max_ages.keys().map(|level| (level.to_string(), *level));
+    let mut levels: BTreeMap<_, _> = numbers.collect();
+    for map in level_maps(realm, client).iter().rev() {
+        let named = map.as_object().into_iter().flatten();
+        levels.extend(named.filter_map(|(name, level)| Some((name.clone(), number(level)?))));
+    }
+    // Give each level the weakest login that passes it: a password (`pwd`), MFA (`mfa`), or else a
+    // phishing-resistant one (`phr`).
+    let values = levels.into_iter().map(|(name, level)| {
+        // Keycloak refuses a level above those of the flow.
+        let is_reachable = level <= max_ages.keys().copied().max().unwrap_or(1);
+        let strength = if is_reachable && passes_with(level, Proof::Password) {
+            "pwd"
+        } else if is_reachable && passes_with(level, Proof::Code) {
+            "mfa"
+        } else {
+            "phr"
+        };
+        match max_ages.get(&level).copied().flatten() {
+            Some(seconds) => format!("{name}={strength}:{seconds}"),
+            None => format!("{name}={strength}"),
+        }
+    });
+    values.collect()
 }
 
 /// The highest level that a client's settings request, or 0 if they request none. An unknown name
@@ -331,6 +349,7 @@ impl Login<'_> {
             LEVEL_CONDITION => {
                 let level = settings(self.realm, condition)
                     .and_then(|config| number(&config["loa-condition-level"]));
+                // A condition without a readable level counts as level 2.
                 !self.has_run_level || level.unwrap_or(2) <= self.level
             }
             _ => true,

@@ -1,5 +1,8 @@
 //! Groups and roles of a realm. A role becomes a group with that `shared_role`, and whoever has the
 //! role becomes a member.
+//!
+//! `shared_role` is the attribute that gives a group's members a Keycloak role in their tokens. The
+//! `Survey` summarizes all users of the export, such as the roles that any of them has.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -29,6 +32,7 @@ pub struct Group {
     pub grants: Vec<(usize, String)>,
 }
 
+/// The groups of a realm. All indexes of groups, such as those in `by_path`, refer to `all`.
 #[derive(Default)]
 pub(super) struct Groups {
     /// The last group holds the users who must enroll in MFA.
@@ -97,6 +101,7 @@ impl Groups {
             .find(|name| self.names.insert(name.to_ascii_lowercase()))
             .expect("the numbers do not end");
         let mut record = Record::new(source_id, source_name, free);
+        // A description such as `${role_admin}` is a key for Keycloak's translations.
         let description = description
             .filter(|text| !text.starts_with("${"))
             .unwrap_or_default();
@@ -132,6 +137,8 @@ impl Groups {
                     .iter()
                     .all(roles::is_own)
             };
+            // A built-in role needs no group if all users or none have it, unless it includes a
+            // custom role.
             let is_built_in = roles::is_own(role);
             let is_held_by_all_or_none = roles.common.contains(role) || !assigned.contains(role);
             if is_built_in && is_held_by_all_or_none && !grants_custom_roles() {
@@ -280,6 +287,7 @@ fn count_names(groups: &[realm::Group], name_counts: &mut HashMap<String, usize>
     }
 }
 
+/// Adds the roles that are assigned to these groups and their subgroups to `roles`.
 fn collect_roles(groups: &[realm::Group], roles: &mut Vec<Role>) {
     for group in groups {
         roles.extend(roles::listed(&group.realm_roles, &group.client_roles));

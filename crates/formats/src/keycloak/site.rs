@@ -1,4 +1,8 @@
 //! The translation of a realm except its users, with notes on what is left out.
+//!
+//! The `Survey` summarizes all users of the export: their names, attributes and roles. A
+//! *restriction* is a Keycloak rule about access that Quorid cannot enforce; the migration disables
+//! the clients that it applies to.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -195,6 +199,7 @@ fn restrictions(realm: &Realm) -> Vec<String> {
     restrictions
 }
 
+/// Adds a note for each setting of the realm itself that is left out or works differently here.
 fn note_untranslated(realm: &Realm, notes: &mut Vec<String>) {
     let mut unknown = Vec::new();
     for key in keys::others(&realm.rest, keys::REALM) {

@@ -42,7 +42,7 @@ pub struct UserRules {
     pub site: Arc<Site>,
     /// The schema, and the options `--map` and `--ignore` for the attributes of users.
     pub columns: ImportColumnRules<'static>,
-    /// Value of `managed_by`.
+    /// Value of `managed_by`, which marks the accounts as maintained by this migration.
     pub owner: String,
     /// Whether email addresses are imported even if Keycloak has not verified them.
     pub trusts_addresses: bool,
@@ -123,13 +123,9 @@ impl UserRules {
         let credentials = self.credentials(user, &mut account.left_out);
         // Keycloak blocks this user until the email address is verified. Anyone could have
         // registered the account, so it must be disabled here too.
-        let is_unverified = user.enabled
-            && !user.email_verified
-            && user
-                .email
-                .as_ref()
-                .is_some_and(|address| !address.is_empty())
-            && (self.site.verifies_email || user.requires("VERIFY_EMAIL"));
+        let has_email = user.email.as_ref().is_some_and(|email| !email.is_empty());
+        let must_verify = self.site.verifies_email || user.requires("VERIFY_EMAIL");
+        let is_unverified = user.enabled && !user.email_verified && has_email && must_verify;
         if is_unverified {
             let note = "the user is disabled: email verification was pending in Keycloak";
             account.left_out.push(note.to_owned());
@@ -163,6 +159,7 @@ impl UserRules {
         };
         let is_verified = user.email_verified || self.trusts_addresses;
         let mail = user.email.as_ref().filter(|email| !email.is_empty());
+        // The values are in the order of `MIRRORED`: given name, family name, email address.
         for (name, value) in MIRRORED.iter().zip([
             user.first_name.as_ref(),
             user.last_name.as_ref(),
@@ -206,6 +203,8 @@ impl UserRules {
             if fields.is_empty() && is_harmless {
                 fields.extend(row.map(AccountField::Attribute));
             }
+            // An attribute that a claim needs is also copied to its custom attribute. One that
+            // neither a claim nor a field uses is reported.
             if let Some(added) = self.claimed_attributes.get(name) {
                 claimed.push((added, texts.clone()));
             } else if fields.is_empty() && !self.site.claimed_attributes.contains_key(name) {
@@ -229,6 +228,8 @@ impl UserRules {
         unread
     }
 
+    /// Converts the MFA methods and the links to identity providers. `left_out` gets a message for
+    /// each that is lost.
     fn credentials(&self, user: &User, left_out: &mut Vec<String>) -> ImportedCredentials {
         let mut imported = ImportedCredentials::default();
         let mut factors: Vec<_> = user
@@ -442,6 +443,8 @@ impl TranslatedUser {
             (line.login_name, line.real_name, line.attributes) = Default::default();
         } else if was_migrated {
             // Keep values that no migration run has set, such as an email address from LDAP.
+            // Part 4 has the first letters of the `MIRRORED` attributes that the last run did not
+            // set.
             let previously_missing = stored_part(4).unwrap_or_default();
             let was_set = |name: &&str| !previously_missing.contains(&name[..1]);
             let custom = rules.columns.schema.custom_attributes().iter();

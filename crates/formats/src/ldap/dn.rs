@@ -84,6 +84,7 @@ pub fn eq_normalized(a: &str, b: &str) -> bool {
         let words: Vec<_> = text.split_whitespace().collect();
         words.join(" ").to_lowercase()
     };
+    // Fast path: ASCII without spaces can be compared without allocating.
     let is_word = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
     if is_word(a) && is_word(b) {
         return a.eq_ignore_ascii_case(b);

@@ -1,4 +1,8 @@
 //! Reader for LDIF files that yields one entry at a time.
+//!
+//! Exports of Quorid have two special comments. `HAS` (`# quorid-has: `) precedes an attribute that
+//! other LDAP servers do not know; it is read like any other. `LACKS` (`# quorid-lacks: `) names an
+//! attribute that was written only because other servers require it; it is dropped.
 
 use std::io::{self, BufRead, Read as _};
 
@@ -84,13 +88,14 @@ impl<R: BufRead> LdifReader<R> {
                 None => (self.line + 1, self.next_line()?),
             };
             match line {
-                // The empty line before this record is missing.
+                // A `dn:` line begins the next record, even if no empty line precedes it.
                 Some(line)
                     if record.is_some() && strip_prefix_ignore_case(&line, "dn:").is_some() =>
                 {
                     self.ahead = Some((number, line));
                     return Ok(record.map(PartialLdifRecord::finish));
                 }
+                // Empty lines between records are skipped.
                 Some(line) if line.is_empty() && record.is_none() => {}
                 Some(line) if !line.is_empty() => match &mut record {
                     Some(record) => record.add_line(number, &line),
@@ -149,6 +154,7 @@ impl<R: BufRead> LdifReader<R> {
     fn append_line(&mut self, line: &mut Vec<u8>) -> Result<bool, LdifReadError> {
         let number = self.line + 1;
         let before = line.len();
+        // Allow one byte more than the limit, to detect a line that exceeds it.
         let bytes_left = LINE_BYTES_MAX.saturating_sub(before) as u64 + 1;
         let read = (&mut self.input).take(bytes_left).read_until(b'\n', line);
         let read = read.map_err(|error| self.failed(error))?;
@@ -159,6 +165,7 @@ impl<R: BufRead> LdifReader<R> {
             // The file ends after the space that announces the rest of a folded line.
             return Err(LdifReadError::CutOff { line: number });
         }
+        // Without a line feed, either the limit or the end of the file was reached.
         if line.pop_if(|last| *last == b'\n').is_none() {
             if line.len() > LINE_BYTES_MAX {
                 return Err(LdifReadError::TooLong { line: number });
@@ -355,8 +362,8 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
             .map_err(|_| format!("the value of {name} is not valid base64"))?,
         Some(_) | None => {
             let spaces = rest.iter().take_while(|byte| **byte == b' ').count();
-            // A value that really ends with a space is written in base64 (RFC 2849, note 8). A
-            // password keeps it anyway.
+            // Trailing spaces are dropped, because a value that really ends with one is written in
+            // base64 (RFC 2849, note 8). A password keeps them, as does a final escaped space.
             if name.eq_ignore_ascii_case("userPassword") || rest.ends_with(b"\\ ") {
                 rest[spaces..].to_vec()
             } else {

@@ -132,6 +132,8 @@ struct Problem {
 /// The summary of a check that passed, or its problem.
 type Finding = Result<String, Problem>;
 
+/// Runs all checks. Sources are checked only if there are any, and the feature level only if it can
+/// be raised.
 pub(super) fn judge(facts: &Facts) -> Vec<Check> {
     let mut findings = vec![
         (Topic::Quorum, quorum(facts)),
@@ -248,6 +250,7 @@ fn quorum(facts: &Facts) -> Finding {
         );
         return warning(format!("no response from {down}{more}"), fix);
     }
+    // All servers respond, but the majority needs every voter.
     if up == majority {
         let summary = "losing a host stops all logins, because there are fewer than three voters";
         return warning(summary, "quorid cluster invite NAME");
@@ -325,7 +328,7 @@ fn failover(facts: &Facts) -> Finding {
     let Some(host) = &facts.host else {
         return sso_unavailable(facts);
     };
-    let set_up =
+    let keepalived_fix =
         format!("on each host: quorid keepalived ADDRESS --install; or see {FAILOVER_PAGE}");
     if facts.servers.len() == 1 {
         return warning(
@@ -362,9 +365,10 @@ fn failover(facts: &Facts) -> Finding {
             "stop one host at a time, and check that you can still log in",
         );
     }
+    // No floating IP confirms failover, so judge by the number of servers that DNS points to.
     let is_in_dns = |server: &Server| server.addresses.iter().any(|ip| facts.dns.contains(ip));
     let names_in_dns = facts.names(is_in_dns);
-    let fix = floating.map_or(set_up, |floating| {
+    let fix = floating.map_or(keepalived_fix, |floating| {
         format!("point DNS only to the floating IP {floating}")
     });
     let servers_in_dns = facts.servers.iter().filter(|server| is_in_dns(server));
@@ -402,6 +406,7 @@ fn certificates(facts: &Facts) -> Finding {
         return failure(sentence(item, facts.now), &item.fix);
     }
     if let Some(acme) = &facts.acme {
+        // `acme.host` is the host name of the issued certificate, and empty if there is none.
         let is_missing = Some(&acme.host) != facts.host.as_ref();
         let status = if is_missing {
             Status::Failed

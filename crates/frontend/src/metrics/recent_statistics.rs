@@ -116,6 +116,8 @@ impl LookupLatencyHistogram {
     /// Returns the 99th percentile of the look-up durations in ms, interpolated within a bucket as
     /// Prometheus does it; none if there were no look-ups.
     fn p99_ms(&self) -> Option<f64> {
+        // `rank` is the position of the percentile among the sorted durations. `lower_latency` (in
+        // seconds) and `lower_count` are the limit and the cumulative count of the previous bucket.
         let rank = as_float(self.count) * 0.99;
         let (mut lower_latency, mut lower_count) = (0.0, 0.0);
         for (latency, within) in LATENCIES.iter().zip(self.within) {

@@ -52,6 +52,8 @@ const FIRST_COMMANDS: &str = "  quorid create ana 'Ana Lima'     prints the new 
 
 const SAMPLE_NOTICE: &str = "The users, groups and apps at example.org are fictional. None of these users has a password.\n";
 
+/// Runs the demo until Ctrl-C. `program` is the path of the `quorid` binary, and `keeps_directory`
+/// says whether the cluster's data outlives the demo.
 pub(super) async fn run(
     builder: TestbedBuilder,
     program: &Path,

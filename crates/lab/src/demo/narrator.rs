@@ -29,6 +29,7 @@ pub(super) struct TimelineEvent {
     /// Type of the event: the `event` field of a server's log, such as `elected`, or `kill`,
     /// `heard` and so on.
     pub(super) event: String,
+    /// Description of the event for the reader.
     pub(super) what: String,
     /// Raft term in which the event happened, if it has one.
     pub(super) term: Option<u64>,
@@ -230,6 +231,7 @@ fn verdict(held: bool, claim: &str, space: usize, figure: &str) -> Vec<String> {
         ]
         .concat()
     };
+    // Add the color last, because its escape sequences must not count toward the width.
     lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
     lines
 }
@@ -241,9 +243,8 @@ fn wrap_if_too_long(line: &str) -> Vec<String> {
     if line.chars().count() <= max_width {
         return vec![format!("{INDENT}{line}")];
     }
-    // When a long line is wrapped, its first part keeps repeated spaces, which may align it with
-    // other lines.
-    // So split the line at the last space that fits, unless that space is part of the indentation.
+    // `wrap` collapses repeated spaces, which may align the line with others. So the first part is
+    // split off here, at the last space that fits and is not part of the indentation.
     let end = line.char_indices().nth(max_width + 1);
     let head = end.map_or(&*line, |(end, _)| &line[..end]);
     let last_space = head.rfind(' ').filter(|at| !head[..*at].trim().is_empty());

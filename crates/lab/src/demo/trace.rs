@@ -171,10 +171,12 @@ fn covers(event: &LogEvent, revision: u64) -> bool {
         && number("last").is_some_and(|last| revision <= last)
 }
 
+/// A step of the traced account creation, `us` microseconds after the client sent it.
 fn step(us: f64, who: &str, what: &str) -> Value {
     json!({"us": us, "who": who, "what": what})
 }
 
+/// An event of the failover, `ms` milliseconds after the leader was killed.
 fn moment(ms: f64, who: &str, event: &str, what: &str) -> Value {
     json!({"ms": ms, "who": who, "event": event, "what": what})
 }
@@ -222,6 +224,8 @@ async fn trace_failover(cluster: &mut Testbed) -> LabResult<Value> {
         return Err(LabError::fault(format!("creating {name} failed: {error}")));
     }
 
+    // Build the timeline. Log events have wall-clock times, whereas the clients use this process's
+    // monotonic clock; `killed` has a reading of both.
     let mut events = cluster.events_since(killed.wall)?;
     events.retain(|event| event.server != old && FAILOVER_EVENTS.contains(&event.event.as_str()));
     let term = events.iter().rev().find(|event| event.is("elected"));

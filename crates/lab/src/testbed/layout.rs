@@ -108,6 +108,7 @@ impl Layout {
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
         let has_ldap = self.chooses_ldap_ports();
         for (node, server_ports) in self.nodes.iter_mut().zip(numbers.chunks(PORTS_PER_SERVER)) {
+            // Each chunk has the ports for clients, peers and LDAP, in this order.
             node.server.client_address = format!("{HOST}:{}", server_ports[0]);
             node.server.peer_address = format!("{HOST}:{}", server_ports[1]);
             node.ldap = has_ldap.then(|| format!("{HOST}:{}", server_ports[2]));
@@ -324,6 +325,7 @@ pub(super) fn temporary_directory() -> TestbedResult<TempDir> {
     created.or_cannot("make a directory in", std::env::temp_dir())
 }
 
+/// The name and paths of server `number`, counted from 1. Its addresses are assigned later.
 fn node(directory: &Path, number: usize) -> ServerInfo {
     let name = format!("s{number}");
     ServerInfo {

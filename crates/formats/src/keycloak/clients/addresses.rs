@@ -1,5 +1,8 @@
 //! The URIs of a client. Those with wildcards are stored as patterns, which by themselves allow no
 //! redirect.
+//!
+//! `source` is the client as Keycloak exported it, and `record` collects its attributes in Quorid
+//! and the advice for the admin.
 
 use quorid_directory::{
     APP_ADDRESS, AttributeNumber, LOGOUT_NOTICE_ADDRESS, LOGOUT_PATTERN, LOGOUT_URI,
@@ -17,6 +20,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     if !has_logins {
         return;
     }
+    // A start page that stays relative is on Keycloak's own host, and is left out.
     let start_page = absolute(source, text(&source.rest, "baseUrl"));
     record.put(
         APP_ADDRESS,
@@ -127,6 +131,7 @@ pub(super) fn origins(source: &Client) -> Vec<String> {
         // `+` stands for the origins of all redirect URIs.
         for uri in source.redirect_uris.iter().map(|uri| absolute(source, uri)) {
             if uri.starts_with("http://") || uri.starts_with("https://") {
+                // Keep `scheme://host:port`, which ends at the third slash.
                 origins.push(uri.splitn(4, '/').take(3).collect::<Vec<_>>().join("/"));
             }
         }
@@ -147,7 +152,7 @@ fn put(
 }
 
 /// Resolves a relative URI against the client's root URL. It stays relative if it points to
-/// Keycloak's own host.
+/// Keycloak's own host: then the root URL is empty, or a variable such as `${authBaseUrl}`.
 fn absolute(source: &Client, address: &str) -> String {
     let root = text(&source.rest, "rootUrl");
     if address.starts_with('/') && !root.starts_with("${") {

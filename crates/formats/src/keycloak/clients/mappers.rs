@@ -42,7 +42,9 @@ const CLAIM_TARGETS: [&str; 4] = [
 /// The mappers of one client scope, or those of the client itself.
 pub(super) struct Mappers<'a, 'r> {
     pub(super) context: &'a mut Context<'r>,
+    /// The client as Keycloak exported it.
     pub(super) source: &'a realm::Client,
+    /// The translated client, which receives the values, notes and restrictions.
     pub(super) client: &'a mut Client,
     /// Name of the scope; empty for the client.
     pub(super) scope: &'a str,
@@ -69,6 +71,9 @@ impl<'a> Config<'a> {
 type Mapped = Result<(), String>;
 
 impl Mappers<'_, '_> {
+    /// Translates the mappers of the client's protocol. One that cannot be translated becomes a
+    /// note for the admin. One that renames a role becomes a restriction, which disables the
+    /// client.
     pub(super) fn translate<'m>(mut self, mappers: impl Iterator<Item = &'m Value>) {
         let protocol = self.source.protocol();
         for mapper in mappers {
@@ -100,7 +105,7 @@ impl Mappers<'_, '_> {
 
     fn oidc(&mut self, kind: &str, config: Config<'_>) -> Mapped {
         let claim = config.text("claim.name");
-        // The two mappers that check this are on unless the setting turns them off.
+        // The audience-resolve and allowed-origins mappers also apply if this setting is missing.
         let is_in_access_token =
             config.0["access.token.claim"].is_null() || config.is_true("access.token.claim");
         match kind {
@@ -179,6 +184,7 @@ impl Mappers<'_, '_> {
         {
             return self.standard_claim(scope, claim);
         }
+        // A mapper for `sub` chooses the client's subject, which cannot depend on a scope.
         match (claim, attribute) {
             ("sub", "id") => return Ok(()),
             ("sub", "username") if self.condition.is_empty() => {
@@ -192,8 +198,8 @@ impl Mappers<'_, '_> {
             (false, "" | "String") => "first",
             (false, _) => "json",
         };
-        // The name is checked first, so that no attribute is added for a claim that cannot be
-        // mapped.
+        // If any user has the attribute, `template_for` may add a custom attribute to the schema.
+        // Validate the claim's name first, so that none is added for a claim that cannot be mapped.
         if self.context.survey.attributes.contains(attribute) {
             claim_name(claim)?;
         }
@@ -293,6 +299,7 @@ impl Mappers<'_, '_> {
         self.put(FIXED_ROLE, &role.text())
     }
 
+    /// Stores the mapped claim `NAME=TEMPLATE`. A mapper without a claim name has no effect.
     fn claim(&mut self, name: &str, template: &str) -> Mapped {
         if name.is_empty() {
             return Ok(());
@@ -322,6 +329,7 @@ fn claim_name(name: &str) -> Result<String, String> {
     } else {
         name.to_owned()
     };
+    // Let the parser of mapped claims validate the name, with a dummy template.
     let sample = format!("{}=1", reject_equals(&name)?);
     let parsed = AttributeSyntax::Oauth(OauthSyntax::MappedClaim).parse(&sample);
     parsed.map_err(|_| format!("mappers cannot set `{name}` in Quorid"))?;

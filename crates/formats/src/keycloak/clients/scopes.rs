@@ -21,42 +21,22 @@ use crate::keycloak::{
     site::Context,
 };
 
-/// The default and optional scopes that Keycloak creates for a realm that defines none, as far as
+/// The default scopes that Keycloak creates for a realm that defines none, as far as
 /// they affect the translation.
 const DEFAULT_NAMES: [&str; 5] = ["profile", "email", "roles", "web-origins", "role_list"];
+/// The optional scopes that Keycloak creates for such a realm.
 const OPTIONAL_NAMES: [&str; 4] = ["offline_access", "phone", "address", "microprofile-jwt"];
 
+/// Adds the scopes, visible roles and mappers of `source`, the exported client, to `client`.
 pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, client: &mut Client) {
-    let id = &source.client_id;
     let sees_all_roles = source.flag_or(
         "fullScopeAllowed",
         !source.flag_or("consentRequired", false),
     );
     let roles = context.roles;
-    // First the client itself: the roles that its tokens may contain, and its own mappers.
-    // `roles.common` has the built-in roles that every user has.
-    let visible_roles = if sees_all_roles {
-        client.record.put(ROLE_FILTER, ALL_ROLES);
-        roles.common.clone()
-    } else {
-        let client_roles = roles
-            .iter()
-            .map(|(role, _)| role)
-            .filter(|role| role.client.as_ref() == Some(id));
-        &roles.expand(client_roles.cloned()) | &roles.mapped_to("client", id)
-    };
-    expose_roles(context, "", &visible_roles, &mut client.record);
-    let client_mappers = list(source.rest.get("protocolMappers"));
-    Mappers {
-        context,
-        source,
-        client,
-        scope: "",
-        condition: "",
-    }
-    .translate(client_mappers);
+    translate_client(context, source, client, sees_all_roles);
 
-    // Then each client scope: who gets it, the roles that it exposes, and its mappers.
+    // For each client scope: who gets it, the roles that it exposes, and its mappers.
     for (scope, is_optional) in scopes(context.realm, source) {
         let name = scope["name"].as_str().unwrap_or_default();
         // If roles are mapped to a scope, only users with one of them get it.
@@ -71,6 +51,9 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
         let is_listed =
             scope["attributes"]["include.in.token.scope"] != "false" && source.protocol() == OIDC;
         let is_valid_name = !name.is_empty() && !name.contains([' ', '[', ']']);
+        // A scope that always applies and is not listed is not stored itself; only its mappers and
+        // roles are. Any other needs a name that fits the syntax of conditions, and a SAML client
+        // can have no conditional scope.
         let needs_name = is_conditional || is_listed;
         if (needs_name && !is_valid_name) || (is_conditional && source.protocol() == SAML) {
             client
@@ -123,6 +106,40 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
     override_defaults(context.realm, source, &mut client.record);
 }
 
+/// Translates what applies regardless of scopes: the roles that the client's tokens may contain,
+/// and the client's own mappers.
+fn translate_client(
+    context: &mut Context<'_>,
+    source: &realm::Client,
+    client: &mut Client,
+    sees_all_roles: bool,
+) {
+    let id = &source.client_id;
+    let roles = context.roles;
+    // `roles.common` has the built-in roles that every user has.
+    let visible_roles = if sees_all_roles {
+        client.record.put(ROLE_FILTER, ALL_ROLES);
+        roles.common.clone()
+    } else {
+        let client_roles = roles
+            .iter()
+            .map(|(role, _)| role)
+            .filter(|role| role.client.as_ref() == Some(id));
+        // The union of the client's own roles, with those they include, and the roles mapped to it.
+        &roles.expand(client_roles.cloned()) | &roles.mapped_to("client", id)
+    };
+    expose_roles(context, "", &visible_roles, &mut client.record);
+    let client_mappers = list(source.rest.get("protocolMappers"));
+    Mappers {
+        context,
+        source,
+        client,
+        scope: "",
+        condition: "",
+    }
+    .translate(client_mappers);
+}
+
 /// Lets a client's tokens contain these roles, except Keycloak's admin roles. A role that every
 /// user has becomes a `fixed_role`, because it has no group.
 fn expose_roles(
@@ -170,6 +187,7 @@ fn scopes(realm: &Realm, source: &realm::Client) -> Vec<(Value, bool)> {
     let has_scopes = realm.rest.contains_key("clientScopes");
     let has_lists = source.rest.contains_key("defaultClientScopes")
         || source.rest.contains_key("optionalClientScopes");
+    // The client's own lists apply, or else the realm's, or else Keycloak's built-in ones.
     let names = |client_key: &str, realm_key: &str, fallback: &[&'static str]| -> Vec<&str> {
         if has_lists {
             texts(source.rest.get(client_key)).collect()
