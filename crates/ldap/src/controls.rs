@@ -221,11 +221,12 @@ impl LdapRequestControls {
             .map(|deref| &deref.selection)
             .chain(before)
             .chain(after);
-        if values.len() > VALUES_MAX
-            || derefs.len() > DEREFS_MAX
-            || !selections.all(AttributeSelection::is_bounded)
-            || !assertion.iter().chain(values).all(is_bounded)
-        {
+        let mut filters = assertion.iter().chain(values);
+        let is_within_limits = values.len() <= VALUES_MAX
+            && derefs.len() <= DEREFS_MAX
+            && selections.all(AttributeSelection::is_bounded)
+            && filters.all(is_bounded);
+        if !is_within_limits {
             let why = "a request control has too many conditions or attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why));
         }
@@ -235,7 +236,8 @@ impl LdapRequestControls {
     /// Decodes the value of one LDAP control into its field. `None` if the value is missing or
     /// invalid.
     fn decode(&mut self, schema: &Schema, control: &UndecodedLdapControl) -> Option<()> {
-        // The outer `None` is a control without a value, the inner one an invalid value.
+        // The outer `None` is a control without a value, and the inner one an invalid value. A
+        // control that needs a value rejects both with `value??`.
         let value = control.value.as_deref().map(ber::read);
         match control.oid.as_str() {
             MANAGE_DSA_IT => {}

@@ -229,7 +229,8 @@ fn member_value(tree: &LdapTreeLayout, attribute: &str, (kind, name): &NamedMemb
 
 impl MemberList {
     /// Reads the next members of a large group. Returns only the attribute values that the client
-    /// selected, so the result can be empty although more members follow.
+    /// selected, so the result can be empty although more members follow. `members` is the
+    /// caller's copy of `self.members`, which this advances.
     pub(super) fn next(
         &self,
         reader: &Reader,
@@ -270,7 +271,8 @@ pub(super) fn entry_to_stream(
     selection: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
     // A search for attribute names alone must know at once whether the group has members.
-    build_entry(reader, tree, object, selection, !selection.only_types)
+    let streams_unsettled = !selection.only_types;
+    build_entry(reader, tree, object, selection, streams_unsettled)
 }
 
 /// Builds the entry for [`entry`] and [`entry_to_stream`]. `streams_unsettled` selects the latter's
@@ -386,6 +388,7 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
     let is_missing = |attribute| object.values(attribute).is_empty();
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     let is_posix_account = || object.kind.is_account() && !is_missing(POSIX_NUMBER);
+    // The value is derived from another stored attribute, `source`: the full name or the username.
     let (source, derivation) =
         if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME) {
             // A stored family name may have several words, so the rest of the full name is not the

@@ -231,6 +231,8 @@ impl LdapFilterConverter<'_> {
         SearchFilter::Or(vec![stored, computed])
     }
 
+    /// Converts a condition with `=`, `>=` or `<=`. Attributes that the server computes have an arm
+    /// each; the last two arms are for stored attributes.
     fn comparison_filter(
         &self,
         name: &str,
@@ -241,11 +243,11 @@ impl LdapFilterConverter<'_> {
         // An LDAP time is compared as a whole second, but stored times are in milliseconds.
         let time_range = || {
             let time = quorid_formats::ldap::parse_time(value)?;
-            let within = (time, Time(time.0 + 999));
-            Some(comparison.range(within, (Time(0), Time(u64::MAX))))
+            let whole_second = (time, Time(time.0 + 999));
+            Some(comparison.range(whole_second, (Time(0), Time(u64::MAX))))
         };
-        let lower = resolve(self.schema, name).to_ascii_lowercase();
-        Ok(match (lower.as_str(), comparison) {
+        let attribute = resolve(self.schema, name).to_ascii_lowercase();
+        Ok(match (attribute.as_str(), comparison) {
             ("createtimestamp", _) => {
                 time_range().map_or(SearchFilter::Undefined, SearchFilter::Created)
             }
@@ -277,6 +279,7 @@ impl LdapFilterConverter<'_> {
             // A locked POSIX account shows a `shadowExpire` of 1, and no other entry has the
             // attribute.
             ("shadowexpire", Comparison::Equal) if value == "1" => self.present(name),
+            // No entry shows any other value of the attributes that mark a locked account.
             (
                 "pwdaccountlockedtime" | "nsaccountlock" | "logindisabled" | "shadowexpire",
                 Comparison::Equal,
@@ -479,6 +482,7 @@ pub(super) fn is_free_text(row: &SchemaAttribute) -> bool {
     !row.unique && matches!(row.syntax, RealName | Line { .. } | Text { .. } | Gecos)
 }
 
+/// Creates the filter that compares the stored attribute `row` with a parsed value.
 fn operator_filter(
     row: &SchemaAttribute,
     value: AttributeValue,

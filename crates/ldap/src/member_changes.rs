@@ -3,6 +3,8 @@
 //!
 //! `member` and `uniqueMember` have the direct members. `memberUid` also has the accounts of nested
 //! groups, and a change of `memberUid` never modifies those groups.
+//!
+//! A *nested group* is a group that is a member of the changed group, directly or indirectly.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +63,8 @@ pub(super) fn named_members(
                 .iter()
                 .any(|placeholder| placeholder.eq_ignore_ascii_case(name))
         };
-        let is_placeholder = matches!(entry, DnTarget::Nowhere { .. })
+        let is_unknown_entry = matches!(entry, DnTarget::Nowhere { .. });
+        let is_placeholder = is_unknown_entry
             && matches!(dn.parts(), [rdn] if rdn.attribute == "cn" && is_placeholder_name(&rdn.value));
         if !is_placeholder {
             let (_, member) = tree.object(entry)?;
@@ -125,6 +128,7 @@ impl<'a> LdapMembersDraft<'a> {
             let is_added = match change.action {
                 LdapModificationKind::Add => true,
                 LdapModificationKind::Delete if !change.values.is_empty() => false,
+                // A deletion without values is a replacement with an empty list.
                 LdapModificationKind::Delete | LdapModificationKind::Replace => {
                     self.replace(name, members, keeps_groups).await?;
                     continue;
@@ -187,6 +191,7 @@ impl<'a> LdapMembersDraft<'a> {
             (false, _) if !is_present && !self.is_permissive => {
                 return Err(LdapError::no_such_value(name));
             }
+            // The deletion cannot take effect while the nested group still provides the value.
             (false, Some(group)) if keeps_groups => {
                 return Err(nested_member_error(&member, &group));
             }
@@ -238,10 +243,13 @@ impl<'a> LdapMembersDraft<'a> {
         // Stored members that are not listed are removed.
         while !stored.has_ended() {
             for (kind, name) in self.reader.next_members(&mut stored, MEMBERS_PER_YIELD)? {
-                let Some(member) = selector(kind, name).filter(|member| !missing.remove(member))
-                else {
+                let Some(member) = selector(kind, name) else {
                     continue;
                 };
+                let is_listed = missing.remove(&member);
+                if is_listed {
+                    continue;
+                }
                 if is_member_uid
                     && keeps_groups
                     && let Some(group) = self.membership(&member)?.nested_group

@@ -5,6 +5,9 @@
 //!
 //! A `row` is the definition of an attribute in the schema. An account stores one *POSIX number*,
 //! which LDAP shows as both `uidNumber` and `gidNumber`.
+//!
+//! A *descriptive* attribute only describes a user, as a phone number does. It neither identifies
+//! an account nor limits its logins.
 
 use std::collections::BTreeMap;
 
@@ -99,6 +102,7 @@ pub(super) struct LdapEntryDraft<'a> {
     changes: LdapEntryChanges,
 }
 
+/// One LDAP attribute of the draft, with its values after the modifications so far.
 struct DraftAttribute<'a> {
     name: String,
     row: &'a SchemaAttribute,
@@ -183,7 +187,8 @@ impl<'a> LdapEntryDraft<'a> {
                 Err(why) => return Err(why),
             }
         }
-        let is_blank = requested.is_empty() && !texts.is_empty();
+        // The client sent values, but each was blank or left out.
+        let has_only_blanks = requested.is_empty() && !texts.is_empty();
         // Finds a value in a list. Case is ignored, except in paths and SSH keys.
         let position = |values: &[AttributeValue], value: &AttributeValue| {
             let same = |other: &AttributeValue| {
@@ -212,7 +217,7 @@ impl<'a> LdapEntryDraft<'a> {
         self.changes.depends_on_version |= *action != LdapModificationKind::Replace;
         match action {
             // A required attribute keeps its value if the client sends only blank ones.
-            LdapModificationKind::Replace if is_blank && row.required => {}
+            LdapModificationKind::Replace if has_only_blanks && row.required => {}
             LdapModificationKind::Replace => {
                 attribute.values = requested;
                 attribute.default = None;
@@ -309,11 +314,11 @@ impl<'a> LdapEntryDraft<'a> {
             }
         }
         // An account's `gidNumber` is set aside: it is checked below, and never becomes an edit.
-        let is_group_number = |attribute: &DraftAttribute<'_>| {
+        let is_account_gid = |attribute: &DraftAttribute<'_>| {
             self.kind.is_account() && attribute.name == "gidnumber"
         };
-        let group_number = self.attributes.iter().position(is_group_number);
-        let group_number = group_number.map(|at| self.attributes.remove(at).values);
+        let gid_position = self.attributes.iter().position(is_account_gid);
+        let requested_gid = gid_position.map(|at| self.attributes.remove(at).values);
         // If a request uses two names of an attribute, the later change counts, unless it is empty
         // or changes nothing.
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -335,7 +340,7 @@ impl<'a> LdapEntryDraft<'a> {
             && classes::asks_for_number(self.kind, &self.classes);
         // A `gidNumber` other than the account's own number is allowed only in the request that
         // gives the account its number. It then names a group that the account joins.
-        if let Some(mut gid_number) = group_number
+        if let Some(mut gid_number) = requested_gid
             && gid_number != posix_number
         {
             let gets_number = !had_number && (!posix_number.is_empty() || assigns_number);
@@ -346,6 +351,8 @@ impl<'a> LdapEntryDraft<'a> {
             }
             self.changes.primary_group = gid_number.pop();
         }
+        // Object classes follow from the attributes, so changes of `objectClass` are checked
+        // against the object as it will be after the request.
         if let Some(before) = self.before
             && !self.classes.is_empty()
         {

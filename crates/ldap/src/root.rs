@@ -101,7 +101,8 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
             .map_or(&[][..], |attribute| attribute.vals.as_slice())
     };
     let is_known = |name: &str| is_known(name) || !values(name).is_empty();
-    let any = |name: &str, is_match: &dyn Fn(&str) -> bool| {
+    // Whether one value of an attribute passes a test. `None` for an unknown attribute.
+    let any_value = |name: &str, is_match: &dyn Fn(&str) -> bool| {
         let mut texts = values(name).iter();
         is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(is_match)))
     };
@@ -120,14 +121,14 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
         combined
     };
     match filter {
-        LdapFilter::And(filters) => combine(filters, false),
-        LdapFilter::Or(filters) => combine(filters, true),
+        LdapFilter::And(filters) => combine(filters, /* decisive */ false),
+        LdapFilter::Or(filters) => combine(filters, /* decisive */ true),
         LdapFilter::Not(filter) => entry_matches(entry, filter).map(|is_match| !is_match),
         LdapFilter::Present(name) => is_known(name).then(|| !values(name).is_empty()),
         LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
-            any(name, &|text| eq_normalized(text, value))
+            any_value(name, &|text| eq_normalized(text, value))
         }
-        LdapFilter::Substring(name, parts) => any(name, &|text| pattern(parts).matches(text)),
+        LdapFilter::Substring(name, parts) => any_value(name, &|text| pattern(parts).matches(text)),
         LdapFilter::GreaterOrEqual(..)
         | LdapFilter::LessOrEqual(..)
         | LdapFilter::Extensible(_) => None,

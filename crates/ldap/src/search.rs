@@ -1,4 +1,7 @@
 //! LDAP searches (RFC 4511, 4.5) and comparisons (4.10).
+//!
+//! A *container* is the base entry or an organizational unit, and an *object* is an account or
+//! group. Containers are computed for each search, and objects are read from the directory.
 
 use std::time::Duration;
 
@@ -142,6 +145,7 @@ impl LdapServerSession {
         }
         let selection =
             AttributeSelection::new(reader.schema(), std::slice::from_ref(&request.atype));
+        // True for a group with too many members to load. Its entry then lacks the member list.
         let mut is_large = false;
         let found = match &target {
             DnTarget::Object(unit, selector) => {
@@ -210,11 +214,12 @@ impl LdapSearchResponder<'_> {
                 Some(id.try_into().map_err(|_| invalid_cookie_error())?),
             ),
         };
-        let paged = |cookie: Vec<u8>| match page {
+        let page_controls = |cookie: Vec<u8>| match page {
             Some(_) => vec![next_page(cookie)],
             None => Vec::new(),
         };
-        // If this is more than `limit`, `send_containers` returns a cookie, and the page ends
+        // `sent` counts the entries of this response, beginning with the containers that are sent
+        // next. If those exceed `limit`, `send_containers` returns a cookie, and the response ends
         // there.
         let mut sent = scope
             .containers
@@ -225,11 +230,11 @@ impl LdapSearchResponder<'_> {
             .await?
         {
             Some(_) if page.is_none() => return Err(size_limit_error(limit).into()),
-            Some(cookie) => return Ok(paged(cookie)),
+            Some(cookie) => return Ok(page_controls(cookie)),
             None => {}
         }
         let Some(filter) = scope.objects else {
-            return Ok(paged(Vec::new()));
+            return Ok(page_controls(Vec::new()));
         };
         let after = after.map(ObjectId::from_bytes);
         let mut search = self.start_search(filter, after).await?;
@@ -253,7 +258,7 @@ impl LdapSearchResponder<'_> {
             self.check_deadline()?;
         }
         let after = search.after().map(|id| id.as_bytes().to_vec());
-        Ok(paged(after.unwrap_or_default()))
+        Ok(page_controls(after.unwrap_or_default()))
     }
 
     /// Sends up to `room` of the `containers`, without the first `skipped`. Returns the cookie for
@@ -300,14 +305,14 @@ impl LdapSearchResponder<'_> {
         page: Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let sortable = match order.check(self.reader.schema()) {
+        let sorted = match order.check(self.reader.schema()) {
             Ok(()) => {
                 self.try_send_sorted(&mut scope, order, &page, size_limit)
                     .await?
             }
             Err(unsortable) => Err(unsortable),
         };
-        let LdapSortError { code, attribute } = match sortable {
+        let LdapSortError { code, attribute } = match sorted {
             Ok(controls) => return Ok(controls),
             Err(unsortable) => unsortable,
         };
@@ -394,11 +399,12 @@ impl LdapSearchResponder<'_> {
         if cookie.is_some() && page.is_none() {
             return Err(size_limit_error(limit).into());
         }
-        let page = page
-            .iter()
-            .map(|_| next_page(cookie.clone().unwrap_or_default()));
-        let sorted = sort_response(LdapResultCode::Success, None);
-        Ok(Ok(page.chain([sorted]).collect()))
+        let mut controls = Vec::new();
+        if page.is_some() {
+            controls.push(next_page(cookie.unwrap_or_default()));
+        }
+        controls.push(sort_response(LdapResultCode::Success, None));
+        Ok(Ok(controls))
     }
 }
 

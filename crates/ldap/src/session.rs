@@ -282,7 +282,7 @@ impl LdapServerSession {
         // response has been sent.
         let (outcome, _permit) = envelope.run(work, on_envelope_error, code).await;
         // A rejected request gets a response too. Only a lost connection gets none.
-        let mut policy = None;
+        let mut policy_error = None;
         let Response {
             result,
             mut controls,
@@ -291,13 +291,14 @@ impl LdapServerSession {
         } = match outcome {
             Ok(response) => response,
             Err(Failure::Refused(mut refusal)) => {
-                policy = refusal.policy;
+                policy_error = refusal.policy;
+                // `unsorted` is the response control that says why the results cannot be sorted.
                 let controls = refusal.unsorted.take().into_iter().collect();
                 Response::new(refusal.into(), controls)
             }
             Err(Failure::Disconnected) => return Err(Failure::Disconnected),
         };
-        controls.extend(wants_policy.then(|| password_policy(policy)));
+        controls.extend(wants_policy.then(|| password_policy(policy_error)));
         let mut op = respond(result);
         if let LdapOp::ExtendedResponse(extended) = &mut op {
             extended.name = starts_tls.then(|| START_TLS.to_owned());
@@ -330,6 +331,7 @@ impl LdapServerSession {
             LdapOp::SearchRequest(request) => {
                 request.base.is_empty() && request.scope == LdapSearchScope::Base
             }
+            // A bind without a name cannot log in with a password.
             LdapOp::BindRequest(request) => request.dn.is_empty(),
             _ => false,
         };
@@ -359,6 +361,8 @@ impl LdapServerSession {
                 Vec::new()
             }
             LdapOp::SearchRequest(mut request) => {
+                // Conditions that all alternatives of an `or` share are moved out of it, so that
+                // the rest can use indexes.
                 factor(&mut request.filter);
                 self.search(wire, id, &request, request_controls).await?
             }
@@ -405,6 +409,7 @@ impl LdapServerSession {
             LdapError::new(LdapResultCode::InvalidCredentials, why)
         };
         match request.cred {
+            // An anonymous bind. `handle_request` has already reset the identity.
             LdapBindCred::Simple(password) if request.dn.is_empty() && password.is_empty() => {}
             LdapBindCred::Simple(password) if password.is_empty() => {
                 // Some clients send a bind with an empty password that a user entered, and would

@@ -62,6 +62,7 @@ pub(super) struct LdapSortKey {
 /// attribute, and its id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LdapSortCursor {
+    /// One text from [`sortable`] for each sort key; `None` if the entry lacks that attribute.
     texts: Vec<Option<String>>,
     pub(super) id: ObjectId,
 }
@@ -79,6 +80,7 @@ impl LdapSortKey {
         let mut parts = value.expect_constructed()?.into_iter().peekable();
         Some(Self {
             attribute: ber::text(parts.next()?)?,
+            // Both fields are optional: tag 0 is `orderingRule`, and tag 1 is `reverseOrder`.
             rule: match parts.next_if(|part| ber::is_tagged(part, 0)) {
                 Some(rule) => Some(ber::text(rule)?),
                 None => None,
@@ -144,6 +146,7 @@ impl LdapSortCursor {
         let mut cookie = self.id.as_bytes().to_vec();
         for text in &self.texts {
             let text = text.as_deref();
+            // A text has at most `TEXT_BYTES_MAX` bytes, so its length fits and is never 255.
             cookie.push(text.map_or(u8::MAX, |text| u8::try_from(text.len()).unwrap_or(0)));
             cookie.extend(text.unwrap_or_default().bytes());
         }
@@ -207,6 +210,7 @@ impl LdapSearchResponder<'_> {
         }
     }
 
+    /// Computes an object's sort position. `selection` names the sort attributes.
     async fn cursor_of(
         &mut self,
         order: &LdapSortControl,

@@ -1,5 +1,8 @@
 //! The LDAP schema that the server publishes, and the names by which clients may refer to its
 //! attributes.
+//!
+//! The `Schema` type is the directory's own schema, and a `row` is the definition of one attribute
+//! in it.
 
 use std::sync::LazyLock;
 
@@ -87,9 +90,12 @@ fn with_custom_attributes(class: &str, schema: &Schema) -> String {
     let custom =
         rows.filter(|row| row.ldap.is_empty() && !row.is_read_only() && row.kinds.contains(kind));
     let names = custom.flat_map(|row| row.ldap_names());
-    names.fold(unclosed.to_owned(), |unclosed, name| {
-        unclosed + " $ " + &name
-    }) + " ) )"
+    let mut description = unclosed.to_owned();
+    for name in names {
+        description.push_str(" $ ");
+        description.push_str(&name);
+    }
+    description + " ) )"
 }
 
 /// LDAP schema descriptions of the attributes that no LDAP standard defines.
@@ -121,6 +127,7 @@ fn custom_attributes(schema: &Schema) -> impl Iterator<Item = String> {
         } else {
             ""
         };
+        // A custom attribute has no numeric OID, so `{name}-oid` takes its place.
         format!("( {name}-oid NAME '{name}' {syntax}{single}{usage} )")
     })
 }

@@ -133,6 +133,7 @@ pub fn make_server(
 ) -> Result<CertPaths, CertError> {
     check_server_name(name)?;
     let hosts = if options.force && hosts.is_empty() {
+        // The replaced certificate is in `out_dir`, or in `ISSUED` if its key was made elsewhere.
         let dirs = [options.out_dir.clone(), options.ca_dir.join(ISSUED)];
         dirs.iter()
             .map(|dir| existing_hosts(name, dir))
@@ -283,6 +284,7 @@ fn host_name(host: &str) -> Result<SanType, CertError> {
     Ok(SanType::DnsName(name))
 }
 
+/// Fails if the key or the certificate exists. `remedy` is appended to the error message.
 fn refuse_overwriting(files: &CertPaths, remedy: &'static str) -> Result<(), CertError> {
     for path in [&files.key, &files.certificate] {
         if path.symlink_metadata().is_ok() {

@@ -140,10 +140,11 @@ pub fn issuance_of(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     };
     let parsed = parse(certificate)?;
     let valid_from = time_of(parsed.validity().not_before.timestamp());
+    let own_issue_time = valid_from.after(CLOCK_SKEW.as_secs() * 1_000);
     let renewal = renewal_times(parsed.subject());
     Some(Issuance {
         holder,
-        issued_at: renewal.map_or(valid_from.after(CLOCK_SKEW.as_secs() * 1_000), |(at, _)| at),
+        issued_at: renewal.map_or(own_issue_time, |(original_issued, _)| original_issued),
         renewed: renewal.map(|(_, signed)| signed),
         expires: time_of(parsed.validity().not_after.timestamp()),
     })

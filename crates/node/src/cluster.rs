@@ -163,11 +163,14 @@ pub(super) async fn watch_cluster(
         // `next_check_in`.
         let mut next_check_in = parts.config.timing.heartbeat();
         if observed.leads() {
+            // The first pass of the loop as the leader of a term counts as the time of its
+            // election.
             let elected_at = match elected {
                 Some((term, elected_at)) if term == observed.term => elected_at,
                 Some(_) | None => Instant::now(),
             };
             elected = Some((observed.term, elected_at));
+            // The only voter is a majority by itself, so its lease cannot expire.
             if observed.votes_alone() {
                 next_check_in = silence_max;
             } else {
@@ -183,6 +186,7 @@ pub(super) async fn watch_cluster(
         } else {
             next_check_in = silence_max.saturating_sub(contact.silence());
         }
+        // `leads` is tested again, because `leader` may just have been cleared above.
         if observed.leads()
             && let Some((_, elected_at)) = elected
         {

@@ -6,6 +6,9 @@
 //! Each folder has one job, which its root module describes.
 //!
 //! This crate is internal: its public items may change in any version.
+//!
+//! A *revision* is the log index of an applied entry. A *checkpoint* makes the applied state
+//! durable. A *read lease* lets a server, its *holder*, answer reads without asking the leader.
 
 mod cluster;
 mod config;
@@ -297,7 +300,8 @@ impl RaftNode {
         let applied = traces::split("propose", self.write(command), stages).await?;
         // Servers with a read lease answer reads without asking the leader. So a command is
         // acknowledged only when they all see its result. Logins are exempt: a leased read may miss
-        // them.
+        // them. A command that changed nothing (`Impact::Answer`) waits too, because its reply may
+        // reveal an earlier change. `is_planted` tests for a bug that only the simulation injects.
         match applied.impact {
             Impact::Login => {}
             Impact::Answer if is_planted(PlantedBug::RetrySkipsHolders) => {}
@@ -370,6 +374,8 @@ impl RaftNode {
         self.read_barrier_with(None).await
     }
 
+    /// Like [`read_barrier`](Self::read_barrier). `witness` is the vote that a follower sent with
+    /// its read, which counts as its confirmation of this leader.
     async fn read_barrier_with(&self, witness: Option<Witness>) -> Result<(), ServerUnavailable> {
         self.check_leader()?;
         if is_planted(PlantedBug::ReadSkipsBarrier) {
@@ -629,6 +635,7 @@ impl RaftNode {
         self.parts().peers.standing().dialer()
     }
 
+    /// Creates the error that points a client to `leader`, or else to the last known leader.
     fn not_leader(&self, leader: Option<u64>) -> ServerUnavailable {
         let state = self.state();
         // The Raft engine reports no leader once the leader's lease has expired. The last known

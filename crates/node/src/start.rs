@@ -16,10 +16,11 @@ use std::{
 use openraft::errors::{InitializeError, RaftError};
 use quorid_directory::FeatureLevel;
 use quorid_net::tls::PeerTlsClientConfig;
+use quorid_oidc::ClusterSecret;
 use quorid_runtime::seams::{BoxFuture, Seams};
 use quorid_state::DirectoryStore;
 use quorid_storage::{
-    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary,
+    DurableRaftLog, Fault, IntoStorageFault as _, RaftLogPosition, RaftLogSummary, ServerIdentity,
 };
 use tokio::{sync::watch, task::JoinSet};
 use tracing::{info, warn};
@@ -128,6 +129,20 @@ pub struct StartingClusterNode {
     service: PeerService,
 }
 
+/// The content of the data directory, after it has passed the checks at startup.
+struct OpenedData {
+    identity: ServerIdentity,
+    /// The members with which this server begins the log, if it forms a new cluster.
+    initial_members: Option<BTreeMap<u64, RaftMember>>,
+    log: Arc<dyn DurableRaftLog>,
+    /// The log's summary at the time when it was opened.
+    log_summary: RaftLogSummary,
+    /// Whether the log had neither an entry nor a vote when it was opened.
+    is_log_empty: bool,
+    store: Arc<DirectoryStore>,
+    secrets: Vec<Arc<ClusterSecret>>,
+}
+
 impl StartingClusterNode {
     /// Reads the server's identity (cluster id and server id) from its disk, if it has one.
     pub fn new(
@@ -170,18 +185,49 @@ impl StartingClusterNode {
     }
 
     async fn become_member(self) -> Result<RaftNode, ServerStartError> {
-        let Self {
-            config,
-            seams,
-            peer_tls,
-            service,
-            is_empty: _,
-        } = self;
-        let revoked = peer_tls.revoked.clone();
+        let Self { config, seams, .. } = &self;
+        let local = &self.service.local;
         // The limit for connecting to another server, and for its responses.
         let peer_timeout = Duration::from_millis(config.timing.election_max_ms);
-        let dialer = PeerDialer::new(Arc::clone(&seams.network), peer_tls, peer_timeout);
-        let local = &service.local;
+        let dialer = PeerDialer::new(
+            Arc::clone(&seams.network),
+            self.peer_tls.clone(),
+            peer_timeout,
+        );
+        let data = self.open_data(&dialer).await?;
+        let identity = &data.identity;
+        // Record this start. From here on, calls to other members carry this server's id and
+        // progress.
+        let registry = &local.registry;
+        registry.begin(OwnIdentity {
+            cluster_id: identity.cluster_id.clone(),
+            id: identity.server_id,
+            server: config.own.clone(),
+            starts: local.identity.begin(registry.mark())?,
+            durable: progress_reader(Arc::clone(&data.log), Arc::clone(&data.store), local),
+        });
+        let peers = PeerClientFactory::new(
+            dialer,
+            Arc::clone(&seams.threads),
+            Arc::clone(registry),
+            peer_timeout,
+            Arc::clone(&local.succession),
+        );
+        bootstrap::check_address(config, identity, &peers).await?;
+        let engine_config = config
+            .engine(&identity.cluster_id)
+            .validate()
+            .or_fault("configuring the engine")?;
+        let may_have_old_data = self.prepare_state(&data, &peers).await?;
+        self.start_engine(data, peers, engine_config, may_have_old_data)
+            .await
+    }
+
+    /// Opens the log, finds this server's cluster, and opens the state. Fails if the server must
+    /// not start with this data.
+    async fn open_data(&self, dialer: &PeerDialer) -> Result<OpenedData, ServerStartError> {
+        let Self { config, seams, .. } = self;
+        let local = &self.service.local;
         let known = local.identity.known().clone();
         let has_identity = known.is_some();
         let is_alone = known.is_some_and(|identity| identity.is_alone());
@@ -203,8 +249,8 @@ impl StartingClusterNode {
         // cluster or is added to one.
         let enlistment = bootstrap::find_cluster(
             &local.identity,
-            &config,
-            &dialer,
+            config,
+            dialer,
             &*seams.entropy,
             is_log_empty,
         )
@@ -214,7 +260,7 @@ impl StartingClusterNode {
         let options = config.store.clone();
         let open = move || fetch_state::open(&disk, &options);
         let store = Arc::new(seams.threads.run_in_pool(open).await??);
-        store.register_revocations(&revoked)?;
+        store.register_revocations(&self.peer_tls.revoked)?;
         let disk = Arc::clone(&seams.disk);
         let read = move || secret_store::read(&*disk);
         let secrets = seams.threads.run_in_pool(read).await?;
@@ -237,56 +283,82 @@ impl StartingClusterNode {
         // Do not start if the log has lost entries or votes that this server acknowledged.
         StartRefusal::check_log(&identity, &log_summary, &store.durable())?;
         warn_of_repeated_replay(&local.identity, &log_summary, &store)?;
-        // Record this start. From here on, calls to other members carry this server's id and
-        // progress.
-        let registry = &local.registry;
-        registry.begin(OwnIdentity {
-            cluster_id: identity.cluster_id.clone(),
-            id: identity.server_id,
-            server: config.own.clone(),
-            starts: local.identity.begin(registry.mark())?,
-            durable: progress_reader(Arc::clone(&log), Arc::clone(&store), local),
-        });
-        let peers = PeerClientFactory::new(
-            dialer,
-            Arc::clone(&seams.threads),
-            Arc::clone(registry),
-            peer_timeout,
-            Arc::clone(&local.succession),
-        );
-        bootstrap::check_address(&config, &identity, &peers).await?;
-        let engine_config = config
-            .engine(&identity.cluster_id)
-            .validate()
-            .or_fault("configuring the engine")?;
+        Ok(OpenedData {
+            identity,
+            initial_members: enlistment.initial_members,
+            log,
+            log_summary,
+            is_log_empty,
+            store,
+            secrets,
+        })
+    }
+
+    /// Makes the state, the log and the vote ready for the Raft engine. Returns whether the server
+    /// may have old data.
+    async fn prepare_state(
+        &self,
+        data: &OpenedData,
+        peers: &PeerClientFactory,
+    ) -> Result<bool, ServerStartError> {
+        let config = &self.config;
+        let local = &self.service.local;
+        let identity = &data.identity;
         // Fetch the state from another member if the log cannot restore it. The log and the vote
         // must be adjusted to a fetched state (`truncate_superseded`, `raise_vote`) before the
         // engine starts.
         let complete_state =
-            fetch_state::complete(&config, &identity, &log_summary, &store, &peers);
+            fetch_state::complete(config, identity, &data.log_summary, &data.store, peers);
         tokio::select! {
             completed = complete_state => completed?,
             // If this server was removed or has lost data, no member will send it a snapshot, so
             // the startup fails instead of waiting.
-            refused = registry.wait_membership_end() => return Err(refused.into()),
+            refused = local.registry.wait_membership_end() => return Err(refused.into()),
         }
-        fetch_state::truncate_superseded(&*log, &store)
+        fetch_state::truncate_superseded(&*data.log, &data.store)
             .await
             .or_fault("truncating the log")?;
         // Old data is below the oldest feature level that this version serves. The other members
         // may then still run a release with which this one cannot share a cluster.
-        let may_have_old_data = match old_data::stored_level(&store, &log, &seams.threads).await? {
-            Some(level) => level < config.oldest_served(),
-            // The state will come from an existing cluster, which may have any level.
-            None => config.join || local.identity.has_found_formed(),
-        };
+        let may_have_old_data =
+            match old_data::stored_level(&data.store, &data.log, &self.seams.threads).await? {
+                Some(level) => level < config.oldest_served(),
+                // The state will come from an existing cluster, which may have any level.
+                None => config.join || local.identity.has_found_formed(),
+            };
         if may_have_old_data {
-            old_data::check_peers(&config, &identity, peers.standing().dialer()).await?;
+            old_data::check_peers(config, identity, peers.standing().dialer()).await?;
         }
-        fetch_state::raise_vote(&*log, &store, identity.server_id)
+        fetch_state::raise_vote(&*data.log, &data.store, identity.server_id)
             .await
             .or_fault("saving a vote")?;
-        // Start the Raft engine, and then let the other servers call it.
+        Ok(may_have_old_data)
+    }
+
+    /// Starts the Raft engine, lets the other servers call it, and starts the background tasks.
+    async fn start_engine(
+        self,
+        data: OpenedData,
+        peers: PeerClientFactory,
+        engine_config: openraft::Config,
+        may_have_old_data: bool,
+    ) -> Result<RaftNode, ServerStartError> {
+        let Self {
+            config,
+            seams,
+            service,
+            ..
+        } = self;
+        let OpenedData {
+            identity,
+            initial_members,
+            log,
+            is_log_empty,
+            store,
+            secrets,
+            ..
+        } = data;
+        let local = &service.local;
         let fault = watch::Sender::new(None);
         let log_store = RaftLogStore::new(
             Arc::clone(&log),
@@ -303,7 +375,7 @@ impl StartingClusterNode {
             Arc::clone(&store),
             Arc::clone(&seams.threads),
             synced_index,
-            supports,
+            config.supports,
             Arc::clone(&leases),
         );
         let checkpoints = state_machine.checkpoints().clone();
@@ -316,7 +388,7 @@ impl StartingClusterNode {
         )
         .await
         .or_fault("starting the engine")?;
-        registry.follow(raft.clone());
+        local.registry.follow(raft.clone());
         service.open(
             raft.clone(),
             Arc::clone(&log),
@@ -324,7 +396,7 @@ impl StartingClusterNode {
             Arc::clone(&seams.threads),
         );
 
-        if is_log_empty && let Some(members) = enlistment.initial_members {
+        if is_log_empty && let Some(members) = initial_members {
             form(&raft, &identity.cluster_id, members).await?;
         }
         let secrets = ClusterSecretStore::new(

@@ -1,4 +1,6 @@
 //! Background tasks of a server in the cluster, such as checkpoints and checks of its disk.
+//!
+//! A *checkpoint* makes the applied state durable. A task stops the server with `parts.fail`.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -65,7 +67,8 @@ pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
         }
         let applied = parts.raft.metrics().pick(|now| now.last_applied);
         // Skip the checkpoint if nothing was applied since the last one, and no rows are deferred.
-        if applied.map(|last| last.index) <= store.durable().applied.map(|at| at.index) {
+        let checkpointed = store.durable().applied.map(|at| at.index);
+        if applied.map(|last| last.index) <= checkpointed {
             let store = Arc::clone(store);
             let has_deferred_rows = move || store.has_deferred_rows();
             if let Ok(false) = parts.threads.run_in_pool(has_deferred_rows).await {
@@ -127,6 +130,7 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
         }
         let save_interval = parts.config.compare_interval;
         tokio::select! {
+            // `Ok(Err(_))` means that the Raft engine has stopped. A timeout just saves again.
             changed = timeout(save_interval, role.changed()) => if let Ok(Err(_)) = changed {
                 return;
             },

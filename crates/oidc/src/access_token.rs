@@ -203,6 +203,7 @@ impl OauthAccessTokenClaims {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         let time_ms = |name| claims.get(name).and_then(Value::as_u64)?.checked_mul(1_000);
         let scope = text("scope")?;
+        // A custom scope is one that OpenID Connect does not define, so `parse` drops it.
         let is_custom_scope =
             |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
         let custom_scopes = || {
@@ -233,7 +234,10 @@ impl OauthAccessTokenClaims {
             }),
         };
         let grant = text("grant_id").map(TokenOrigin::Grant);
-        (text("iss")? == issuer.as_str()).then_some(Self {
+        if text("iss")? != issuer.as_str() {
+            return None;
+        }
+        Some(Self {
             client_id: text("client_id")?,
             subject: text("sub")?,
             account_id: text("account_id").or_else(|| text("sub"))?,
@@ -256,7 +260,8 @@ impl OauthAccessTokenClaims {
     }
 
     /// Response of the introspection endpoint for a valid access token, with the data of its
-    /// account. For any other token, the response is `{"active": false}`.
+    /// account, which the caller passes in `response`. For any other token, the caller responds
+    /// with `{"active": false}` instead.
     pub fn introspection(
         &self,
         issuer: &OidcIssuerUrl,

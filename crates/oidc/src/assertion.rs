@@ -108,7 +108,8 @@ impl SignedAssertion {
                 .iter()
                 .any(|known| known.eq_ignore_ascii_case(typ))
         };
-        if !self.typ.as_deref().is_none_or(is_assertion_type) {
+        let has_valid_type = self.typ.as_deref().is_none_or(is_assertion_type);
+        if !has_valid_type {
             return Err(invalid_client(
                 "The typ of the client_assertion indicates a different kind of token.",
             ));

@@ -26,6 +26,7 @@ use crate::{
 /// web servers limit headers to 8 KiB.
 pub const STATE_BYTES_MAX: usize = 4096;
 
+/// The parameters of an authorization request, each with its maximum length in bytes.
 const PARAMETERS: &[ParameterSpec] = &[
     ("client_id", WORD_BYTES_MAX),
     ("redirect_uri", URI_BYTES_MAX),
@@ -352,6 +353,8 @@ impl OauthAuthorizationRequest {
             state.as_ref().ok().cloned().flatten(),
         );
         target.is_page = is_page;
+        // An invalid `state` or `response_mode` was replaced by a default in `target`, so that its
+        // error can now be sent to the app.
         let checked = state
             .and(mode)
             .and_then(|_| self.check_parameters(app, target.clone(), has_redirect_uri));

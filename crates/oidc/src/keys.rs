@@ -152,7 +152,7 @@ impl JwtSigningKey {
             JwtSigningAlgorithm::Es256 => {
                 let pair = p256::ecdsa::SigningKey::from_pkcs8_der(bytes);
                 let pair = pair.map_err(|_| invalid)?;
-                let point = pair.verifying_key().to_sec1_point(false);
+                let point = pair.verifying_key().to_sec1_point(/* compress */ false);
                 let key = PublicKey::from_point(point.as_bytes());
                 let private = match nonces {
                     SignatureNonces::Repeatable => PrivateKey::RepeatableP256(pair),
@@ -262,7 +262,8 @@ impl JwtVerificationKey {
     pub fn from_spki(base64: &str) -> Option<Self> {
         let der = BASE64_STANDARD.decode(base64).ok()?;
         if let Ok(key) = p256::ecdsa::VerifyingKey::from_public_key_der(&der) {
-            return PublicKey::from_point(key.to_sec1_point(false).as_bytes()).map(Self::new);
+            return PublicKey::from_point(key.to_sec1_point(/* compress */ false).as_bytes())
+                .map(Self::new);
         }
         let key = rsa::PublicKey::from_public_key_der(&der).ok()?;
         let (modulus, exponent) = (key.n_bytes().into_vec(), key.e_bytes().into_vec());
@@ -324,6 +325,7 @@ impl JwtVerificationKey {
             (&Self::RSA, rest) => {
                 let (length, rest) = rest.split_first()?;
                 let (exponent, modulus) = rest.split_at_checked(usize::from(*length))?;
+                // Both numbers are big-endian, and must have no leading zero byte.
                 let is_valid = (1..=5).contains(&exponent.len())
                     && RSA_MODULUS_BYTES.contains(&modulus.len())
                     && exponent[0] != 0

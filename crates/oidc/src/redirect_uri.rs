@@ -63,13 +63,14 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
         let mut parsed = form_urlencoded::parse(pair.as_bytes());
         parsed.any(|(name, _)| RESPONSE_PARAMETERS.contains(&&*name))
     });
-    rest.bytes().all(|byte| byte.is_ascii_graphic())
-        && !path.starts_with('/')
-        && !forbidden_sequences
-            .iter()
-            .any(|sequence| path.contains(sequence))
-        && !path.split('/').any(is_dot_segment)
-        && !has_response_parameter
+    let is_printable_ascii = rest.bytes().all(|byte| byte.is_ascii_graphic());
+    let has_forbidden_sequence = forbidden_sequences
+        .iter()
+        .any(|sequence| path.contains(sequence));
+    // `base` ends with a slash, so a leading one in `path` would make `//`.
+    let may_resolve_elsewhere =
+        path.starts_with('/') || has_forbidden_sequence || path.split('/').any(is_dot_segment);
+    is_printable_ascii && !may_resolve_elsewhere && !has_response_parameter
 }
 
 /// The origin of an HTTP URL, as a browser sends it in the header `Origin`.

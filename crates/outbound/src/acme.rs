@@ -73,8 +73,10 @@ pub async fn attempt(service: &DirectoryService, http: &Client) {
     }
 }
 
+/// One attempt of the leader to get a certificate.
 struct Attempt<'a> {
     service: &'a DirectoryService,
+    /// The host to certify, and the cluster secret: `wrap` encrypts a key, and `open` decrypts it.
     keys: AcmeKeys<'a>,
     transport: Transport,
     /// The settings at the start. The attempt ends if they change.
@@ -130,6 +132,7 @@ impl Attempt<'_> {
         let stored = self.acme.account.clone();
         // An account whose key can no longer be decrypted is replaced with a new one.
         let stored = stored.and_then(|stored| Some((self.keys.open(&stored.key)?, stored)));
+        // Either branch yields the account and its private key in encrypted form.
         let (account, key) = if let Some((key, stored)) = stored {
             let pkcs8 = PrivatePkcs8KeyDer::from(key.as_slice());
             let mut account = builder
@@ -156,6 +159,8 @@ impl Attempt<'_> {
                 terms_of_service_agreed: true,
                 only_return_existing: false,
             };
+            // Some CAs require an external account binding (EAB): a key that the admin got from
+            // them.
             let binding = self.keys.open(&settings.eab_key);
             let binding = binding.map(|key| ExternalAccountKey::new(settings.eab_id, &key));
             let (account, credentials) = builder

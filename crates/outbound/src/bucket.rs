@@ -1,5 +1,8 @@
 //! Client of an S3 bucket. `rusty-s3` signs the requests. Responses are parsed by the local
 //! names of their elements, because providers use different XML namespaces.
+//!
+//! An object's *name* is relative to the client's folder, and its *key* is the folder followed by
+//! the name.
 
 mod address;
 mod role;
@@ -205,6 +208,7 @@ impl Client {
             listing.extend(objects.into_iter().filter_map(|(key, bytes)| {
                 Some((key.strip_prefix(&self.folder)?.to_owned(), bytes))
             }));
+            // A server that repeats the token would otherwise be asked forever.
             if next.is_none() || next == token {
                 return Ok(listing);
             }
@@ -424,6 +428,7 @@ impl Error {
                 [408, 429, 500, 502, 503, 504].contains(&status.as_u16())
                     || CODES.contains(&code.as_str())
             }
+            // A request for credentials that timed out is not repeated.
             Self::Role(_, error) => {
                 error.is_transient() && !matches!(**error, Self::Http(TimedOut(_)))
             }

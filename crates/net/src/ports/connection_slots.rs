@@ -1,5 +1,8 @@
 //! Slots that limit the number of connections to a port. The slots are shared fairly between client
 //! addresses, so that no unauthenticated client can occupy all of them.
+//!
+//! A port has `max` *normal* slots for all clients, and some *reserved* slots that let a client
+//! with a certificate connect when it gets no normal one. A *source* is a client address.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -81,6 +84,7 @@ pub(super) struct ConnectionSlot {
     open_connections: watch::Sender<usize>,
     status: ConnectionSlotStatus,
     number: u64,
+    /// Notified when the slot is given to another client.
     lost: Arc<Notify>,
     load: Arc<SourceLoad>,
 }
@@ -146,10 +150,14 @@ impl ConnectionSlotPool {
                 let slots = table.sources.get(&source);
                 let handshaking = slots.map_or(0, |slots| slots.handshaking);
                 let has_too_many_handshakes = handshaking >= handshakes_max;
-                if has_too_many_handshakes
-                    || (table.reserved == RESERVED_SLOTS && !table.abort_slowest_handshake())
-                {
+                if has_too_many_handshakes {
                     return Err(full);
+                }
+                if table.reserved == RESERVED_SLOTS {
+                    let has_freed_slot = table.abort_slowest_handshake();
+                    if !has_freed_slot {
+                        return Err(full);
+                    }
                 }
                 ConnectionSlotStatus::Handshaking(full)
             }
@@ -295,6 +303,7 @@ impl ConnectionSlot {
         let mut table = self.table.lock();
         let counts = table.slots_mut(self.source);
         match self.status {
+            // A client with a certificate keeps its normal slot, unless it has already lost it.
             ConnectionSlotStatus::Revocable
                 if has_certificate && counts.revocable.remove(&self.number).is_some() =>
             {
@@ -336,25 +345,25 @@ impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut table = self.table.lock();
         let counts = table.slots_mut(self.source);
-        let mut open = 0;
-        let mut reserved = 0;
+        let mut freed_normal = 0;
+        let mut freed_reserved = 0;
         match self.status {
             // A connection slot that is missing from `revocable` was already given to another
             // connection, so there is nothing to release.
             ConnectionSlotStatus::Revocable if counts.revocable.remove(&self.number).is_none() => {}
-            ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Open => open = 1,
+            ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Open => freed_normal = 1,
             ConnectionSlotStatus::Handshaking(_) => {
                 if table.handshaking.remove(&self.number).is_some() {
                     table.slots_mut(self.source).handshaking -= 1;
-                    reserved = 1;
+                    freed_reserved = 1;
                 }
             }
-            ConnectionSlotStatus::Reserved => reserved = 1,
+            ConnectionSlotStatus::Reserved => freed_reserved = 1,
         }
-        table.slots_mut(self.source).open -= open;
+        table.slots_mut(self.source).open -= freed_normal;
         table.forget_unused(self.source);
-        table.open -= open;
-        table.reserved -= reserved;
+        table.open -= freed_normal;
+        table.reserved -= freed_reserved;
         drop(table);
         self.open_connections.send_modify(|number| *number -= 1);
     }

@@ -207,6 +207,7 @@ pub(super) struct ListeningPortSharedState {
     pub(super) protocol: PortProtocolConfig,
     pub(super) connections: Option<IntGauge>,
     pub(super) refused: Option<IntCounter>,
+    /// Limits the rate of log lines about refused connections and failed accepts.
     pub(super) lines: LineLimit,
     pub(super) phase: watch::Receiver<ShutdownPhase>,
 }
@@ -360,7 +361,7 @@ impl ListeningPortSharedState {
     }
 
     /// Does the TLS handshake if the first byte begins one. Otherwise returns the plain connection,
-    /// if the port serves those.
+    /// if the port serves those. `accepted` is a function that yields the socket.
     async fn handshake(
         &self,
         accepted: AcceptedSocket,
@@ -389,7 +390,8 @@ impl ListeningPortSharedState {
         let config = Arc::clone(&self.tls.borrow());
         let source = Some(SourceAddress::from_ip(address.ip()));
         let failed = |error| HandshakeError::Refused(handshake_failure(&error));
-        let accepted = match &self.challenges {
+        // `in_turns` shares the thread fairly between the handshakes of different addresses.
+        let established = match &self.challenges {
             None => {
                 let acceptor = TlsAcceptor::from(Arc::clone(&config));
                 in_turns(&HANDSHAKES, source, acceptor.accept(peeked)).await
@@ -410,11 +412,11 @@ impl ListeningPortSharedState {
                     drop(Box::pin(answered).await.map_err(failed)?.shutdown().await);
                     return Err(HandshakeError::Silent);
                 }
-                let accepted = hello.into_stream(Arc::clone(&config));
-                Box::pin(in_turns(&HANDSHAKES, source, accepted)).await
+                let handshake = hello.into_stream(Arc::clone(&config));
+                Box::pin(in_turns(&HANDSHAKES, source, handshake)).await
             }
         };
-        let tls = accepted.map_err(failed)?;
+        let tls = established.map_err(failed)?;
         if resumes_after_expiry(tls.get_ref().1, &config) {
             let why = "its certificate has expired".to_owned();
             return Err(HandshakeError::Refused(why));

@@ -92,6 +92,8 @@ impl CertificateExpiryMonitor {
         let soon = now.saturating_add(self.warning_ms);
         let loaded = self.loaded.borrow();
         let (certificate, ca) = loaded.expiry_times();
+        // The publicly trusted certificate comes from a file if one is configured, or else from
+        // ACME.
         let from_file = loaded.public.as_ref();
         let from_file = from_file.map(|public| (public.begins, public.expires));
         let from_acme = loaded.replicated.acme();
@@ -103,6 +105,7 @@ impl CertificateExpiryMonitor {
                 is_soon: expires.0 <= now.saturating_add(self.warning_ms.min(quarter)),
             }
         });
+        // The server switches to its renewals by itself, so only the last one can expire soon.
         let renewed_until = loaded.renewed_until().unwrap_or(certificate);
         CertificateExpiryTimes {
             certificate,
@@ -132,6 +135,7 @@ impl CertificateExpiryMonitor {
     pub fn warnings(&self, own: &NamedServer) -> Vec<String> {
         let public = self.now().public.filter(|expiry| expiry.is_soon).map(|expiry| {
             let loaded = self.loaded.borrow();
+            // Without a file, the certificate is from ACME.
             let Some(public) = &loaded.public else {
                 let at = format_time(expiry.at);
                 return format!("the public certificate expires at {at} and was not renewed; try: quorid acme show");

@@ -101,6 +101,7 @@ impl LoadedCertificates {
         let verifier = self.client_verifier().ok()?;
         let earlier = Duration::from_secs(now.as_secs()).saturating_sub(CLOCK_SKEW);
         let times = [UnixTime::since_unix_epoch(earlier), now];
+        // A renewal must be valid both now and `CLOCK_SKEW` ago, and must not be revoked.
         self.renewals().into_iter().rfind(|renewal| {
             let is_valid_at = |time| {
                 verifier
@@ -117,6 +118,7 @@ impl LoadedCertificates {
         Some(issuance_of(self.renewals().last()?)?.expires)
     }
 
+    /// Returns the replicated renewals that belong to the certificate in this server's file.
     fn renewals(&self) -> Vec<CertificateDer<'static>> {
         let mut renewals = self.replicated.renewals.read().clone();
         renewals.retain(|renewal| have_same_original(renewal, &self.original));
@@ -180,6 +182,7 @@ impl LoadedCertificates {
         let last = &self.chain[self.chain.len() - 1];
         let issued_last = |ca: &&CertificateDer<'_>| is_issuer(ca, last);
         let issuer = self.authorities.iter().find(issued_last);
+        // The chain in the file may already end with the CA's certificate.
         chain.extend(issuer.filter(|issuer| *issuer != last).cloned());
         chain
     }

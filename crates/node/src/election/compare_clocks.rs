@@ -114,11 +114,14 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
         }
         let leadership_change = async {
             let mut was_leader = leads;
+            // Starts as true, so that the first change of metrics without a leader ends the wait.
             let mut knew_leader = true;
             while metrics.changed().await.is_ok() {
                 let (leads, leader) =
                     metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
-                if (leads && !was_leader) || (knew_leader && leader.is_none()) {
+                let is_elected = leads && !was_leader;
+                let has_lost_leader = knew_leader && leader.is_none();
+                if is_elected || has_lost_leader {
                     return;
                 }
                 was_leader = leads;
@@ -186,8 +189,8 @@ async fn ask_others(parts: &NodeParts, members: &RaftMembership) -> ClockSkew {
             let theirs = answer.ok()?.ok()?.into_inner().time_ms;
             // The measured clock difference is discarded if this process was paused or its clock
             // was set during the call.
-            let elapsed = Duration::from_millis(after.checked_sub(before)?);
-            if took.max(elapsed) > ANSWER_TIMEOUT {
+            let took_by_wall_clock = Duration::from_millis(after.checked_sub(before)?);
+            if took.max(took_by_wall_clock) > ANSWER_TIMEOUT {
                 return None;
             }
             // Time of this server's clock at about the moment when the other server answered.

@@ -203,6 +203,7 @@ impl RaftNode {
         Err(self.not_leader(None).into())
     }
 
+    /// Creates the `Departure` of a member without a vote. Fails if the member is this server.
     async fn departure<'a>(
         &'a self,
         member: ClusterMember,
@@ -258,7 +259,7 @@ impl RaftNode {
         let state = self.state();
         // A replacement that keeps the name is recognized by it. Any other must match in name and
         // addresses. Server ids grow, so it has a higher one than `old`.
-        let is_successor = |member: &ClusterMember| {
+        let is_replacement = |member: &ClusterMember| {
             let is_new = if new.name == old.server.name {
                 member.server.name == new.name
             } else {
@@ -266,7 +267,7 @@ impl RaftNode {
             };
             is_new && member.voter && member.id > old.id
         };
-        if !old.voter && state.servers.iter().any(is_successor) {
+        if !old.voter && state.servers.iter().any(is_replacement) {
             // An earlier attempt has already replaced the lost voter.
             return self.departure(old, guard).await;
         }
@@ -457,6 +458,8 @@ impl RaftNode {
                 |member: &ClusterMember| !member.voter && member.server.name == new.name;
             id > highest_id || self.state().member(id).is_some_and(is_learner)
         };
+        // A server without a cluster id is empty, and gets the next server id. Any other server is
+        // accepted only if it continues an interrupted attempt.
         let id = if hello.cluster_id.is_empty() {
             highest_id + 1
         } else if hello.cluster_id == cluster_id && is_partly_added(hello.server_id) {

@@ -13,6 +13,10 @@
 //! admitted the sender: it is a member, and it has everything that it is known to have
 //! acknowledged. A vote must be the sender's own, and an entry must be decodable before it is
 //! stored. Revoked certificates open no connection. See docs/decisions/consensus.md.
+//!
+//! A *move* is a member's change of addresses that an admin has set while all servers were stopped,
+//! and that is not in the log yet. `proto::Roll` is the member list as a message. `member_as_of` is
+//! the log index of the last committed membership that included this server.
 
 mod acknowledged;
 mod peer_refusal;
@@ -163,6 +167,7 @@ impl MemberRegistry {
         self.new_start.notified().await;
     }
 
+    /// Merges a member's reported progress, and signals `new_start` if that reveals a new start.
     fn note_acknowledged(&self, data: &mut RegistryData, id: u64, reported: ExpectedProgress) {
         if data.merge_acknowledged(id, reported) {
             self.new_start.notify_one();
@@ -393,19 +398,21 @@ impl MemberRegistry {
         // Only an established member checks that the sender is a known member. A server that is
         // still being added may know only an old membership.
         if data.member_as_of.is_some() {
-            let unknown = |refusal| {
+            let refuse_and_ask_members = |refusal| {
                 // An unknown sender may have been added or moved while this server was stopped, so
                 // this server asks the other members for their member list.
                 self.unknown_caller.notify_one();
                 Err(refusal)
             };
             match members.servers.get(&caller.from) {
-                None => return unknown(PeerRefusal::NoMember),
+                None => return refuse_and_ask_members(PeerRefusal::NoMember),
                 Some(member) if member.name != name => {
                     return Err(PeerRefusal::OtherName(member.name.clone()));
                 }
                 Some(member) if member.peer_address != caller.peer_address => {
-                    return unknown(PeerRefusal::Elsewhere(member.peer_address.clone()));
+                    return refuse_and_ask_members(PeerRefusal::Elsewhere(
+                        member.peer_address.clone(),
+                    ));
                 }
                 Some(_) => {}
             }

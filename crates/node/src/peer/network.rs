@@ -1,6 +1,9 @@
 //! Sends the messages of the Raft engine to other servers, by gRPC over mutual TLS. Replication,
 //! heartbeats, snapshots and votes each use a separate connection, so that none delays another.
 //! Read barriers also have a separate connection (`ask_voters`).
+//!
+//! A *lane* is one of these purposes, and a *standing* connection is one that is kept open for a
+//! lane.
 
 mod answers;
 
@@ -104,6 +107,7 @@ pub(crate) struct PeerClientFactory {
     standing: StandingChannels,
     threads: Arc<dyn Executor>,
     registry: Arc<MemberRegistry>,
+    /// Time after which a follower with an unanswered request counts as unreachable.
     time_limit: Duration,
     announced_commit: AnnouncedCommit,
     followers: Arc<FollowerLags>,
@@ -467,6 +471,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             };
             // Pass each response to the engine, and adjust `retry_timeout` for the next stream.
             let opened = Instant::now();
+            // The state of `unfold` becomes `None` after the last response, which ends the stream.
             let answers = stream::unfold(Some((self, reader)), move |state| async move {
                 let (peer_client, mut reader) = state?;
                 let began = Instant::now();
@@ -476,8 +481,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                     reader.time_limit = peer_client.peers.time_limit;
                 } else if answer.is_err() {
                     // A new stream that timed out may just be slow, so retry with a longer timeout.
-                    let was_silent = began.elapsed() >= time_limit.min(KEEP_ALIVE);
-                    peer_client.retry_timeout = was_silent.then(|| lengthen(time_limit));
+                    let has_timed_out = began.elapsed() >= time_limit.min(KEEP_ALIVE);
+                    peer_client.retry_timeout = has_timed_out.then(|| lengthen(time_limit));
                 }
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.

@@ -52,7 +52,8 @@ const LARGE_COMMAND_BYTES: usize = 4 << 10;
 
 /// Applies committed log entries to the directory's state, in batches.
 pub(crate) struct StateMachine {
-    /// `None` if the caller passes whole entries, and no engine runs.
+    /// The log from which the commands of entries are loaded. `None` if no Raft engine runs, and
+    /// the caller passes entries that include their commands.
     log: Option<RaftLogStore>,
     store: Arc<DirectoryStore>,
     threads: Arc<dyn Executor>,
@@ -114,6 +115,7 @@ impl StateMachine {
             // has ended with one.
             let (answers, rest) = applied.expect("applying commands does not panic")?;
             pending = rest;
+            // `last_sum` gives the index of the last applied entry, with the checksum after it.
             if let Some((index, _)) = self.store.last_sum() {
                 self.record_applied(index);
             }
@@ -153,7 +155,8 @@ struct Applier {
 }
 
 impl Applier {
-    /// Applies the first of the waiting log entries to the directory's state in one transaction.
+    /// Applies entries from the front of `pending` in one transaction, until `BATCH_ROWS` rows have
+    /// changed. The other entries stay in `pending`.
     fn apply_batch(
         &self,
         pending: &mut VecDeque<EntryResponder<TypeConfig>>,

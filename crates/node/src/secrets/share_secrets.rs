@@ -1,5 +1,8 @@
 //! Distribution of the cluster secrets. The server that creates a secret sends it to all members,
 //! and a server that lacks the current one asks the others for it.
+//!
+//! A *cluster secret* is 32 random bytes that encrypt signing keys and TOTP seeds. It is never in
+//! the log or the state, which name the current one only by its fingerprint.
 
 use std::{sync::Arc, time::Duration};
 
@@ -132,6 +135,8 @@ pub(crate) async fn fetch_current(parts: Arc<NodeParts>) {
         failed_rounds += 1;
         let members = current_members(&parts.raft);
         let is_alone = members.nodes().all(|(id, _)| *id == parts.peers.this());
+        // Once the secret is marked as lost, the server can become ready without it. The rounds of
+        // asking continue.
         if is_alone || failed_rounds == WARNING_ROUND {
             secrets.mark_lost(missing);
         }

@@ -211,13 +211,16 @@ pub fn new_cluster_id(entropy: &dyn RandomByteSource) -> String {
 /// Contacts all other initial servers until each one answers, has no data and has the same list of
 /// initial servers, and then for a while longer. Returns early if one of them belongs to a cluster,
 /// or if a member calls. That may be a server that was added after the initial ones.
+///
+/// Returns the existing cluster, or `None` if there is none and a new one may be formed.
 async fn await_initial_servers(
     identity_store: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
 ) -> Result<Option<FormedCluster>, StartRefusal> {
     let mut reported_at = None::<Instant>;
-    let mut complete_since = None;
+    // Time since which all other initial servers have been ready without interruption.
+    let mut all_ready_since = None;
     loop {
         if let Some(formed) = identity_store.formed() {
             return Ok(Some(formed.clone()));
@@ -246,12 +249,12 @@ async fn await_initial_servers(
             return Err(refusal);
         }
         if missing.is_empty() {
-            let since = complete_since.get_or_insert_with(Instant::now);
+            let since = all_ready_since.get_or_insert_with(Instant::now);
             if since.elapsed() >= LISTEN_TIME {
                 return Ok(identity_store.formed().cloned());
             }
         } else {
-            complete_since = None;
+            all_ready_since = None;
             if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
                 info!("waiting for {}", missing.join(", "));
                 reported_at = Some(Instant::now());
@@ -351,6 +354,8 @@ async fn form(
     let mut members = BTreeMap::new();
     for (id, other) in (1_u64..).zip(&config.initial_servers) {
         let mut reported_at = None::<Instant>;
+        // Repeat the request until the server is enlisted or refuses. Its answer is the highest
+        // feature level that it supports.
         let level = loop {
             if other.name == config.own.name {
                 break config.supports;

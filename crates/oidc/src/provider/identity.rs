@@ -54,6 +54,7 @@ impl Identity {
         } else {
             flat.get("email_verified")
         };
+        // `None` if the provider does not say whether it has verified the address.
         let is_verified =
             verification.map(|values| *values == ["true"] || (is_entra && *values == ["1"]));
         let address = Some(text(claims, "email")).filter(|email| !email.is_empty());
@@ -85,6 +86,8 @@ impl Identity {
     /// Whether the provider has left out a claim because it is too long, as Entra ID does with many
     /// groups.
     pub fn withholds(&self, claim: &str) -> bool {
+        // `_claim_names` lists the claims that must be fetched elsewhere. Entra ID may instead
+        // replace `groups` with `hasgroups`.
         self.values(&format!("_claim_names.{claim}")).is_some()
             || (claim == "groups" && self.has("hasgroups", "true"))
     }
@@ -166,6 +169,7 @@ impl Identity {
             return false;
         }
         if self.values("acct").is_some() {
+            // `acct` is 0 for a member of the tenant.
             return self.text("acct") != "0";
         }
         let home_issuer = self.text("idp");

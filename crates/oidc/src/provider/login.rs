@@ -1,5 +1,8 @@
 //! The authorization code flow at a provider, with PKCE (OpenID Connect Core 1.0, section 3.1; RFC
 //! 9700).
+//!
+//! A *provider* is an upstream identity provider, of which this server is a client. A *quirk* is a
+//! known way in which a provider differs from others.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -128,6 +131,8 @@ impl Login {
                 settings.issuer
             ));
         }
+        // `text` is empty for a missing parameter. A provider that announces `iss` in its responses
+        // (`names_issuer`, RFC 9207) must send it with a code.
         match (text(&response, "error"), text(&response, "code")) {
             ("", _) if metadata.names_issuer && issuer.is_empty() => {
                 invalid("the response is missing the iss parameter")
@@ -217,8 +222,9 @@ impl Login {
         // those with the `no_auth_time` quirk. For them, it is enough that we asked for
         // re-authentication.
         let may_be_missing = auth_time.is_empty() && settings.has(Quirk::NoAuthTime);
-        let is_unknown = !supports_reauthentication(settings) || auth_time == "0" || may_be_missing;
-        self.is_fresh && is_unknown
+        let is_time_unknown =
+            !supports_reauthentication(settings) || auth_time == "0" || may_be_missing;
+        self.is_fresh && is_time_unknown
     }
 }
 

@@ -2,6 +2,10 @@
 //!
 //! A provider logs in users, or issues tokens to *workloads*, such as CI jobs and pods, which
 //! present them instead of a client secret.
+//!
+//! A *plain* preset only fills in settings, and is then stored as `Preset::Oidc`. A *quirk* is a
+//! single deviation that an admin can set for any provider. `provider_admits` is the name by which
+//! admins know [`Settings::admits`].
 
 use core::net::IpAddr;
 
@@ -278,6 +282,8 @@ impl Settings {
         let known = Preset::for_issuer(&self.issuer);
         if known == Some(Preset::Google) && self.preset != Preset::Google {
             self.preset = Preset::Google;
+            // At Google, only the claim `hd` proves a domain, so rules for `email_domain` are
+            // rewritten.
             for admitted in &mut self.admits {
                 if let Some(domain) = admitted.strip_prefix("email_domain=") {
                     *admitted = Preset::Google.domain(domain);
@@ -385,6 +391,7 @@ impl Settings {
         scopes.extend((!self.has(Quirk::NoProfileScope)).then_some("profile"));
         scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
         if self.preset == Preset::Github {
+            // GitHub has scopes of its own, which replace those of OpenID Connect.
             scopes = vec!["user:email"];
             scopes.extend(self.restricts("organisation").then_some("read:org"));
         }

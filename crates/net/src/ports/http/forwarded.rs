@@ -33,7 +33,8 @@ pub(super) fn client_address(
     headers: &HeaderMap,
     proxies: &[IpNetwork],
 ) -> Result<SocketAddr, ForwardedError> {
-    // Each of the two headers that is present yields a client, and they must agree.
+    // Each of the two headers that is present yields a client, and they must agree. A header
+    // without a usable address yields `None`, which agrees with no address.
     let lists = [x_forwarded_for(headers), forwarded_for(headers)];
     let lists = lists.iter().filter(|list| !list.is_empty());
     let mut clients = lists.map(|list| first_untrusted(list, proxies));
@@ -100,8 +101,8 @@ fn address(text: &str) -> Option<SocketAddr> {
     let inner = text
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'));
-    let alone = inner.unwrap_or(text).parse::<IpAddr>();
-    let address = match alone {
+    let without_port = inner.unwrap_or(text).parse::<IpAddr>();
+    let address = match without_port {
         Ok(ip) => SocketAddr::new(ip, 0),
         Err(_) => text.parse().ok()?,
     };

@@ -136,6 +136,7 @@ impl Peer for PeerService {
         let engine = raft.clone();
         let supports = self.local.supports;
         let divergence = running.divergence.clone();
+        // `scan` keeps no state here: it only ends the stream at the first `None`.
         let requests = request.into_inner().scan((), move |(), message| {
             let request = message.and_then(|message| {
                 let request = decode_append(message, supports)?;
@@ -200,6 +201,8 @@ impl Peer for PeerService {
             let vote = wire::vote_from(check.vote)?;
             Ok(proto::BarrierResponse {
                 id: check.id,
+                // `held` says that this server has given no newer vote, so it has not helped to
+                // elect another leader. `is_planted` is true only in the simulation.
                 held: last_vote.is_for(&vote) || is_planted(PlantedBug::VoteHeldForGood),
             })
         });
@@ -217,10 +220,10 @@ impl Peer for PeerService {
         let mut response = raft.pre_vote(request).await.or_unavailable()?;
         // Servers take turns to start elections. This server may deny a pre-vote that the engine
         // has granted, if it has the better claim to be the candidate.
-        let is_later = from > self.local.registry.id();
+        let has_later_turn = from > self.local.registry.id();
         self.local
             .succession
-            .judge_pre_vote(is_later, candidate_log, &mut response);
+            .judge_pre_vote(has_later_turn, candidate_log, &mut response);
         Ok(Response::new(vote_response(&response)))
     }
 
@@ -256,6 +259,7 @@ impl Peer for PeerService {
         let last = message.last_log_id.map(wire::log_id_from);
         let request = TransferLeaderRequest::new(leader, message.to, last);
         if message.to == self.local.registry.id() {
+            // This server is the chosen successor, and would be elected in the next term.
             self.local.contact.record_offer(leader.leader_id.term + 1);
         }
         self.local.contact.record_handover();

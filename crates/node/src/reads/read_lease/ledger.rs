@@ -3,7 +3,13 @@
 //!
 //! **Invariant:** a lease that is missing an entry began before this server applied that entry;
 //! otherwise the read barrier of its grant would have seen the entry. This bounds the expiry of
-//! leases from earlier leaders and earlier settings, which are not recorded here.
+//! leases from earlier leaders and earlier settings, which are not recorded here: such a lease
+//! has expired at the latest one lease length, plus `margin`, after this server applied the entry.
+//!
+//! A read lease lets a server, its *holder*, answer reads without asking the leader. So a change is
+//! acknowledged only when each lease includes it or has expired. The *floor* of a lease is the
+//! revision that its holder must have applied before it answers a read. `margin` allows for clocks
+//! that run at different rates.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,13 +29,13 @@ pub(super) struct Ledger {
     /// Raft term of the last applied entry.
     term: u64,
     /// Time by which all leases with an earlier length have expired.
-    earlier_lengths_end: Instant,
+    earlier_lengths_expired_at: Instant,
     /// Time by which all leases from earlier terms have expired.
-    earlier_terms_end: Instant,
+    earlier_terms_expired_at: Instant,
     /// The last entry that holders must know of.
     last_change: Revision,
-    /// Time by which all leases without `last_change` have expired.
-    last_change_end: Instant,
+    /// Time by which all *stale* leases, those that began before `last_change`, have expired.
+    stale_leases_expired_at: Instant,
     /// The last change that all leases are known to have.
     settled: Revision,
     /// The other servers to which this one has given a lease, in any term.
@@ -44,7 +50,8 @@ pub(super) struct Holder {
     pub(super) end: Instant,
     /// The holder is known to serve no read before it has applied this revision.
     floor: Revision,
-    /// Number of the member's starts at its latest lease, which identifies its process.
+    /// How often the member's server had been started when it got its latest lease. This number
+    /// identifies its process.
     starts: u64,
     /// Whether that process has returned its lease.
     is_returned: bool,
@@ -74,10 +81,10 @@ impl Ledger {
         Self {
             length: Duration::ZERO,
             term: 0,
-            earlier_lengths_end: now,
-            earlier_terms_end: now,
+            earlier_lengths_expired_at: now,
+            earlier_terms_expired_at: now,
             last_change: Revision(0),
-            last_change_end: now,
+            stale_leases_expired_at: now,
             settled: Revision(0),
             holders: BTreeMap::new(),
         }
@@ -97,9 +104,9 @@ impl Ledger {
     pub(super) fn opened(&mut self, now: Instant, revision: Revision, length: Duration) {
         let end = now + LENGTH_MAX + margin(LENGTH_MAX);
         self.length = length;
-        self.earlier_lengths_end = end;
+        self.earlier_lengths_expired_at = end;
         self.last_change = revision;
-        self.last_change_end = end;
+        self.stale_leases_expired_at = end;
     }
 
     /// Records an applied entry. `length` is the setting `read_lease` after that entry.
@@ -113,20 +120,20 @@ impl Ledger {
         // Every lease that began before this entry has expired by this time. `self.length` is still
         // the length from before the entry.
         let end = self
-            .earlier_lengths_end
+            .earlier_lengths_expired_at
             .max(now + self.length + margin(self.length));
         if self.length != length {
             self.length = length;
-            self.earlier_lengths_end = end;
+            self.earlier_lengths_expired_at = end;
         }
         let is_new_term = self.term != at.term;
         self.term = at.term;
         if is_new_term && !is_planted(PlantedBug::EarlierLeasesIgnored) {
-            self.earlier_terms_end = end;
+            self.earlier_terms_expired_at = end;
         }
         if impact == Impact::Change {
             self.last_change = Revision(at.index);
-            self.last_change_end = end;
+            self.stale_leases_expired_at = end;
         }
     }
 
@@ -153,6 +160,8 @@ impl Ledger {
                 send_lock: Arc::default(),
             });
             holder.end = holder.end.max(end);
+            // Only a new process holds a lease again after a return. A delayed renewal from the
+            // process that returned it must not revive it.
             if starts > holder.starts {
                 holder.starts = starts;
                 holder.is_returned = false;
@@ -193,8 +202,8 @@ impl Ledger {
     /// The time until which a lease may be missing the last change. `None` if the change is
     /// settled, or all leases without it have expired.
     pub(super) fn unsettled_until(&self, now: Instant) -> Option<Instant> {
-        (self.settled < self.last_change && now < self.last_change_end)
-            .then_some(self.last_change_end)
+        (self.settled < self.last_change && now < self.stale_leases_expired_at)
+            .then_some(self.stale_leases_expired_at)
     }
 
     /// The leases that may lack the last change, if there are any.
@@ -205,12 +214,17 @@ impl Ledger {
             .filter(|holder| holder.lacks(self.last_change));
         let holders: Vec<_> = lacking
             .map(|holder| Holder {
-                end: holder.end.min(self.last_change_end),
+                // A renewal since `last_change` has extended `holder.end`, but includes that
+                // change. So the wait need not last beyond the expiry of the stale leases.
+                end: holder.end.min(self.stale_leases_expired_at),
                 ..holder.clone()
             })
             .filter(|holder| now < holder.end)
             .collect();
-        let unknown_end = self.earlier_terms_end.min(self.last_change_end);
+        // A lease of an earlier term is a risk only while it can be both valid and stale.
+        let unknown_end = self
+            .earlier_terms_expired_at
+            .min(self.stale_leases_expired_at);
         (now < unknown_end || !holders.is_empty()).then_some(Pending {
             revision: self.last_change,
             unknown_end,
