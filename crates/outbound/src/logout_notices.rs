@@ -111,6 +111,7 @@ impl BackchannelLogoutSender {
                 return;
             };
             while let Some(finished) = tasks.try_join_next() {
+                // A task returns the app's new progress, in which `is_running` is false again.
                 apps.extend(finished);
             }
             let read = |after| service.sso().backchannel_logouts(after, BATCH);
@@ -120,6 +121,7 @@ impl BackchannelLogoutSender {
                 apps.clear();
                 continue;
             };
+            // Forget the progress of idle apps that have no notices left.
             apps.retain(|app, progress| progress.is_running || rounds.contains_key(app));
             for (app, round) in rounds {
                 let progress = apps.entry(app).or_default();
@@ -147,6 +149,7 @@ impl BackchannelLogoutSender {
             let timeout = progress.timeout.limit(RESPONSE_TIMEOUT);
             let (mut done, failure) = self.send_all(&service, chunk, timeout).await;
             progress.timeout.record(RESPONSE_TIMEOUT, started.elapsed());
+            // The app counts as down if no notice of the chunk was finished.
             let is_down = done.is_empty();
             if let Some((notice, error)) = failure {
                 // Give up on old notices that have failed. If the app is down, that includes those

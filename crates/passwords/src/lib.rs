@@ -125,7 +125,10 @@ pub struct HashPool {
     entropy: Arc<dyn RandomByteSource>,
     threads: Arc<dyn Executor>,
     queue: Arc<PasswordHashQueue>,
+    /// Started jobs that hash a new password. A client's retry waits for such a job instead of
+    /// starting another.
     hashes: Jobs<StoredHash>,
+    /// The same for jobs that verify a password.
     checks: Jobs<bool>,
     /// Memory that running hashes leave unused: one permit for each KiB.
     free_memory: Arc<Semaphore>,
@@ -247,6 +250,7 @@ impl HashPool {
         let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
         let key = self.key(scope, verifier.as_str(), &password);
         let job = move |workspace: &mut Workspace| -> Result<bool, Fault> {
+            // The hash may be of the normalized password, or of the password as it was typed.
             for text in password.spellings() {
                 if verify(text.as_bytes(), &verifier, workspace)? {
                     return Ok(true);

@@ -229,6 +229,7 @@ pub(super) enum ShaVariant {
 }
 
 impl ShaVariant {
+    /// Length of the function's digest.
     fn bytes(self) -> usize {
         match self {
             Self::Sha1 => 20,
@@ -532,6 +533,7 @@ fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
         return Err(malformed());
     }
     let params = Params::try_from(&phc).map_err(|_| malformed())?;
+    // `bounded` always fails here. It only builds the error for the exceeded limit.
     if let Some((what, value, most)) = over_bounds(&params, IMPORTED_MEMORY_KIB_MAX) {
         ARGON2.bounded(what, value.into(), most.into())?;
     }
@@ -647,6 +649,7 @@ fn pbkdf2(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, Un
         return Err(malformed());
     };
     let hash = PBKDF2.hash(hash, function.bytes())?;
+    // `cost` is `i=ITERATIONS,l=LENGTH`, where `i=` and the length are optional.
     let params = cost.strip_prefix("i=").unwrap_or(cost);
     let (iterations, length) = match params.split_once(",l=") {
         Some((iterations, length)) => (iterations, PBKDF2.number(length)?),
@@ -706,8 +709,8 @@ fn plain(
     let mut hash = PLAIN.bytes(rest)?;
     let salt_bytes_max = if salted { SALT_BYTES_MAX } else { 0 };
     let salt_bytes_min = usize::from(salted);
-    let salt = hash.len().checked_sub(function.bytes());
-    if !salt.is_some_and(|salt| (salt_bytes_min..=salt_bytes_max).contains(&salt)) {
+    let salt_bytes = hash.len().checked_sub(function.bytes());
+    if !salt_bytes.is_some_and(|bytes| (salt_bytes_min..=salt_bytes_max).contains(&bytes)) {
         return Err(PLAIN.malformed());
     }
     let salt = hash.split_off(function.bytes());

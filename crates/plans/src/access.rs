@@ -1,4 +1,7 @@
 //! Reports about access as tables, and the effects of a plan as sentences.
+//!
+//! A *lost period* is a time whose changes a restore from a backup has discarded. A *path* is a
+//! chain of groups through which an account has access.
 
 use std::{collections::BTreeMap, pin::pin};
 

@@ -134,6 +134,7 @@ impl Retries {
         let mut waiting = queued(InvitationStage::Waiting, None)?;
         waiting.truncate(size);
         if let Mode::Probing { holds_waiting, .. } = &mut self.mode {
+            // Once the waiting queue is empty, the next new email need not wait for the pause.
             *holds_waiting &= !waiting.is_empty();
         }
         // During the pause no deferred email is sent, and waiting ones only if they are not held.
@@ -225,6 +226,8 @@ impl InvitationSender {
             }
             let client = client.as_deref();
             let per_minute = client.map_or(60, |client| client.settings.invitations_per_minute);
+            // A round has about one second's worth of emails, but at least two, so that both queues
+            // get a place.
             let size = (per_minute / 60).clamp(2, ROUND_MAX) as usize;
             let pace = Duration::from_secs(60) / per_minute;
             let invitations = service.account_invitations();
@@ -350,6 +353,7 @@ fn log(account: &str, outcome: &DeliveryOutcome) {
     }
 }
 
+/// Whether the email is tried again. That includes one whose delivery is unknown.
 fn is_deferred(outcome: &DeliveryOutcome) -> bool {
     matches!(
         outcome,

@@ -12,6 +12,9 @@
 //! A *copy* ([`RemoteCopy`]) is the stored record of what the target has for an object. A
 //! *comparison* checks all objects against their copies. The *threshold* holds back a large number
 //! of deactivations, and optionally of creations, until an admin approves them.
+//!
+//! The *history* is the directory's list of changes, and the *cursor* is the revision up to which
+//! it has been sent. A change is *urgent* if it may take access away.
 
 mod comparison;
 mod creation;
@@ -105,6 +108,8 @@ struct Schedule<'a> {
     has_member_changes: bool,
 }
 
+/// Provisions one target until there is a reason to stop. `repeat_after` is the delay before an
+/// item whose state at the target was unknown is sent a second time.
 pub(super) async fn run(
     worker: Worker,
     client: &Client,
@@ -202,6 +207,7 @@ impl Schedule<'_> {
             .await?;
         if self.changes.is_empty() {
             let progress = &mut self.sender.worker.progress;
+            // The cursor advances only after the whole page is sent, so a failover skips no change.
             progress.cursor = self.read_until;
             // Only a comparison can count the users that the threshold holds back again.
             if std::mem::take(&mut self.has_member_changes)

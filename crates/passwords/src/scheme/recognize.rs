@@ -41,6 +41,7 @@ pub fn is_bare_digest(text: &str) -> bool {
         && base64
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
+    // Hexadecimal takes two characters for a byte, and unpadded base64 four for three bytes.
     DIGEST_BYTES.into_iter().any(|bytes| {
         (is_hex && hex.len() == 2 * bytes) || (is_base64 && base64.len() == (4 * bytes).div_ceil(3))
     })

@@ -2,6 +2,10 @@
 //!
 //! Their order ensures that an interruption never gives access to the wrong users. Repeating the
 //! command sends only the requests that are still needed.
+//!
+//! An app is stored as a service account. Its *spec* has the requested properties, and a *grant*
+//! gives a group one of its scopes or roles. A plan is applied in two steps: [`Plan::prepare`],
+//! then [`Plan::finish`].
 
 mod access;
 mod attributes;
@@ -191,19 +195,7 @@ impl Plan {
         let mut warnings = saml::complete(&mut spec, stored)?;
         warnings.append(&mut spec.warnings);
         // New references to SAML keys and identity providers must exist, and client IDs be free.
-        if let [key] = spec.values(SAML_KEY)
-            && !values(account, SAML_KEY).contains(key)
-        {
-            check_saml_key(key, client).await?;
-        }
-        for workload in spec.values(WORKLOAD) {
-            if !values(account, WORKLOAD).contains(workload)
-                && let Some((name, _)) = workload.split_once(':')
-                && !planned.providers.contains(name)
-            {
-                provider::find(name, client).await?;
-            }
-        }
+        check_references(&spec, account, planned, client).await?;
         client_ids::check(&spec, account, &names, client).await?;
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let app = App::parse(&after);
@@ -271,6 +263,8 @@ impl Plan {
         if let Some(account) = &self.existing {
             let mut edits = self.edits.clone();
             edits.retain_mut(|edit| {
+                // Drop an edit that had only planned values, because an empty one would mean
+                // "clear".
                 let clears = edit.values.is_empty();
                 edit.values
                     .retain(|value| !is_planned(&edit.attribute, value));
@@ -291,6 +285,7 @@ impl Plan {
         let account = match &self.existing {
             Some(account) => account.clone(),
             None => {
+                // Leave out the attributes that make the app usable. `finish` sets them.
                 let is_enabling = |attribute: &str, _: &String| ENABLING.contains(&attribute);
                 self.create(client, is_enabling).await?
             }
@@ -483,6 +478,30 @@ async fn make_readable(change: &mut Change, names: &Names, client: &Client) -> R
             if let Some(api) = stored::get(&name, Read::Linearizable, names, client).await? {
                 *value = api.login_name;
             }
+        }
+    }
+    Ok(())
+}
+
+/// Fails if the spec newly refers to a SAML key or an identity provider that does not exist. A
+/// provider that the same command creates is accepted.
+async fn check_references(
+    spec: &CheckedSpec,
+    account: &Account,
+    planned: &PlannedNames,
+    client: &Client,
+) -> Result {
+    if let [key] = spec.values(SAML_KEY)
+        && !values(account, SAML_KEY).contains(key)
+    {
+        check_saml_key(key, client).await?;
+    }
+    for workload in spec.values(WORKLOAD) {
+        if !values(account, WORKLOAD).contains(workload)
+            && let Some((name, _)) = workload.split_once(':')
+            && !planned.providers.contains(name)
+        {
+            provider::find(name, client).await?;
         }
     }
     Ok(())

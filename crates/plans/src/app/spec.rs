@@ -4,7 +4,7 @@ mod flags;
 mod saml;
 mod tokens;
 
-use std::{collections::HashSet, path::PathBuf};
+use std::{collections::HashSet, mem::take, path::PathBuf};
 
 use clap::{ArgAction, Args, builder::PossibleValuesParser};
 use quorid_api::Password;
@@ -331,32 +331,8 @@ impl AppSpec {
         let url = preset
             .map(|preset| preset.normalize_url(&url))
             .unwrap_or(url);
-        let mut attributes = Vec::new();
-        let redirect_templates = preset.map(|preset| preset.redirect_uris);
-        let logout_templates = preset.map(|preset| preset.logout_uris);
-        for (attribute, templates, uris) in [
-            (REDIRECT_URI, redirect_templates, self.redirect_uris),
-            (LOGOUT_URI, logout_templates, self.logout_uris),
-        ] {
-            let templates = templates.unwrap_or_default().iter();
-            let mut all: Vec<_> = templates.map(|uri| uri.replace("{url}", &url)).collect();
-            for uri in uris {
-                let uri = parse_value(AttributeSyntax::RedirectUri, &uri, attribute)?;
-                if !all.contains(&uri) {
-                    all.push(uri);
-                }
-            }
-            if !all.is_empty() {
-                attributes.push((attribute, all));
-            }
-        }
-        if let Some(notice) = self.logout_notice_address {
-            let notice = parse_value(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
-            attributes.push((LOGOUT_NOTICE_ADDRESS, vec![notice]));
-        }
-        if !url.is_empty() {
-            attributes.push((APP_ADDRESS, vec![format!("{url}/")]));
-        }
+        // Collect the requested values as attributes of the service account.
+        let mut attributes = self.take_url_attributes(preset, &url)?;
         if let Some(name) = self.display_name {
             attributes.push((APP_NAME, vec![display_name(&name)?]));
         }
@@ -377,6 +353,7 @@ impl AppSpec {
             attributes.push((TOKEN_FORMAT, format.texts()));
         }
         attributes.append(&mut saml.attributes);
+        // Add the flags, with the defaults that other properties imply.
         let disables_consent = self.flags.get(ASKS_CONSENT) == Some(false);
         let allows_registration = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
         if allows_registration || preset.is_some_and(|preset| preset.is_public) {
@@ -410,6 +387,46 @@ impl AppSpec {
             additional: self.attributes,
             warnings: Vec::new(),
         })
+    }
+
+    /// Returns the attributes for the redirect URIs, the logout URLs and the app's own `url`, which
+    /// is empty if none was given. The preset's URIs come before the requested ones.
+    fn take_url_attributes(
+        &mut self,
+        preset: Option<&SsoAppPreset>,
+        url: &str,
+    ) -> Result<Vec<(&'static str, Vec<String>)>> {
+        let mut attributes = Vec::new();
+        let redirect_templates = preset.map(|preset| preset.redirect_uris);
+        let logout_templates = preset.map(|preset| preset.logout_uris);
+        for (attribute, templates, uris) in [
+            (
+                REDIRECT_URI,
+                redirect_templates,
+                take(&mut self.redirect_uris),
+            ),
+            (LOGOUT_URI, logout_templates, take(&mut self.logout_uris)),
+        ] {
+            let templates = templates.unwrap_or_default().iter();
+            let mut all: Vec<_> = templates.map(|uri| uri.replace("{url}", url)).collect();
+            for uri in uris {
+                let uri = parse_value(AttributeSyntax::RedirectUri, &uri, attribute)?;
+                if !all.contains(&uri) {
+                    all.push(uri);
+                }
+            }
+            if !all.is_empty() {
+                attributes.push((attribute, all));
+            }
+        }
+        if let Some(notice) = self.logout_notice_address.take() {
+            let notice = parse_value(AttributeSyntax::WebAddress, &notice, LOGOUT_NOTICE_ADDRESS)?;
+            attributes.push((LOGOUT_NOTICE_ADDRESS, vec![notice]));
+        }
+        if !url.is_empty() {
+            attributes.push((APP_ADDRESS, vec![format!("{url}/")]));
+        }
+        Ok(attributes)
     }
 
     /// Drops the groups of an app that is open to everybody, and turns consent on for one that

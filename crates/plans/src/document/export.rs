@@ -75,7 +75,6 @@ pub async fn export(client: &Client) -> Result<String> {
     let providers = client.providers(None).await?;
     // Each object becomes one entry: a group, an identity provider, an app or a plain service.
     for ((kind, key), stored) in &directory.objects {
-        let name = stored.name.clone();
         let attributes = |has_key: &dyn Fn(&str) -> bool| attributes(&directory, stored, has_key);
         let provider = providers
             .iter()
@@ -83,26 +82,7 @@ pub async fn export(client: &Client) -> Result<String> {
             .and_then(|provider| provider.settings.clone());
         let account = directory.service(&stored.id);
         if *kind == Kind::Group {
-            let mut current = CurrentMembers::read(client, &directory, &stored.id).await?;
-            // Users are listed only for privileged groups that have no membership rule.
-            let lists_users =
-                privileged.contains(key) && directory.values(stored, MEMBER_RULE).is_empty();
-            current.users.retain(|_, _| lists_users);
-            let groups = permanent_members(&current.groups)
-                .filter_map(|name| directory.get(Kind::Group, name))
-                .map(|group| group.name.clone());
-            let entry = GroupEntry {
-                name,
-                former_names: Vec::new(),
-                members: lists_users.then(|| permanent_members(&current.users).cloned().collect()),
-                member_services: Some(permanent_members(&current.services).cloned().collect()),
-                member_groups: Some(groups.collect()),
-                temporary_members: [&current.users, &current.services, &current.groups]
-                    .into_iter()
-                    .flat_map(temporary)
-                    .collect(),
-                attributes: attributes(&|_| false),
-            };
+            let entry = group_entry(client, &directory, stored, privileged.contains(key)).await?;
             document.group.push(entry.into());
         } else if let Some(settings) = provider {
             let flag = |permission: Permission| {
@@ -133,7 +113,10 @@ pub async fn export(client: &Client) -> Result<String> {
             document.app.push(app.into());
         } else {
             let attributes = attributes(&|_| false);
-            let entry = ServiceEntry { name, attributes };
+            let entry = ServiceEntry {
+                name: stored.name.clone(),
+                attributes,
+            };
             document.service.push(entry.into());
         }
         document
@@ -144,6 +127,34 @@ pub async fn export(client: &Client) -> Result<String> {
     let text =
         text.map_err(|why| Error::new(ErrorKind::Fault, format!("cannot write TOML: {why}")))?;
     Ok(format!("{HEADER}{text}"))
+}
+
+/// The entry of a group. `is_privileged` means that it is one of the [`privileged_groups`].
+async fn group_entry(
+    client: &Client,
+    directory: &Directory,
+    stored: &StoredObject,
+    is_privileged: bool,
+) -> Result<GroupEntry> {
+    let mut current = CurrentMembers::read(client, directory, &stored.id).await?;
+    // Users are listed only for privileged groups that have no membership rule.
+    let lists_users = is_privileged && directory.values(stored, MEMBER_RULE).is_empty();
+    current.users.retain(|_, _| lists_users);
+    let groups = permanent_members(&current.groups)
+        .filter_map(|name| directory.get(Kind::Group, name))
+        .map(|group| group.name.clone());
+    Ok(GroupEntry {
+        name: stored.name.clone(),
+        former_names: Vec::new(),
+        members: lists_users.then(|| permanent_members(&current.users).cloned().collect()),
+        member_services: Some(permanent_members(&current.services).cloned().collect()),
+        member_groups: Some(groups.collect()),
+        temporary_members: [&current.users, &current.services, &current.groups]
+            .into_iter()
+            .flat_map(temporary)
+            .collect(),
+        attributes: attributes(directory, stored, &|_| false),
+    })
 }
 
 /// The ids of the [`privileged_groups`].

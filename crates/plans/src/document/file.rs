@@ -3,6 +3,9 @@
 //!
 //! A file with `whole` claims to be complete, so applying it also removes what it omits. A
 //! *foreign* export is one that was made on another cluster.
+//!
+//! An entry's `place` is its file and line, for error messages. A `receiver` is a SCIM target or a
+//! webhook.
 
 #![allow(
     missing_docs,
@@ -320,10 +323,10 @@ impl Document {
             format!("{name}, line {number}")
         };
         let mut document: Self;
-        if ["{", "//", "/*"]
+        let is_json = ["{", "//", "/*"]
             .iter()
-            .any(|start| text.trim_start().starts_with(start))
-        {
+            .any(|start| text.trim_start().starts_with(start));
+        if is_json {
             let invalid = |error: serde_json::Error| {
                 let is_comment = text
                     .lines()

@@ -111,6 +111,7 @@ impl Members {
         let group_member = |name: &String| MemberName::Group(GroupName::Name(name.clone()));
         let mut changes = MemberChanges::default();
         let mut compared = 0;
+        // Compare each kind of member. Only users can join a group themselves.
         for (listed, current, to_member, may_join) in [
             (&self.users, current.users, account_member, is_joinable),
             (&self.services, current.services, account_member, false),
@@ -118,10 +119,11 @@ impl Members {
         ] {
             let Some(listed) = listed else { continue };
             compared += current.len();
+            // A listed member whose membership expires is added again, as a permanent one.
             let missing = listed.iter().filter(|name| !is_permanent(&current, name));
             changes.add.extend(missing.map(to_member));
             let surplus = current.iter().filter(|(name, expiry)| {
-                let is_allowed = |expiry| self.accepts(name, expiry, may_join);
+                let is_allowed = |expiry| self.allows_temporary(name, expiry, may_join);
                 !listed.contains(*name) && !expiry.is_some_and(is_allowed)
             });
             changes
@@ -132,7 +134,7 @@ impl Members {
     }
 
     /// Whether a temporary member may stay although the member list omits it.
-    fn accepts(&self, name: &str, expiry: SystemTime, may_join: bool) -> bool {
+    fn allows_temporary(&self, name: &str, expiry: SystemTime, may_join: bool) -> bool {
         self.temporary.as_ref().is_none_or(|temporary| {
             let latest = temporary.listed.get(&name_key(name));
             let is_listed = latest.is_some_and(|latest| expiry <= *latest);

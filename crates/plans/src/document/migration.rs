@@ -13,6 +13,8 @@
 //!
 //! `formats/src/keycloak` translates the realm into records without I/O, and
 //! `cli/src/commands/import/keycloak` hands its users to the importer.
+//!
+//! `site` is the realm after that translation.
 
 mod baseline;
 mod groups;
@@ -337,6 +339,8 @@ impl<'a> Migration<'a> {
             let Some(stored) = self.directory.by_id(id) else {
                 continue;
             };
+            // An orphan is always deactivated first. If it is not deleted, that is reported as a
+            // failure.
             let removal = async {
                 let object = self.deactivation(*kind, stored, DeactivationCause::Orphaned)?;
                 object
@@ -456,6 +460,8 @@ impl<'a> Migration<'a> {
             }
             Err(error) => tolerate_record_error(error)?,
         };
+        // The record has failed. Deactivate its object, so that it keeps no access that the source
+        // may have revoked.
         let mut outcome = "is left out";
         if let Some(id) = matched.id().map(str::to_owned) {
             let directory = Directory::read(client).await?;

@@ -21,6 +21,8 @@ use crate::{
 /// group is removed.
 const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
 
+/// A group or service account as a file or a migration describes it. A parameter `stored` is the
+/// same object as the directory has it now, or `None` if it does not exist yet.
 #[derive(Debug)]
 pub(super) struct Object {
     pub(super) kind: Kind,

@@ -86,6 +86,7 @@ pub struct Plan<'a> {
     settings: Option<site::Step>,
     /// The objects to delete. Services come before groups, which may grant access to them.
     pruned: Vec<(Kind, Difference)>,
+    /// What the directory has beyond the file, and the run leaves alone.
     leftovers: Leftovers,
     /// Listed users who do not exist.
     absent: BTreeSet<String>,
@@ -388,11 +389,9 @@ impl<'a> Plan<'a> {
         self.execute_apps(client, progress).await?;
         // Remove these members only now, so that users who move to an app's new group keep their
         // sessions.
-        let added_elsewhere = self.added_members();
-        self.remove_members(client, |member| {
-            added_elsewhere.contains(&member.to_string())
-        })
-        .await?;
+        let joining = self.added_members();
+        self.remove_members(client, |member| joining.contains(&member.to_string()))
+            .await?;
         for step in &self.targets {
             step.execute(client).await?;
             progress.done(&step.difference, None)?;
@@ -442,11 +441,9 @@ impl<'a> Plan<'a> {
             };
             result.await.map_err(|error| error.context(&object.place))?;
         }
-        let added_elsewhere = self.added_members();
-        self.remove_members(client, |member| {
-            !added_elsewhere.contains(&member.to_string())
-        })
-        .await
+        let joining = self.added_members();
+        self.remove_members(client, |member| !joining.contains(&member.to_string()))
+            .await
     }
 
     /// The names of all members that join a group.
@@ -512,6 +509,7 @@ impl<'a> Plan<'a> {
             let mut steps = self.objects.iter();
             let step = steps
                 .find(|step| step.spec.label == "app" && name_key(&step.difference.name) == *name);
+            // An app without a step is reported only if it got a new secret.
             let changes = secret.iter().map(|_| Change::without_values("secret"));
             let only_secret = Difference::changed("app", name, changes.collect());
             match step.map(|step| &step.difference).or(only_secret.as_ref()) {

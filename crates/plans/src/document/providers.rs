@@ -1,4 +1,6 @@
 //! The upstream identity providers of a file. One request stores all settings of a provider.
+//!
+//! A *quirk* is a way in which a provider departs from the standard.
 
 use quorid_api::{Client, Password, Provider, ProviderSettings};
 use quorid_directory::{PROVIDER_QUIRK, Schema, providers::Permission};
@@ -28,10 +30,8 @@ impl ProviderUpdate {
         let secret = entry.secret.clone();
         let fingerprint = stored.map_or("", |provider| &provider.secret_fingerprint);
         // A client id needs a secret, and the stored one is never sent to another issuer.
-        if !new.client_id.is_empty()
-            && secret.is_none()
-            && (fingerprint.is_empty() || old.issuer != new.issuer)
-        {
+        let can_keep_secret = !fingerprint.is_empty() && old.issuer == new.issuer;
+        if !new.client_id.is_empty() && secret.is_none() && !can_keep_secret {
             let reason = (!fingerprint.is_empty())
                 .then(|| format!(", because the stored secret is for {}", old.issuer));
             return Err(Error::input(format!(

@@ -7,6 +7,7 @@ use std::{collections::BTreeSet, slice};
 
 use quorid_api::{
     AttributeDefinition, ChangeSsoRequest, Client, NewAttribute, Setting, SettingChange,
+    SsoConfiguration,
     proto::{self, ChangeSiteRequest, SetSourceRequest},
 };
 use quorid_directory::{AttributeNumber, Schema, SiteText};
@@ -121,10 +122,29 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
     } else {
         Vec::new()
     };
+    let (request, changes) = compare_sso(document, entry, &stored, issuer, replaces_issuer);
+    let difference = Difference::new("single sign-on", "", stored.issuer.is_empty(), changes);
+    Ok(difference.map(|difference| Step {
+        difference,
+        warnings,
+        place: place.to_owned(),
+        request: Request::Sso(request),
+    }))
+}
+
+/// Returns the request that makes the `stored` configuration match `entry`, and the changes to
+/// display. `issuer` is the issuer after the run.
+fn compare_sso(
+    document: &Document,
+    entry: &SsoEntry,
+    stored: &SsoConfiguration,
+    issuer: &str,
+    replaces_issuer: bool,
+) -> (ChangeSsoRequest, Vec<Change>) {
     // The request has only the values that differ. If the file describes the whole directory, an
     // omitted name, color or text is cleared.
     let clear_if_whole = || (document.whole == Some(Whole::Directory)).then(String::new);
-    let mut change = ChangeSsoRequest {
+    let mut request = ChangeSsoRequest {
         issuer: if stored.issuer == issuer { "" } else { issuer }.to_owned(),
         replace_issuer: replaces_issuer,
         dark_logo: entry
@@ -152,10 +172,13 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
     let new_issuer = replaces_issuer.then(|| issuer.to_owned());
     let mut changes = vec![
         changed("issuer", &stored.issuer, &new_issuer),
-        changed("name", &stored.name, &change.name),
-        changed("accent", &stored.color, &change.color),
-        change.logo.as_ref().map(|_| Change::without_values("logo")),
-        change
+        changed("name", &stored.name, &request.name),
+        changed("accent", &stored.color, &request.color),
+        request
+            .logo
+            .as_ref()
+            .map(|_| Change::without_values("logo")),
+        request
             .dark_logo
             .as_ref()
             .map(|_| Change::without_values("dark_logo")),
@@ -171,19 +194,12 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             .or_else(clear_if_whole)
             .filter(|new| new.trim().replace("\r\n", "\n") != old);
         changes.push(changed(name, &old, &new));
-        change.texts.extend(new.map(|value| proto::SiteText {
+        request.texts.extend(new.map(|value| proto::SiteText {
             name: name.to_owned(),
             value,
         }));
     }
-    let changes = changes.into_iter().flatten().collect();
-    let difference = Difference::new("single sign-on", "", stored.issuer.is_empty(), changes);
-    Ok(difference.map(|difference| Step {
-        difference,
-        warnings,
-        place: place.to_owned(),
-        request: Request::Sso(change),
-    }))
+    (request, changes.into_iter().flatten().collect())
 }
 
 /// Returns the attributes to add, and the schema with them.

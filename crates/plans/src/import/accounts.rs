@@ -115,7 +115,7 @@ impl AccountImporter {
     /// Imports the account of one line, without its references to accounts that do not exist yet.
     pub(super) async fn import(&self, mut line: ParsedAccount) -> LineOutcome {
         match self.import_account(&mut line).await {
-            Ok((object, references)) => LineOutcome::Done(object, Box::new(line), references),
+            Ok((result, references)) => LineOutcome::Done(result, Box::new(line), references),
             Err(failure) => self.failed(line.login_name, failure),
         }
     }
@@ -146,7 +146,7 @@ impl AccountImporter {
                 .filter(|attribute| is_missing_reference(&self.schema, &account, attribute));
             references.extend(missing.cloned());
         }
-        let mut object = ImportResult {
+        let mut result = ImportResult {
             id: account.id,
             real_name: account.real_name,
             content,
@@ -154,26 +154,27 @@ impl AccountImporter {
         };
         // The plan of a sync has its own warnings.
         if self.writer.is_none() {
-            object.warning = access_warning(&self.schema, line, &account.attributes);
+            result.warning = access_warning(&self.schema, line, &account.attributes);
         }
         if effect != Effect::Unchanged {
             // A dry run checks these attributes for conflicts between lines, so they include the
             // username, but not a POSIX number that the server chooses.
-            object.attributes = account.attributes;
+            result.attributes = account.attributes;
             let is_assigned = |attribute: &Attribute| {
                 line.assign_posix_number && attribute.name == POSIX_NUMBER_NAME
             };
-            object
+            result
                 .attributes
                 .retain(|attribute| !is_assigned(attribute));
             let username = single_value("login_name", &account.login_name);
-            object.attributes.push(username);
+            result.attributes.push(username);
         }
-        Ok((object, references))
+        Ok((result, references))
     }
 
     /// Writes the account of a line, without its password if that is a digest or too weak.
     async fn write(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
+        // `why` is the reason to leave the password out. Any other result of the write is final.
         let why = if line.has_digest_as_password() {
             "it looks like a hash without a scheme; put hashes in password_hash, with their scheme prefix"
                 .to_owned()

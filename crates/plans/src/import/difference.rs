@@ -1,4 +1,7 @@
 //! Compares accounts with the lines of an import file.
+//!
+//! A *line* is the record of one account in the file. A *reference* is an attribute that names
+//! another account, such as `manager`. A `row` is the schema's definition of an attribute.
 
 use std::collections::BTreeSet;
 
@@ -108,6 +111,7 @@ impl AccountDiff {
         }
         let stored = values(&account.attributes, &holds);
         self.edits.retain_mut(|edit| {
+            // Turn an edit of the holds into one that only adds the new ones.
             if edit.attribute == holds {
                 edit.values.retain(|hold| !stored.contains(hold));
                 *edit = AttributeEdit::add(&holds, edit.values.clone());
@@ -197,6 +201,8 @@ fn derived_full_name(
     if !is_full_name(account, &join(PARTS.map(stored))?) {
         return None;
     }
+    // Take each part from the line, or else from the account unless the line clears it. If no part
+    // is left, the username is the full name.
     let new_parts = PARTS.map(|name| match values(&line.attributes, name).first() {
         None if cleared.iter().any(|cleared| cleared == name) => None,
         stated => stated.or(stored(name)),

@@ -36,6 +36,7 @@ pub(super) struct Comparison {
     arrivals: Vec<ObjectId>,
     /// The daily reading of the target's lists, while it runs.
     lists: Option<Lists>,
+    /// Earliest time for the next reading of the lists. It delays the retry of one that failed.
     no_lists_before: Time,
 }
 
@@ -45,6 +46,7 @@ struct Pass {
     /// Whether the walk begins again when it has ended.
     is_requested: bool,
     is_running: bool,
+    /// Last id of the previous page.
     after: Option<ObjectId>,
     queue: Queue,
 }
@@ -74,6 +76,7 @@ impl Pass {
 }
 
 impl Comparison {
+    /// Starts over if an earlier task has left a comparison unfinished.
     pub(super) fn new(progress: &Progress) -> Self {
         let mut new = Self::default();
         new.leavers.is_requested = progress.is_comparing;
@@ -105,6 +108,7 @@ impl Comparison {
                 .send(&mut self.leavers.queue, Priority::Normal)
                 .await?;
         } else if let Some(lists) = &mut self.lists {
+            // The scan only marks copies as different, so both passes must follow it.
             if lists.step(sender).await? {
                 self.lists = None;
                 self.no_lists_before = now.after(LISTS_PAUSE.as_secs() * 1_000);
@@ -163,6 +167,7 @@ impl Comparison {
         let progress = &mut sender.worker.progress;
         let app = &sender.worker.app;
         if exceeds_threshold(count, accounts) && count > progress.approved_deactivations {
+            // Warn only when the number changes.
             if std::mem::replace(&mut progress.pending_deactivations, count) != count {
                 warn!(
                     event = "deactivations_held",
@@ -184,6 +189,8 @@ impl Comparison {
         Ok(())
     }
 
+    /// Examines the next page of the `others` pass, and queues the objects that differ from their
+    /// copies. At the end of the pass, decides on the `arrivals`.
     fn find_others(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         // Send groups first, because memberships refer to them.
         if !self.others.is_running {

@@ -39,10 +39,16 @@ pub(super) struct Creations {
     /// Digests of the usernames and addresses that were sent, each with its user. `None` until the
     /// first creation.
     sent: Option<BTreeSet<(u64, ObjectId)>>,
-    /// Digests of the addresses in the target's list, and the time until which they are used.
-    listed: Option<(HashSet<u64>, Instant)>,
+    /// The email addresses in the target's list. `None` until that list is needed.
+    listed: Option<AddressIndex>,
     /// Whether a new user was fetched again, to learn whether the target supports reads by id.
     has_read_back: bool,
+}
+
+/// The email addresses at a target that cannot search by address.
+struct AddressIndex {
+    digests: HashSet<u64>,
+    expires_at: Instant,
 }
 
 /// Another user's account that was last sent the username or the address of a new user.
@@ -103,6 +109,7 @@ impl Sender<'_> {
             self.check_holders(desired.object, &holders, copy)?;
             self.check_predecessors(names, &predecessors, copy).await?;
         }
+        // Store the claim before the `POST`, so that it survives a lost response or a failover.
         let had_claim = copy.claimed_name == name;
         self.claim(desired, is_name_free, step, copy).await?;
         let mut failure = match self.create(desired).await {
@@ -158,6 +165,8 @@ impl Sender<'_> {
         let is_found_by_external_id = desired.kind == Kind::User
             && self.remote.keeps_external_id
             && !self.remote.is_lacking(Feature::ExternalIdFilter);
+        // A name that is in use is not claimed: its holder would later be mistaken for the resource
+        // that this request creates.
         if !is_name_free || is_found_by_external_id {
             copy.claimed_name.clear();
         } else if copy.claimed_name != desired.name {
@@ -207,8 +216,10 @@ impl Sender<'_> {
         }
         copy.sent_digests = digests(values);
         self.remote.keeps_external_id |= created.belongs_to(desired.object);
-        if let Some((addresses, _)) = &mut self.creations.listed {
-            addresses.extend(created.addresses().map(|address| digest(&address)));
+        if let Some(index) = &mut self.creations.listed {
+            index
+                .digests
+                .extend(created.addresses().map(|address| digest(&address)));
         }
         // Read one new user back, to learn whether the target supports reads by id. Otherwise a
         // later 404 would not prove that a user is gone.
@@ -229,7 +240,7 @@ impl Sender<'_> {
     /// list of users is read once and cached for many creations.
     async fn holders_of_address(&mut self, address: &str) -> Result<Vec<Resource>, Failure> {
         let filter = Filter::Address(address);
-        let is_fresh = |(_, until): &(_, Instant)| Instant::now() < *until;
+        let is_fresh = |index: &AddressIndex| Instant::now() < index.expires_at;
         if !self.creations.listed.as_ref().is_some_and(is_fresh) {
             if let Some(found) = self.remote.search(Kind::User, filter).await? {
                 return Ok(found);
@@ -244,11 +255,15 @@ impl Sender<'_> {
                 let new_addresses = page.iter().flat_map(Resource::addresses);
                 addresses.extend(new_addresses.map(|address| digest(&address)));
             }
-            let until = Instant::now() + started.elapsed() * INDEX_LIFETIME;
-            self.creations.listed = Some((addresses, until));
+            let expires_at = Instant::now() + started.elapsed() * INDEX_LIFETIME;
+            self.creations.listed = Some(AddressIndex {
+                digests: addresses,
+                expires_at,
+            });
         }
+        // The index has only digests, so on a match the list is read again to get the users.
         let mut listed = self.creations.listed.iter();
-        if listed.any(|(addresses, _)| addresses.contains(&digest(address))) {
+        if listed.any(|index| index.digests.contains(&digest(address))) {
             self.remote.filter_list(&[filter]).await
         } else {
             Ok(Vec::new())
@@ -275,6 +290,8 @@ impl Sender<'_> {
         Err(Failure::object(why).into())
     }
 
+    /// Records in `copy` the names of all holders, and the state of those that do not belong to
+    /// another local user.
     fn record_holders(
         &self,
         user: ObjectId,

@@ -1,4 +1,7 @@
 //! The test of a SCIM target. It sends only requests that cannot change anything.
+//!
+//! A *namesake* is an active account at the target that has a local user's name or email address,
+//! but that Quorid does not manage.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -59,6 +62,7 @@ pub(in crate::provisioning) async fn examine(
         remote.lacks.insert(Feature::Patch);
     }
 
+    // Turn what was learned into findings: missing features, options to set, and namesakes.
     let unreadable = |fault: quorid_service::Fault| Failure::new(Blame::Target, fault.to_string());
     let mut findings = Findings {
         lacks: remote.lacks.union(remote.options.missing_features),
@@ -138,13 +142,14 @@ async fn try_searches(remote: &mut Remote, users: &[Resource]) -> Result<(), Fai
     let nobody = format!("{NOBODY}@example.org");
     let by_name = Filter::Name(name.as_deref().unwrap_or(NOBODY));
     let by_address = Filter::Address(address.as_deref().unwrap_or(&nobody));
-    let by_id = Filter::ExternalId(object.unwrap_or(ObjectId::from_bytes([0; 16])));
+    let by_external_id = Filter::ExternalId(object.unwrap_or(ObjectId::from_bytes([0; 16])));
     for (filter, exists) in [
         (by_name, name.is_some()),
         (by_address, address.is_some()),
-        (by_id, object.is_some()),
+        (by_external_id, object.is_some()),
     ] {
         let found = remote.search(Kind::User, filter).await?;
+        // A filter that misses a value from the list does not work.
         if exists && found.is_some_and(|found| found.is_empty()) {
             remote.lacks.insert(filter.feature());
         }

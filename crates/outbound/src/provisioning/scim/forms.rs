@@ -59,6 +59,38 @@ impl Update<'_> {
             .is_some_and(|current| current.contradicts(edit))
     }
 
+    /// Decides the result of [`Remote::update`] after the last form was tried. `remaining` has
+    /// those of `all_edits` that the target still does not show.
+    fn conclude(
+        &self,
+        all_edits: &[Edit],
+        remaining: &[Edit],
+        first_failure: Option<Failure>,
+        was_any_accepted: bool,
+    ) -> Result<u32, Failure> {
+        // Many targets do not store `externalId`, so that alone is not a failure.
+        if all_edits
+            .iter()
+            .all(|edit| edit.attribute == Attribute::ExternalId)
+        {
+            return Ok(0);
+        }
+        let has_wrong_state = remaining.iter().any(sets_active);
+        let unchanged = bits(remaining.iter().filter(|edit| self.is_contradicted(edit)));
+        match first_failure {
+            Some(failure) if !was_any_accepted || has_wrong_state => Err(failure),
+            // The server may have failed temporarily on the only form that works, so retry.
+            Some(failure) if !failure.is_refusal() && unchanged != 0 => Err(failure),
+            _ if has_wrong_state && self.deactivates() => Err(Failure::object(
+                "it accepts the deactivation, but shows the user as active",
+            )),
+            _ if has_wrong_state => Err(Failure::object(
+                "it accepts the activation, but shows the user as inactive",
+            )),
+            _ => Ok(unchanged),
+        }
+    }
+
     /// The feature that a form needs. If the target seems not to support it, the form is tried
     /// last.
     fn feature(&self, form: Form, edits: &[Edit]) -> Feature {
@@ -162,27 +194,7 @@ impl Remote {
                 break;
             }
         }
-        // Many targets do not store `externalId`, so that alone is not a failure.
-        if all_edits
-            .iter()
-            .all(|edit| edit.attribute == Attribute::ExternalId)
-        {
-            return Ok(0);
-        }
-        let has_wrong_state = remaining.iter().any(sets_active);
-        let unchanged = bits(remaining.iter().filter(|edit| update.is_contradicted(edit)));
-        match first_failure {
-            Some(failure) if !was_any_accepted || has_wrong_state => Err(failure),
-            // The server may have failed temporarily on the only form that works, so retry.
-            Some(failure) if !failure.is_refusal() && unchanged != 0 => Err(failure),
-            _ if has_wrong_state && update.deactivates() => Err(Failure::object(
-                "it accepts the deactivation, but shows the user as active",
-            )),
-            _ if has_wrong_state => Err(Failure::object(
-                "it accepts the activation, but shows the user as inactive",
-            )),
-            _ => Ok(unchanged),
-        }
+        update.conclude(&all_edits, &remaining, first_failure, was_any_accepted)
     }
 
     /// The forms that may be tried, the most promising first.
@@ -243,6 +255,9 @@ impl Remote {
             .current
             .as_ref()
             .map_or(&Value::Null, |current| &current.value);
+        // The whole resource with the edits. If it could not be read, it is built from
+        // `update.values`. For a deactivation those have only `active`, so the required `userName`
+        // is taken from the filters.
         let full_resource = || match &update.current {
             Some(current) => current.edited(update.kind, edits),
             None => {

@@ -70,6 +70,7 @@ pub(super) struct Desired<'a> {
     pub(super) object: ObjectId,
     pub(super) kind: Kind,
     pub(super) name: &'a str,
+    /// `None` for a group.
     pub(super) local_user: Option<&'a ScimUser>,
 }
 
@@ -112,6 +113,7 @@ impl Desired<'_> {
         resource.belongs_to(self.object) || (is_claimed(self.kind, resource, copy) && is_as_sent)
     }
 
+    /// The searches that find the resource if it cannot be read by id.
     pub(super) fn filters(&self) -> [Filter<'_>; 2] {
         [Filter::ExternalId(self.object), Filter::Name(self.name)]
     }
@@ -161,6 +163,7 @@ impl Sender<'_> {
             DesiredState::Purged if self.remote.options.deletes_purged => {
                 return self.delete(object, copy).await;
             }
+            // The target keeps purged users, so their accounts are only deactivated.
             DesiredState::Purged if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
                 copy.forget_others();
                 return self
@@ -174,6 +177,20 @@ impl Sender<'_> {
                 return Ok(());
             }
         };
+        self.create_or_update(desired, step, copy, is_repetition)
+            .await
+    }
+
+    /// Updates the object's own resource, or creates one. `is_repetition` means that an earlier
+    /// request may have arrived late, so the target is also searched for duplicates.
+    async fn create_or_update(
+        &mut self,
+        desired: Desired<'_>,
+        step: &Step,
+        copy: &mut RemoteCopy,
+        is_repetition: bool,
+    ) -> Result<(), Error> {
+        let object = desired.object;
         // Find the object's own resources: first by the stored id, and then by `externalId`.
         let mut own = Vec::new();
         let mut vanished_id = None;
@@ -246,10 +263,10 @@ impl Sender<'_> {
     ) -> Result<(), Failure> {
         let mut values = desired.values(current.as_ref());
         let is_newly_linked = copy.id != id;
-        if current
+        let needs_external_id = current
             .as_ref()
-            .is_none_or(|current| is_newly_linked && !current.belongs_to(desired.object))
-        {
+            .is_none_or(|current| is_newly_linked && !current.belongs_to(desired.object));
+        if needs_external_id {
             values.push(Attribute::ExternalId.to(desired.object));
         }
         if is_newly_linked {
@@ -342,6 +359,8 @@ impl Sender<'_> {
         {
             return Ok(other != object);
         }
+        // `externalId` names no known object. Look for one whose copy has this resource's id, among
+        // all groups or among the users with one of its names.
         let is_group = resource.get(Attribute::UserName).is_empty();
         let mut others = if is_group { view.groups()? } else { Vec::new() };
         for name in resource.names() {

@@ -43,8 +43,14 @@ pub(super) struct Lists {
     seen: BTreeSet<ObjectId>,
     /// Local users with a namesake in the target's list.
     namesakes: BTreeSet<ObjectId>,
-    /// The target's id and the members of each group that the target returned in full.
-    groups: BTreeMap<ObjectId, (String, BTreeSet<String>)>,
+    /// The groups that the target returned with their members, by their local ids.
+    groups: BTreeMap<ObjectId, RemoteGroup>,
+}
+
+/// A group as the target has returned it. All ids are the target's.
+struct RemoteGroup {
+    id: String,
+    members: BTreeSet<String>,
 }
 
 enum Phase {
@@ -154,6 +160,8 @@ impl Lists {
         // One local user may have several users on a page.
         let mut changed = BTreeMap::new();
         for user in &users {
+            // Find the local user: the account's owner by stored id or `externalId`, or else the
+            // user whose namesake it is.
             let external_id = user.get(Attribute::ExternalId).parse().ok();
             let owner = match self.owners.get(&user.id).copied().or(external_id) {
                 Some(id) if view.copy(&id)?.is_some() || view.is_user(&id)? => Some(id),
@@ -251,6 +259,8 @@ impl Lists {
         }
     }
 
+    /// Reads the last of the `remaining` groups and notes its members. Marks its copy as different
+    /// if the target has lost or renamed the group.
     async fn read_group(
         &mut self,
         sender: &mut Sender<'_>,
@@ -269,7 +279,11 @@ impl Lists {
             let differs = match sender.remote.group(&copy.id).await {
                 Ok(Lookup::Found(group)) => {
                     if !sender.remote.is_lacking(Feature::MemberList) {
-                        self.groups.insert(id, (copy.id.clone(), group.members()));
+                        let remote_group = RemoteGroup {
+                            id: copy.id.clone(),
+                            members: group.members(),
+                        };
+                        self.groups.insert(id, remote_group);
                     }
                     let name = Attribute::DisplayName;
                     copy.unmanaged_bits & name.bit() == 0
@@ -319,7 +333,7 @@ impl Lists {
             return Vec::new();
         }
         let mut changes = Vec::new();
-        for (group, (remote_group_id, members)) in &self.groups {
+        for (group, remote_group) in &self.groups {
             let item = Item {
                 object: id,
                 group: Some(*group),
@@ -327,12 +341,12 @@ impl Lists {
             let step = plan.steps.iter().find(|step| step.item == item);
             let copy = step.and_then(|step| step.copy.clone());
             let state = copy.as_ref().map_or(CopyState::Inactive, |copy| copy.state);
-            let is_member = members.contains(&user.id);
+            let is_member = remote_group.members.contains(&user.id);
             let should_be_member = state != CopyState::Inactive;
             if state != CopyState::Unknown && is_member != should_be_member {
                 let copy = RemoteCopy {
                     id: user.id.clone(),
-                    group: remote_group_id.clone(),
+                    group: remote_group.id.clone(),
                     ..copy.unwrap_or_default()
                 };
                 changes.push(copy_change(item, mark_different(copy)));

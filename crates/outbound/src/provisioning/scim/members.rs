@@ -87,6 +87,7 @@ impl Remote {
                         return Ok(());
                     }
                 }
+                // `noTarget` means that the filter has matched no member (RFC 7644, section 3.12).
                 Err(rejection) if rejection.scim_type == "noTarget" && users.len() == 1 => {}
                 // One of several users may be the cause of a 400, and a server error may be
                 // transient.
@@ -131,24 +132,8 @@ impl Remote {
                 }
                 self.put_members(resource, users, false).await
             }
-            // The group exists, so a second 404 is about the member.
             (Some(failure), _) if failure.is(StatusCode::NOT_FOUND) => {
-                match self.patch_members(group, by_filter(users)).await {
-                    Err(again)
-                        if again.is(StatusCode::NOT_FOUND)
-                            && shows_none_of_users
-                            && users.len() == 1 =>
-                    {
-                        self.probe(Kind::Group).await
-                    }
-                    Err(again) => Err(again),
-                    Ok(_) => match self.group(group).await? {
-                        Lookup::Found(after) if count_members(&after, users) > 0 => {
-                            Err(still_member_error())
-                        }
-                        Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
-                    },
-                }
+                self.repeat_removal(group, users, shows_none_of_users).await
             }
             (_, resource) if must_remove_by_value => {
                 self.remove_by_value(group, resource.as_ref(), users).await
@@ -165,6 +150,30 @@ impl Remote {
                 Err(failure)
             }
             (failure, _) => Err(failure.unwrap_or_else(still_member_error)),
+        }
+    }
+
+    /// Sends a removal by filter again after a 404. A second 404 for a single user whom the group
+    /// does not show means that the user is no member, provided that the target still works.
+    async fn repeat_removal(
+        &mut self,
+        group: &str,
+        users: &[&str],
+        shows_none_of_users: bool,
+    ) -> Result<(), Failure> {
+        match self.patch_members(group, by_filter(users)).await {
+            Err(again)
+                if again.is(StatusCode::NOT_FOUND) && shows_none_of_users && users.len() == 1 =>
+            {
+                self.probe(Kind::Group).await
+            }
+            Err(again) => Err(again),
+            Ok(_) => match self.group(group).await? {
+                Lookup::Found(after) if count_members(&after, users) > 0 => {
+                    Err(still_member_error())
+                }
+                Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
+            },
         }
     }
 

@@ -32,6 +32,7 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
         is_repetition: bool,
     ) -> Result<(), Error> {
+        // Also search for the names under which a creation was rejected as a conflict.
         let mut search_names = names.to_vec();
         for name in copy.conflicts.iter().flat_map(SentNames::iter) {
             if !search_names.iter().any(|known| known == name) {
@@ -41,11 +42,11 @@ impl Sender<'_> {
         let mut filters = vec![Filter::ExternalId(object)];
         filters.extend(search_names.iter().map(|name| Filter::Name(name)));
         // Deactivate the known account first, so that a failing search cannot delay that.
-        let own_name = self.deactivate_stored(object, copy, &filters).await?;
+        let stored_user_name = self.deactivate_stored(object, copy, &filters).await?;
         // Search for other accounts: by `externalId`, by the name in a creation whose outcome is
         // unknown (`claimed_name`), and by the user's names.
         let mut found = Vec::new();
-        if own_name.is_none() || is_repetition {
+        if stored_user_name.is_none() || is_repetition {
             found = self.find_by_external_id(Kind::User, object).await?;
         }
         if !copy.claimed_name.is_empty() {
@@ -55,18 +56,19 @@ impl Sender<'_> {
                     .await?,
             );
         }
-        let is_deactivated = own_name.is_some();
-        let known = copy.other_accounts();
-        let own_name = own_name.unwrap_or_default();
-        let is_expected = !known.is_empty();
-        let namesakes = self.find_by_names(&search_names, &own_name, is_expected);
+        let is_deactivated = stored_user_name.is_some();
+        let known_ids = copy.other_accounts();
+        let stored_user_name = stored_user_name.unwrap_or_default();
+        let is_expected = !known_ids.is_empty();
+        let namesakes = self.find_by_names(&search_names, &stored_user_name, is_expected);
         found.extend(namesakes.await?);
+        // The target has reported a conflict without showing the account, so read its whole list.
         if copy.has_conflict {
             found.extend(self.remote.filter_list(&filters).await?);
         }
         // An account that was found earlier, but not now, must be proved to be gone.
         let mut has_unreadable_account = false;
-        for id in &known {
+        for id in &known_ids {
             if found.iter().any(|user| user.id == *id) {
                 continue;
             }
@@ -113,8 +115,8 @@ impl Sender<'_> {
         }
     }
 
-    /// Deactivates the user with the stored id. Returns its user name, which may be unknown, or
-    /// `None` if there is no such user.
+    /// Deactivates the user with the stored id. Returns its username, which is empty if the user
+    /// cannot be read, or `None` if there is no such user.
     async fn deactivate_stored(
         &mut self,
         object: ObjectId,

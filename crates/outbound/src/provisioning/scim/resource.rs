@@ -29,7 +29,7 @@ pub(super) struct Resource {
     pub(super) value: Value,
 }
 
-/// An attribute that deliveries set. The numbers are those of the bits in
+/// An attribute that provisioning sets. The numbers are those of the bits in
 /// `RemoteCopy::unmanaged_bits`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Attribute {
@@ -154,6 +154,7 @@ impl Resource {
             | Attribute::FormattedName.bit()
             | Attribute::Language.bit()
             | Attribute::Zone.bit();
+        // The target may have taken the username from the email address.
         if self.has_name(Kind::User, &local_user.mail) {
             unowned |= Attribute::UserName.bit();
         }
@@ -216,6 +217,7 @@ impl Edit {
         let mut path = self.attribute.path();
         let mut value = self.json();
         if self.attribute == Attribute::Email {
+            // Replace a single work address in place. Otherwise send the whole edited list.
             let addresses = entries(&current["emails"]);
             let work = addresses.iter().filter(|entry| entry["type"] == "work");
             if work.count() == 1 && !self.value.is_empty() {
@@ -408,6 +410,8 @@ fn managed_address_index(user: &Value) -> Option<usize> {
         .or_else(|| addresses.iter().position(is_plain))
 }
 
+/// Sets a field, or removes it if `value` is null. Anything but an object is first replaced by an
+/// empty one.
 fn set(object: &mut Value, name: &str, value: Value) {
     if !object.is_object() {
         *object = json!({});

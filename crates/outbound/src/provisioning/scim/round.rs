@@ -186,6 +186,8 @@ impl<'a> Sender<'a> {
             }
             let is_for_comparison = plan.lacks_access || plan.is_for_checklist || is_held_back;
             let is_allowed = task.is_exempt || !is_for_comparison;
+            // *Evidence* is a recent response that confirms a deprovisioning. Without it, the user
+            // is sent even if the copy is up to date.
             let needs_evidence = task.is_exempt && plan.lacks_evidence();
             plan.steps.retain(|step| {
                 is_allowed
@@ -276,6 +278,7 @@ impl<'a> Sender<'a> {
                 urgent.await;
             }
             loop {
+                // One object may take several requests. Each new one restarts the wait.
                 let sent_at = *last_request.borrow_and_update();
                 sleep_until(sent_at + INTERRUPT_AFTER).await;
                 if *last_request.borrow() == sent_at {
@@ -306,20 +309,23 @@ impl<'a> Sender<'a> {
         }
     }
 
+    /// Sends the open memberships, in batches for each group. Those that need no request, or whose
+    /// ids at the target are not known, are closed without one.
     async fn send_members(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
         // The key is `(is_added, the target's id of the group)`. `false` sorts first, so removals
         // are sent before additions.
         let mut batches: BTreeMap<(bool, String), Vec<(Step, RemoteCopy)>> = BTreeMap::new();
         for mut step in round.open_steps(|item| item.group.is_some()) {
-            let member_item = Item::from(step.item.object);
-            if round.open.contains_key(&member_item) {
+            let user_item = Item::from(step.item.object);
+            // The user has not been sent yet, so the membership stays open too.
+            if round.open.contains_key(&user_item) {
                 continue;
             }
             // An earlier round may have found the user of a membership that was announced without
             // an id.
-            let user = match round.results.get(&member_item) {
+            let user = match round.results.get(&user_item) {
                 Some(user) => user.clone(),
-                None => self.worker.view()?.copy(&member_item.object)?,
+                None => self.worker.view()?.copy(&user_item.object)?,
             };
             let user = user.unwrap_or_default();
             if let DesiredState::Member(_, id) = &mut step.desired_state
@@ -375,12 +381,11 @@ impl<'a> Sender<'a> {
                     self.remote.remove_members(&group, &ids).await
                 };
                 let sent = self.assign_blame(first_step, sent, priority).await;
-                if chunk.len() > 1
-                    && sent.as_ref().is_err_and(|failure| {
-                        failure.blame != Blame::Target
-                            && (failure.status.is_some() || failure.is_refusal())
-                    })
-                {
+                let may_concern_one_member = sent.as_ref().is_err_and(|failure| {
+                    failure.blame != Blame::Target
+                        && (failure.status.is_some() || failure.is_refusal())
+                });
+                if chunk.len() > 1 && may_concern_one_member {
                     // One member may be the cause, so send each one separately.
                     chunks.extend(chunk.chunks(1));
                     continue;
@@ -427,6 +432,8 @@ impl<'a> Sender<'a> {
             }
             match self.remote.probe(Kind::User).await {
                 Ok(()) => {
+                    // The target answers the probe. Only an item's first failure counts against the
+                    // target, so that retries of a few bad objects do not pause all others.
                     let is_new_suspect = step.copy.as_ref().is_none_or(|copy| copy.failures == 0)
                         && self
                             .suspects
@@ -499,6 +506,7 @@ impl<'a> Sender<'a> {
                 copy.error = failure.text;
             }
         }
+        // Remove the copy if the item is no longer managed, or is gone and needs no repeat.
         let is_obsolete = step.desired_state == DesiredState::Unmanaged
             || (copy.retry_at.is_none()
                 && matches!(

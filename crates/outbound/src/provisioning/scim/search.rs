@@ -1,4 +1,8 @@
 //! Reads users and groups: by id, by a filter, or from the whole list.
+//!
+//! The *target* is the app's SCIM server. A feature is *proven* once a request that needs it has
+//! worked. It is *lacking* if an admin has declared it unsupported (`missing_features`), or if it
+//! has seemed so (`lacks`).
 
 use http::StatusCode;
 use quorid_directory::{ObjectId, provisioning::Feature};
@@ -127,7 +131,7 @@ impl Remote {
         filters: &[Filter<'_>],
     ) -> Result<Lookup, Failure> {
         let path = kind.location(id);
-        let mut is_missing = false;
+        let mut got_not_found = false;
         if !self.options.missing_features.contains(Feature::Read) {
             match self.get(&path).await.map(Resource::new) {
                 Ok(Some(resource)) => {
@@ -136,7 +140,7 @@ impl Remote {
                     return Ok(Lookup::Found(resource));
                 }
                 Ok(None) => return Ok(Lookup::Unreadable),
-                Err(failure) if failure.is(StatusCode::NOT_FOUND) => is_missing = true,
+                Err(failure) if failure.is(StatusCode::NOT_FOUND) => got_not_found = true,
                 Err(failure) if failure.is_refusal() && self.may_lack(Feature::Read, &failure) => {}
                 Err(failure) => return Err(failure),
             }
@@ -148,7 +152,7 @@ impl Remote {
                 return Ok(Lookup::Found(resource));
             }
         }
-        if !is_missing {
+        if !got_not_found {
             return Ok(Lookup::Unreadable);
         }
         self.probe(kind).await?;
@@ -285,7 +289,7 @@ impl Remote {
         Ok(None)
     }
 
-    /// The resources with a name, from the whole list if there is no filter.
+    /// The resources with a name, from the whole list if the target cannot filter by name.
     pub(super) async fn find_by_name(
         &mut self,
         kind: Kind,
@@ -297,7 +301,8 @@ impl Remote {
         }
     }
 
-    /// The resources of the whole list that match one of the filters.
+    /// The resources of the whole list that match one of the filters. Unlike `filter_list`, fails
+    /// if the target does not show all of the list.
     pub(super) async fn scan(
         &mut self,
         kind: Kind,

@@ -102,8 +102,9 @@ impl StoredApp<'_> {
         source: &Source,
         files: &dyn Files,
     ) -> Result {
-        // A file is applied repeatedly, often unattended, so it must not pick up what the
-        // document's owner adds later.
+        // A configuration file is applied repeatedly, often unattended, and must not pick up what
+        // the document's owner adds later.
+        // So the document is not fetched again once its redirect URIs are stored.
         let is_copied =
             self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
         if is_copied && source.file.is_none() && self.mode != Mode::Add {
@@ -173,6 +174,7 @@ impl StoredApp<'_> {
                 spec.set(attribute, kept.chain(requested).cloned().collect());
             }
         }
+        // Assigning groups to an app that is open to everyone restricts it to those groups.
         if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
             spec.set_default(OPEN_TO, Some(GROUPS));
         }

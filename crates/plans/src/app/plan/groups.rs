@@ -90,13 +90,14 @@ impl GroupChanges {
                 "an app can be assigned to everyone or to groups, not both",
             ));
         }
-        let is_new = after.is_audience()
+        let is_new_app = after.is_audience()
             && !App::parse(&to_service(stored.account)).is_audience()
             && !planned.restored.contains_key(&spec.name);
-        changes.compare_grants(spec, stored, is_new, access, &by_name);
+        changes.compare_grants(spec, stored, is_new_app, access, &by_name);
         Ok(changes)
     }
 
+    /// Finds the groups that gain and lose access, and who has access afterwards.
     fn compare_access(
         &mut self,
         spec: &CheckedSpec,
@@ -109,11 +110,11 @@ impl GroupChanges {
             .iter()
             .flatten()
             .map(|name| &by_name[name.as_str()]);
-        let replaces = spec.everybody || (stored.mode != Mode::Add && spec.groups.is_some());
+        let replaces_groups = spec.everybody || (stored.mode != Mode::Add && spec.groups.is_some());
         let mut seen_ids = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
             seen_ids.insert(&group.id);
-            if replaces && !requested.clone().any(|other| other.id == group.id) {
+            if replaces_groups && !requested.clone().any(|other| other.id == group.id) {
                 self.closed.push(group.id.clone());
             } else {
                 self.open_to.push(group.group_name.clone());
@@ -130,6 +131,7 @@ impl GroupChanges {
         if self.everybody {
             self.open_to.clear();
         }
+        // Describe the change for output. A service that is not a client yet had no access to list.
         if self.opens_to_all || !self.opened.is_empty() || !self.closed.is_empty() {
             let everybody = vec![EVERYBODY.to_owned()];
             let before = match access.open_to(stored.account) {
@@ -152,7 +154,7 @@ impl GroupChanges {
         &mut self,
         spec: &CheckedSpec,
         stored: StoredApp<'_>,
-        is_new: bool,
+        is_new_app: bool,
         access: &AppGroups,
         by_name: &NamedGroups<'_>,
     ) {
@@ -185,7 +187,7 @@ impl GroupChanges {
             } else {
                 spec.roles.is_some()
             };
-            if is_new || (is_listed && stored.mode != Mode::Add) {
+            if is_new_app || (is_listed && stored.mode != Mode::Add) {
                 let revoked = self.revoked.entry(group.id.clone()).or_default();
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));

@@ -44,6 +44,8 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: StoredApp<'_>) -> Result<
     if let Some(logout) = &app.logout {
         warnings.extend(set_logout(spec, logout, &app.signing_keys));
     }
+    // Only a strict app stores the indexes of its consumer URLs and the attributes that it
+    // requires.
     if is_set(&stored.after(spec, SAML_STRICT)) {
         let syntax = AttributeSyntax::Oauth(OauthSyntax::SamlConsumer);
         let indexes = app
@@ -89,6 +91,7 @@ fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) 
     None
 }
 
+/// Returns a warning for each attribute that the app's metadata asks for and that is not sent.
 fn missing_attributes(
     app: &ServiceProvider,
     spec: &CheckedSpec,
@@ -144,6 +147,7 @@ fn is_well_known(attribute: &str) -> bool {
 
 /// Warns if a preset with another tenant replaces the attributes of the previous tenant.
 fn replaced_by_preset(spec: &CheckedSpec, stored: StoredApp<'_>) -> Option<String> {
+    // Without a preset, the admin has chosen the attributes, so there is nothing to warn about.
     spec.saml.preset?;
     let kept = stored.after(spec, SAML_ATTRIBUTE);
     let former = values(stored.account, SAML_ATTRIBUTE)

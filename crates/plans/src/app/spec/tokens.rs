@@ -27,6 +27,8 @@ impl AppSpec {
         for scope in self.scopes.iter_mut().flatten() {
             scope.name = oauth(OauthSyntax::Scope, &scope.name, "scope")?;
         }
+        // Only validate here: a group stores each grant as one value made of the app's name and the
+        // scope or role.
         for (grants, what) in [(&self.scopes, "scope"), (&self.roles, "role")] {
             for grant in grants.iter().flatten() {
                 oauth(OauthSyntax::Grant, &grant_value(name, &grant.name), what)?;

@@ -88,6 +88,7 @@ impl<'a> Matcher<'a> {
             .map(|((kind, _), stored)| (*kind, stored, false));
         let mut by_source = HashMap::new();
         let mut taken = BTreeSet::new();
+        // Present objects come last, so they replace deleted ones with the same source id.
         for (kind, stored, is_deleted) in deleted.chain(present) {
             taken.insert((kind, name_key(&stored.name)));
             // Include objects that a file has taken over. Exclude those of other realms, whose ids
@@ -194,6 +195,7 @@ impl<'a> Matcher<'a> {
 
     /// Reserves the record's name, with a number appended if it is taken.
     fn free_name(&mut self, kind: Kind, record: &Record) -> String {
+        // Finding a free name also reserves it.
         let is_free = |name: &String| self.taken.insert((kind, name_key(name)));
         let free = match kind {
             Kind::Group => numbered(&record.name).find(is_free),

@@ -55,6 +55,8 @@ impl Migration<'_> {
         let was_disabled = stored.is_some_and(|stored| self.directory.is_set(stored, DISABLED));
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
+            // If the baseline has `disabled` but the service is enabled, an admin has enabled it,
+            // and it stays so.
             warnings.push(if was_disabled || !previous.has(default_name(DISABLED), "true") {
                 format!("is disabled, because {reasons}; once you have restricted access to it in Quorid, run: \
                     quorid enable {name}")
@@ -75,6 +77,7 @@ impl Migration<'_> {
                 }
             }
         }
+        // Compare the secret in Keycloak with the stored ones.
         let secret = match &source.secret {
             Secret::Known(text, _) => Some(Password::from(text.as_str())),
             Secret::None | Secret::Hidden => None,
@@ -122,6 +125,9 @@ impl Migration<'_> {
 
     /// Decides which secrets are added and revoked. Returns the lifetime of a new one in seconds,
     /// or 0 if it never expires.
+    ///
+    /// In `secrets`, `current` is the stored secret that equals Keycloak's, the `outdated` ones
+    /// will be revoked, and `is_missing` means that Keycloak's will be imported.
     fn plan_secret(
         &self,
         source: &keycloak::Client,

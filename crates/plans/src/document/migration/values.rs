@@ -95,6 +95,8 @@ impl Migration<'_> {
         let mut baseline = Baseline::default();
         let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();
         for attribute in [PUBLIC_CLIENT, ASKS_CONSENT, REDIRECT_URI] {
+            // Leaving the URIs out of the baseline makes them count as an admin's, so they are
+            // kept.
             if attribute == REDIRECT_URI && has_patterns {
                 continue;
             }

@@ -67,6 +67,7 @@ impl Plan<'_> {
     /// The usernames of the admins: now if `steps` is `None`, or else after these steps and the
     /// deletions.
     async fn admins(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
+        // Planned deletions count only for the state after the run.
         let is_deleted = |kind, name: &str| {
             steps.is_some()
                 && self.pruned.iter().any(|(pruned_kind, deletion)| {
@@ -74,20 +75,20 @@ impl Plan<'_> {
                 })
         };
         let steps = steps.unwrap_or_default();
-        let stored = self
+        let stored_groups = self
             .directory
             .objects
             .keys()
             .filter(|(kind, _)| *kind == Kind::Group);
-        let planned = steps
+        let planned_groups = steps
             .iter()
             .map(|step| &step.spec.object)
             .filter(|object| object.kind == Kind::Group);
         // Start at the groups with the admin role, and walk down through their nested groups. Only
         // memberships without an expiry count.
-        let mut pending: Vec<_> = stored
+        let mut pending: Vec<_> = stored_groups
             .map(|(_, name)| name.clone())
-            .chain(planned.map(|group| name_key(&group.name)))
+            .chain(planned_groups.map(|group| name_key(&group.name)))
             .collect();
         pending.retain(|name| {
             self.will_have_value(steps, Kind::Group, name, ROLE, Role::Operator.as_str())
@@ -104,6 +105,7 @@ impl Plan<'_> {
                 .cloned()
                 .collect();
             let mut groups: BTreeSet<_> = permanent_members(&current.groups).cloned().collect();
+            // Apply the planned additions and removals to the current members.
             if let Some(step) = find_step(steps, Kind::Group, &group) {
                 for member in step.members.remove.iter().chain(&step.members.add) {
                     let names = match member {

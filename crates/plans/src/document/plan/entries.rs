@@ -53,8 +53,11 @@ impl Spec {
     }
 }
 
+/// Builds the part of a [`Spec`] that all kinds of entries share.
 struct Reader<'a> {
+    /// The document's `managed_by`.
     owner: Option<&'a String>,
+    /// Whether the document sets `whole`, and so claims to be complete.
     is_whole: bool,
     schema: &'a Schema,
     directory: &'a Directory,

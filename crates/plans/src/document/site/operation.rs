@@ -94,12 +94,12 @@ fn step(
     changes: Vec<Change>,
     request: ChangeSiteRequest,
 ) -> Option<Step> {
-    let removal = place
+    let reset_warning = place
         .is_none()
         .then(|| omission_warning(&format!("[{kind}]")));
     Some(Step {
         difference: Difference::changed(kind, "", changes)?,
-        warnings: removal.into_iter().collect(),
+        warnings: reset_warning.into_iter().collect(),
         place: place.map_or(kind, String::as_str).to_owned(),
         request: Request::Site(Box::new(request)),
     })
