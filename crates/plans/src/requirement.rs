@@ -53,6 +53,7 @@ pub struct AffectedUser {
 /// All users whose logins one requirement changes.
 pub struct Impact {
     requirement: LoginRequirement,
+    /// Whether the requirement is set for one app, and so applies only to opening that app.
     is_for_app: bool,
     /// The affected users, in the order of their usernames.
     pub users: Vec<AffectedUser>,
@@ -204,6 +205,7 @@ impl Warnings {
         };
         let for_everybody =
             |requirement: LoginRequirement| requirement.setting_for_everybody().is_some_and(is_set);
+        // The warnings for everybody already cover the users with a role.
         let for_roles = |requirement: LoginRequirement| {
             !for_everybody(requirement) && is_set(requirement.setting_for_roles())
         };
@@ -213,6 +215,7 @@ impl Warnings {
         warnings
     }
 
+    /// Collects the warnings for each requirement that `is_set` accepts.
     async fn read(
         client: &Client,
         is_set: impl Fn(LoginRequirement) -> bool,

@@ -52,5 +52,8 @@ pub fn default_value(name: &str, scope: &str) -> Option<String> {
     let (value, _) = VALUES
         .iter()
         .find(|(_, names)| names.split(' ').any(is_named))?;
-    (!scope.is_empty() || !value.contains("SCOPE")).then(|| value.replace("SCOPE", scope))
+    if scope.is_empty() && value.contains("SCOPE") {
+        return None;
+    }
+    Some(value.replace("SCOPE", scope))
 }

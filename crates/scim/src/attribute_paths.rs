@@ -295,6 +295,8 @@ impl<'s> SelectedAttribute<'s> {
         let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
         let matches_path = |row: &&SchemaAttribute| {
             let row_path = ScimAttributePath::for_attribute(row, resource_type);
+            // Sub-attributes are compared only if both have one. So `name` matches all its parts,
+            // and `emails.value` matches the row of `emails`.
             let matches_sub = match (row_path.sub, &path.sub) {
                 (Some(row_sub), Some(requested)) => same(row_sub, requested),
                 (Some(_) | None, _) => true,

@@ -33,7 +33,7 @@ use super::{
 
 /// Number of attempts at a SCIM change if other changes of the same resource intervene. Each failed
 /// attempt means that another change succeeded.
-const TRIES: usize = 64;
+const ATTEMPTS_MAX: usize = 64;
 /// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the
 /// response has no body, unless the request has the parameter `attributes`.
 const RESPONSE_MEMBERS_MAX: usize = 1_000;
@@ -187,7 +187,7 @@ impl ScimRequest {
     ) -> Result<Response, ScimError> {
         // Each attempt reads the resource, computes the edits, and submits them with the version
         // that it read.
-        let mut tries = 1;
+        let mut attempt = 1;
         loop {
             let reader = self.reading(ReadConsistency::Linearizable).await?;
             let object = find_resource(&reader, resource_type, id)?;
@@ -215,7 +215,8 @@ impl ScimRequest {
                 .apply_changes(&reader, resource_type, &object, changes)
                 .await;
             // A weak password or a forbidden attribute must not prevent a deactivation either.
-            if let (Err(error), Some(false)) = (&changed, is_active)
+            if let Err(error) = &changed
+                && is_active == Some(false)
                 && (error.status == StatusCode::FORBIDDEN
                     || (has_password && error.status == StatusCode::BAD_REQUEST))
             {
@@ -223,7 +224,9 @@ impl ScimRequest {
                 changed = self.deactivate(id, &client).await.map(Some);
             }
             let (object, reader) = match changed {
+                // The request changes nothing.
                 Ok(None) => (object, reader),
+                // A group's response lists its members, so it needs a reader that sees the change.
                 Ok(Some((changed, revision))) if resource_type == ScimResourceType::Group => {
                     let newest = ReadConsistency::AtLeast(revision);
                     (changed.object, self.reading(newest).await?)
@@ -237,9 +240,9 @@ impl ScimRequest {
                 Err(error)
                     if error.status == StatusCode::PRECONDITION_FAILED
                         && !self.headers.contains_key(header::IF_MATCH)
-                        && tries < TRIES =>
+                        && attempt < ATTEMPTS_MAX =>
                 {
-                    tries += 1;
+                    attempt += 1;
                     continue;
                 }
                 Err(error) => return Err(error),

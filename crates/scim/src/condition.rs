@@ -54,7 +54,8 @@ impl ScimFilterConverter<'_> {
             let name = &path.attribute;
             ScimError::invalid_filter(format!("{}s have no {name:?}", self.resource_type.name()))
         })?;
-        // The SCIM filter `title eq null` matches users without a title.
+        // Reduce `ne` and `null` to other comparisons. `title eq null` matches users without a
+        // title, `title ne null` those with one, and any other `ne` negates `eq`.
         let comparison = match comparison {
             Some((CompareOp::Equal, Json::Null)) => {
                 return Ok(not(self.attribute_filter(path, None)?));
@@ -86,19 +87,7 @@ impl ScimFilterConverter<'_> {
             },
             SelectedAttribute::Schemas => match comparison {
                 None => Ok(match_all()),
-                Some((CompareOp::Equal, value)) => {
-                    let schema = text(value);
-                    if schema.eq_ignore_ascii_case(self.resource_type.core()) {
-                        return Ok(match_all());
-                    }
-                    // A resource has an extension if it has one of its attributes.
-                    let rows = self.resource_type.rows(self.schema);
-                    let rows = rows.filter(|row| {
-                        let row_path = ScimAttributePath::for_attribute(row, self.resource_type);
-                        schema.eq_ignore_ascii_case(row_path.schema)
-                    });
-                    Ok(SearchFilter::Or(rows.map(present).collect()))
-                }
+                Some((CompareOp::Equal, value)) => Ok(self.schema_filter(&text(value))),
                 Some(_) => unsupported(),
             },
             SelectedAttribute::Meta => self.meta_filter(path, comparison),
@@ -117,33 +106,55 @@ impl ScimFilterConverter<'_> {
                     Some(_) => unsupported(),
                 }
             }
-            SelectedAttribute::ExternalId(row) => {
-                // External ids are stored as `CLIENT:ID`. The prefix limits the search to this
-                // client's ids.
-                let prefix = format!("{}:", self.client);
-                let Some((op, value)) = comparison else {
-                    return Ok(substring_filter(row, &prefix, "", ""));
-                };
-                let value = text(value);
-                Ok(match op {
-                    CompareOp::Equal => {
-                        SearchFilter::equal(row.number, AttributeValue::Text(prefix + &value))
-                    }
-                    CompareOp::StartsWith => substring_filter(row, &(prefix + &value), "", ""),
-                    CompareOp::Contains => substring_filter(row, &prefix, &value, ""),
-                    CompareOp::EndsWith => substring_filter(row, &prefix, "", &value),
-                    CompareOp::NotEqual
-                    | CompareOp::Greater
-                    | CompareOp::GreaterOrEqual
-                    | CompareOp::Less
-                    | CompareOp::LessOrEqual => return unsupported(),
-                })
-            }
+            SelectedAttribute::ExternalId(row) => self.external_id_filter(row, path, comparison),
             SelectedAttribute::Members | SelectedAttribute::Groups => {
                 self.membership_filter(path, comparison)
             }
             SelectedAttribute::Password => unsupported(),
         }
+    }
+
+    /// Creates a filter for the resources whose `schemas` include `urn`.
+    fn schema_filter(&self, urn: &str) -> SearchFilter {
+        if urn.eq_ignore_ascii_case(self.resource_type.core()) {
+            return match_all();
+        }
+        // A resource has an extension if it has one of its attributes.
+        let rows = self.resource_type.rows(self.schema);
+        let rows = rows.filter(|row| {
+            let row_path = ScimAttributePath::for_attribute(row, self.resource_type);
+            urn.eq_ignore_ascii_case(row_path.schema)
+        });
+        SearchFilter::Or(rows.map(present).collect())
+    }
+
+    /// Creates a filter for `externalId`, whose values are stored in `row`.
+    fn external_id_filter(
+        &self,
+        row: &SchemaAttribute,
+        path: &AttributePath,
+        comparison: Comparison<'_>,
+    ) -> Result<SearchFilter, ScimError> {
+        // External ids are stored as `CLIENT:ID`. The prefix limits the search to this
+        // client's ids.
+        let prefix = format!("{}:", self.client);
+        let Some((op, value)) = comparison else {
+            return Ok(substring_filter(row, &prefix, "", ""));
+        };
+        let value = text(value);
+        Ok(match op {
+            CompareOp::Equal => {
+                SearchFilter::equal(row.number, AttributeValue::Text(prefix + &value))
+            }
+            CompareOp::StartsWith => substring_filter(row, &(prefix + &value), "", ""),
+            CompareOp::Contains => substring_filter(row, &prefix, &value, ""),
+            CompareOp::EndsWith => substring_filter(row, &prefix, "", &value),
+            CompareOp::NotEqual
+            | CompareOp::Greater
+            | CompareOp::GreaterOrEqual
+            | CompareOp::Less
+            | CompareOp::LessOrEqual => return Err(self.unsupported(path)),
+        })
     }
 
     fn unsupported(&self, path: &AttributePath) -> ScimError {
@@ -179,6 +190,7 @@ impl ScimFilterConverter<'_> {
                     match_none()
                 }
             }
+            // Every list that has values has a primary one: its first.
             _ if is_typed && path.is_sub("primary") => present(row),
             None => present(row),
             Some((op, value)) => match path.sub.as_deref() {
@@ -347,7 +359,8 @@ fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
     let range = || {
         let is_lower_bound = matches!(op, CompareOp::Greater | CompareOp::GreaterOrEqual);
         let Some(bound) = bound() else {
-            // The bound is below or above all POSIX numbers, or it is not an integer.
+            // The bound is not a POSIX number. An integer is then below all of them if it is not
+            // positive, and above all of them otherwise. Any other text matches nothing.
             let matches_all = operand
                 .parse::<i128>()
                 .is_ok_and(|number| (number <= 0) == is_lower_bound);

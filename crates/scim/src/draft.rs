@@ -195,6 +195,7 @@ impl<'a> ScimResourceDraft<'a> {
             }
             SelectedAttribute::ExternalId(row) => self.apply_external_id(action, row, value),
             SelectedAttribute::Row(row) => self.apply_to_row(action, row, path, value),
+            // A fallback path, such as `locale`, never overrides a value of its main attribute.
             SelectedAttribute::AlternativeOf(row) if self.is_unset_or_derived(row) => {
                 self.apply_to_row(action, row, &AttributePath::plain(row.scim), value)
             }
@@ -315,6 +316,7 @@ impl<'a> ScimResourceDraft<'a> {
             .or_else(|error| error.or_stored_value(stored, text))
     }
 
+    /// Like [`parse`](Self::parse), with a SCIM error that names the attribute.
     fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
         self.parse(row, text).map_err(|error| {
             let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
@@ -420,7 +422,7 @@ impl<'a> ScimResourceDraft<'a> {
     }
 
     /// Applies an operation to a multi-valued attribute. The first value of a list is its primary
-    /// one.
+    /// one, and two values are the same if the attribute's syntax gives them the same key.
     fn apply_to_list(
         &mut self,
         action: PatchKind,
@@ -492,6 +494,8 @@ impl<'a> ScimResourceDraft<'a> {
         let mut values = Vec::new();
         for entry in as_list(value) {
             let text = text(entry);
+            // In a list such as `emails`, skip entries of a type other than `work` and `other`,
+            // unless they are primary.
             if (!is_typed || is_stored(entry))
                 && !text.trim().is_empty()
                 && let Some(value) = self.parse_lenient(row, &text)?

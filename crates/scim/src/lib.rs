@@ -196,8 +196,9 @@ async fn handle(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
         }
         EnvelopeError::TimedOut => ScimError::timed_out(RESPONSE_TIMEOUT).into_response(),
     };
-    let code = |response: &Response| code(response.status());
-    let (response, permit) = envelope.run(respond, on_envelope_error, code).await;
+    let outcome_code = |response: &Response| code(response.status());
+    let (response, permit) = envelope.run(respond, on_envelope_error, outcome_code).await;
+    // The request counts toward the client's limit until its body has been sent.
     response.map(|body| hold_until_sent(body, permit))
 }
 
@@ -259,6 +260,7 @@ async fn dispatch(
         Method::HEAD => "GET",
         ref method => method.as_str(),
     };
+    // `id` is the path segment that matches `{id}`, or empty if the route has none.
     let (route, id) = ROUTES
         .find(method, &segments)
         .map_err(|why| no_route(why, &segments))?;
@@ -504,6 +506,7 @@ impl ScimRequest {
             let login = service
                 .authenticator()
                 .log_in(&self.caller, ReadConsistency::Leased);
+            // An admin is authenticated by a certificate, so `login` is not awaited for one.
             self.caller.admin.is_some() || login.await.is_ok()
         };
         let (max, _reservation) = if allows_large_body {

@@ -223,52 +223,18 @@ impl ValidatedServerConfig {
     }
 
     fn validate(
-        settings: ServerSettings,
+        mut settings: ServerSettings,
         variables: &ProxyVariables,
     ) -> Result<Self, ServerConfigError> {
         let mut warnings = Vec::new();
         let outgoing_proxy = proxy::resolve(&settings, variables, &mut warnings)?;
-        // The server's name, and whether it forms a new cluster or joins one.
-        let name = settings.name.ok_or_else(|| missing("name"))?;
-        check_name(&name).map_err(invalid_setting("name"))?;
-        let mut join = settings.join.unwrap_or(false);
-        let mut initial_servers = settings.initial_servers.unwrap_or_default();
-        if settings.join_if_unlisted.unwrap_or(false)
-            && initial_servers.iter().all(|server| server.name != name)
-        {
-            join = true;
-            initial_servers.clear();
-        }
-        check_initial_servers(&name, join, &initial_servers, &mut warnings)?;
-        let listed = initial_servers.iter().find(|server| server.name == name);
-
-        // The addresses on which it listens, and those at which others reach it.
-        let client_listen = settings
-            .client_listen
-            .unwrap_or_else(|| CLIENT_LISTEN.to_owned());
-        let peer_listen = settings
-            .peer_listen
-            .unwrap_or_else(|| PEER_LISTEN.to_owned());
-        check_address(&client_listen).map_err(invalid_setting("client_listen"))?;
-        check_address(&peer_listen).map_err(invalid_setting("peer_listen"))?;
-        for (key, address) in [
-            ("acme.https_listen", &settings.acme.https_listen),
-            ("acme.http_listen", &settings.acme.http_listen),
-        ] {
-            if let Some(address) = address {
-                check_address(address).map_err(invalid_setting(key))?;
-            }
-        }
-        let client_address = advertised(
-            "client_address",
-            settings.client_address,
-            listed.map(|server| &server.client_address),
-        )?;
-        let peer_address = advertised(
-            "peer_address",
-            settings.peer_address,
-            listed.map(|server| &server.peer_address),
-        )?;
+        let Placement {
+            own,
+            join,
+            initial_servers,
+            client_listen,
+            peer_listen,
+        } = Placement::take_from(&mut settings, &mut warnings)?;
 
         // The URL and the audit log come from the table `fallback` unless they are configured.
         let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
@@ -290,6 +256,7 @@ impl ValidatedServerConfig {
         } else {
             None
         };
+        // Only the fallback audit log has a size limit by default.
         let audit_log_bytes = settings
             .audit_log_bytes
             .or(fallback_audit_log.as_ref().map(|_| 256 * MEBIBYTE));
@@ -301,7 +268,7 @@ impl ValidatedServerConfig {
             .then(|| parse_all("metrics_from", &settings.metrics_from));
         let default_console = url
             .as_ref()
-            .map_or(&*client_address, OidcIssuerUrl::authority);
+            .map_or(&*own.client_address, OidcIssuerUrl::authority);
 
         let preset = settings.timing.unwrap_or_default().timing();
         let timing = Timing {
@@ -373,12 +340,80 @@ impl ValidatedServerConfig {
             audit_log_bytes: audit_log_bytes.transpose()?,
             log_format: settings.log_format.unwrap_or_default(),
             verbose: settings.verbose.unwrap_or(false),
+            own,
+            warnings,
+        })
+    }
+}
+
+/// A server's place in its cluster and on the network.
+struct Placement {
+    own: NamedServer,
+    join: bool,
+    initial_servers: Vec<NamedServer>,
+    client_listen: String,
+    peer_listen: String,
+}
+
+impl Placement {
+    /// Takes the name, the initial servers and the addresses out of `settings`, and validates them.
+    fn take_from(
+        settings: &mut ServerSettings,
+        warnings: &mut Vec<String>,
+    ) -> Result<Self, ServerConfigError> {
+        // The server's name, and whether it forms a new cluster or joins one.
+        let name = settings.name.take().ok_or_else(|| missing("name"))?;
+        check_name(&name).map_err(invalid_setting("name"))?;
+        let mut join = settings.join.unwrap_or(false);
+        let mut initial_servers = settings.initial_servers.take().unwrap_or_default();
+        if settings.join_if_unlisted.unwrap_or(false)
+            && initial_servers.iter().all(|server| server.name != name)
+        {
+            join = true;
+            initial_servers.clear();
+        }
+        check_initial_servers(&name, join, &initial_servers, warnings)?;
+        let listed = initial_servers.iter().find(|server| server.name == name);
+
+        // The addresses on which it listens, and those at which others reach it.
+        let client_listen = settings
+            .client_listen
+            .take()
+            .unwrap_or_else(|| CLIENT_LISTEN.to_owned());
+        let peer_listen = settings
+            .peer_listen
+            .take()
+            .unwrap_or_else(|| PEER_LISTEN.to_owned());
+        check_address(&client_listen).map_err(invalid_setting("client_listen"))?;
+        check_address(&peer_listen).map_err(invalid_setting("peer_listen"))?;
+        for (key, address) in [
+            ("acme.https_listen", &settings.acme.https_listen),
+            ("acme.http_listen", &settings.acme.http_listen),
+        ] {
+            if let Some(address) = address {
+                check_address(address).map_err(invalid_setting(key))?;
+            }
+        }
+        let client_address = advertised(
+            "client_address",
+            settings.client_address.take(),
+            listed.map(|server| &server.client_address),
+        )?;
+        let peer_address = advertised(
+            "peer_address",
+            settings.peer_address.take(),
+            listed.map(|server| &server.peer_address),
+        )?;
+        Ok(Self {
             own: NamedServer {
                 name,
                 peer_address,
                 client_address,
             },
-            warnings,
+            join,
+            initial_servers,
+            client_listen,
+            peer_listen,
         })
     }
 }

@@ -191,6 +191,7 @@ pub fn may_restart(error: &anyhow::Error) -> bool {
         )
     };
     match error.downcast_ref::<Fault>() {
+        // A full disk is still full after a restart.
         Some(_) if error.is::<DiskFullError>() => false,
         Some(fault) => fault.is_damage() || is_panic(fault),
         None => error.downcast_ref().is_some_and(is_address_unavailable),
@@ -214,19 +215,13 @@ async fn serve(
 ) -> anyhow::Result<()> {
     let mut signals = ShutdownSignalListener::new(exit_on_stdin_close)?;
     let hangup = listen(SignalKind::hangup())?;
-    // Requests read the state, so they never share the thread of consensus.
-    let threads = SystemThreadExecutor::start((config.server_threads - 1).max(1))
+    // This thread runs consensus, and counts as one of `server_threads`. Requests read the state,
+    // so they always get at least one other thread.
+    let executor = SystemThreadExecutor::start((config.server_threads - 1).max(1))
         .context("cannot start the server's threads")?;
     let data_dir = config.data_dir.clone();
     let disk: Arc<dyn Disk> = Arc::new(DataDirectory::open(&data_dir)?);
-    let seams = Seams {
-        disk: Arc::clone(&disk),
-        network: Arc::new(TcpNetwork),
-        clock: Arc::new(SystemClock),
-        entropy: Arc::new(ThreadRandom),
-        threads: Arc::new(threads),
-        public_authorities: rustls_native_certs::load_native_certs().certs,
-    };
+    let seams = system_seams(Arc::clone(&disk), executor);
     let tls = Arc::new(tls);
     let certificates = CertificateReloader {
         expiry: tls.expiry(Arc::clone(&seams.clock), config.certificate_warning_days),
@@ -242,6 +237,7 @@ async fn serve(
     };
     let threads = Arc::clone(&seams.threads);
     let saved_logins = logins::LoginFile::read(&data_dir);
+    // Start the server, unless its certificate is revoked or a signal arrives first.
     let mut server = tokio::select! {
         () = certificates.until_revoked() => return Err(revoked_error().into()),
         started = RunningServer::start(config, &tls, seams, service_manager::listening) => {
@@ -303,6 +299,18 @@ async fn serve(
             anyhow::bail!("received a second {signal} and stopped immediately; acknowledged \
                 changes are safe in the log")
         }
+    }
+}
+
+/// The real network, clock, randomness and trusted CAs, which a simulation would replace.
+fn system_seams(disk: Arc<dyn Disk>, executor: SystemThreadExecutor) -> Seams {
+    Seams {
+        disk,
+        network: Arc::new(TcpNetwork),
+        clock: Arc::new(SystemClock),
+        entropy: Arc::new(ThreadRandom),
+        threads: Arc::new(executor),
+        public_authorities: rustls_native_certs::load_native_certs().certs,
     }
 }
 

@@ -1,4 +1,7 @@
 //! Imports groups with their attributes and members.
+//!
+//! A *line* is one group as the import file describes it. A member is *deferred* if it is added in
+//! a second pass, after all groups exist.
 
 use std::{collections::HashSet, pin::pin};
 
@@ -28,6 +31,7 @@ use crate::{
 
 /// A group after its first request.
 struct SavedGroup {
+    /// What the report will say about the group.
     object: ImportResult,
     /// The errors for rejected members.
     errors: Vec<Error>,
@@ -139,7 +143,8 @@ impl Import {
                     Err(error) => errors.push(error),
                 }
             }
-            if errors.len() - errors_before < requested {
+            let rejected = errors.len() - errors_before;
+            if rejected < requested {
                 object.add_field("members");
             }
             (group, object, errors)
@@ -229,6 +234,7 @@ impl Import {
             let mut members = pin!(self.client.members(name, Read::Linearizable));
             while let Some(member) = members.next().await {
                 let member = member?;
+                // The API leaves `group_name` empty if the member is an account.
                 current_members.insert(if member.group_name.is_empty() {
                     Member::Account(member.login_name)
                 } else {
@@ -288,6 +294,7 @@ impl Import {
             name: name.clone(),
             values: values.clone(),
         });
+        // `automatic` is not empty if the line asks the server to choose the POSIX number.
         let (automatic, attributes): (Vec<_>, Vec<_>) = attributes.partition(is_automatic_number);
         let Some(group) = group else {
             let mut fields = vec!["group_name".to_owned()];
@@ -299,6 +306,7 @@ impl Import {
             return (GroupRequest::Create(new), fields);
         };
         let mut edits = Vec::new();
+        // Unless the import may update, an existing group only gets new members.
         if self.update {
             let schema = &self.schema;
             for attribute in attributes {

@@ -101,15 +101,17 @@ async fn resolve_aliases<R: Report>(
     let schema = &importer.schema;
     // The results of existing accounts are not reported yet, so `report` does not know their new
     // unique values. In a dry run, the server does not know them either.
-    let mut unrecorded = HashMap::new();
+    let mut unreported_holders = HashMap::new();
     for object in deferred.iter().filter_map(|line| line.unreported.as_ref()) {
         for Attribute { name, values } in &object.attributes {
             let keys = values
                 .iter()
                 .filter_map(|value| unique_key(schema, name, value));
-            unrecorded.extend(keys.map(|key| (key, object.name.as_str())));
+            unreported_holders.extend(keys.map(|key| (key, object.name.as_str())));
         }
     }
+    // For each alias: the search filter that finds its account, and the username of the account to
+    // which this import gives the value, if there is one.
     let mut aliases = HashMap::new();
     let references = deferred.iter().flat_map(|line| &line.references);
     for text in references.flat_map(|reference| &reference.values) {
@@ -118,7 +120,9 @@ async fn resolve_aliases<R: Report>(
             && let Some((attribute, value)) = parse_alias(text)
             && let Some(key) = unique_key(schema, attribute, value)
         {
-            let planned = report.would_hold(&key).or(unrecorded.get(&key).copied());
+            let planned = report
+                .would_hold(&key)
+                .or(unreported_holders.get(&key).copied());
             let filter = format!("{attribute}={}", serde_json::Value::from(value));
             aliases.insert(text.clone(), (filter, planned.map(str::to_owned)));
         }
@@ -169,6 +173,7 @@ impl DeferredReferences {
             && let Some(account) = importer.account(&name).await?
         {
             references.retain(|reference| !account_has(&importer.schema, &account, reference));
+            // Equal references were just dropped, so any stored value is a different one.
             let has_different_value =
                 |requested: &Attribute| has_attribute(&account.attributes, &requested.name);
             if !importer.update && references.iter().any(has_different_value) {
@@ -187,8 +192,8 @@ impl DeferredReferences {
                     messages.push(left_out(&name, &value, "there is no such account"))
                 }
             }
-            // In a sync, the stored reference is removed even if the new one is invalid, because
-            // the source has replaced it.
+            // In a sync, which is when `writer` is set, the stored reference is removed even if the
+            // new one is invalid, because the source has replaced it.
             let is_outdated = importer.writer.is_some() && has_attribute(&stored, &name);
             if !valid_values.is_empty() || is_outdated {
                 if let Some(object) = &mut self.unreported {

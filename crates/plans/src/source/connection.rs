@@ -124,7 +124,7 @@ pub struct LdapConnection {
     /// Maximum number of entries, referrals and pages in the result of one search.
     entries_max: usize,
     /// Number of results so far in the current search.
-    entries: usize,
+    result_count: usize,
 }
 
 /// The response to one search request.
@@ -158,6 +158,7 @@ impl LdapConnection {
             let stream = tls(stream, address, roots).await?;
             return Ok(Self::from_stream(stream, server));
         }
+        // StartTLS: request it in plain text, and then do the handshake on the same stream.
         let mut connection = Self::from_stream(stream, server);
         let request = LdapOp::ExtendedRequest(LdapExtendedRequest {
             name: START_TLS.to_owned(),
@@ -181,7 +182,7 @@ impl LdapConnection {
             server,
             last_id: 0,
             entries_max: usize::MAX,
-            entries: 0,
+            result_count: 0,
         }
     }
 
@@ -321,7 +322,8 @@ impl LdapConnection {
                     .attributes
                     .iter()
                     .map(|attribute| ValueRange::parse(&attribute.atype));
-                if ranges.all(|range| range == Ok(None)) {
+                let is_complete = ranges.all(|range| range == Ok(None));
+                if is_complete {
                     on_entry(into_entry(raw_entry));
                 } else {
                     incomplete_entries.push(raw_entry);
@@ -353,6 +355,7 @@ impl LdapConnection {
             let range = ValueRange::parse(&attribute.atype)
                 .map_err(|why| unreachable_error(format!("{}: {why}", self.server)))?;
             match range {
+                // The first range must begin at 0, or values would be missing.
                 Some(range) if range.start > 0 => return Err(self.unexpected()),
                 Some(range) => ranged_attributes.push((range.attribute.to_owned(), range.next)),
                 None => {}
@@ -408,8 +411,9 @@ impl LdapConnection {
         cookie: Vec<u8>,
         mut on_entry: impl FnMut(LdapSearchResultEntry),
     ) -> Result<Page> {
+        // A request without a cookie begins a new search.
         if cookie.is_empty() {
-            self.entries = 0;
+            self.result_count = 0;
         }
         let control = LdapControl::SimplePagedResults {
             size: PAGE_SIZE,
@@ -426,8 +430,8 @@ impl LdapConnection {
         loop {
             let message = self.next().await?;
             // The end of a page counts too, or empty pages could go on forever.
-            self.entries += 1;
-            if self.entries > self.entries_max {
+            self.result_count += 1;
+            if self.result_count > self.entries_max {
                 let why = format!(
                     "{} returns more than {} results",
                     self.server, self.entries_max

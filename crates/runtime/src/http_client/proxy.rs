@@ -11,6 +11,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::seams::{BoxedIo, Network};
 
+/// Maximum size of the status line and headers in the proxy's response to `CONNECT`.
 const HEAD_BYTES_MAX: usize = 16 << 10;
 
 /// An outgoing proxy, and the requests that use it.
@@ -112,6 +113,7 @@ impl ProxyAddress {
 async fn read_status(stream: &mut BoxedIo) -> io::Result<StatusCode> {
     let invalid = || io::Error::new(io::ErrorKind::InvalidData, "its response is not HTTP");
     let mut head = Vec::new();
+    // The head ends with an empty line, which may end with CRLF or only LF.
     while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
         if head.len() == HEAD_BYTES_MAX {
             return Err(invalid());
@@ -237,6 +239,7 @@ pub fn is_local(url: &str) -> bool {
         .is_some_and(|host| is_loopback(&normalized(host)))
 }
 
+/// Whether a normalized host means this machine, which `0.0.0.0` and `::` do too.
 fn is_loopback(host: &str) -> bool {
     is_within(host, "localhost")
         || ip(host).is_some_and(|ip| ip.is_loopback() || ip.is_unspecified())

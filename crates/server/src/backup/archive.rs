@@ -275,6 +275,7 @@ impl Download<'_> {
 
 impl Read for Download<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        // Download the next range once the last one is used up, unless the object has ended.
         if self.range.position() == self.range.get_ref().len() as u64 && self.offset < self.bytes {
             let range = self.runtime.block_on(self.next_range())?;
             self.offset += range.len() as u64;

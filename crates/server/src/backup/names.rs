@@ -61,6 +61,7 @@ impl<'a> Origin<'a> {
             None => (label, FIRST_TIMELINE),
         };
         let is_id = cluster.len() == ID_CHARS && cluster.bytes().all(|c| c.is_ascii_hexdigit());
+        // A server's name can contain dashes, so the end of the prefix is found from the right.
         let (dash, _) = name.rmatch_indices('-').nth(trailing_fields - 1)?;
         (is_id && timeline >= FIRST_TIMELINE).then_some(Self {
             cluster,
@@ -211,6 +212,7 @@ impl fmt::Display for Point {
 /// their first revision.
 pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
     for segment in segments {
+        // Revisions are missing between `point` and this segment.
         if segment.first - 1 > point.revision {
             break;
         }
@@ -231,6 +233,7 @@ pub(crate) fn backups_to_prune(
     keep: usize,
     every: Duration,
 ) -> Vec<Backup> {
+    // The newest backup is the first of its timeline.
     if matches!(&backups[..], [.., before, last] if before.timeline != last.timeline) {
         return Vec::new();
     }

@@ -202,6 +202,8 @@ pub(super) fn open_content<'r>(
     magic: &[u8; 16],
 ) -> Result<(Content<'r>, bool), BackupFileError> {
     let mut from = BufReader::new(from);
+    // A file that is encrypted with age begins with `AGE`. The bytes that are read to find this out
+    // are put back in front of the rest, in `file`.
     let mut first_bytes = Vec::new();
     from.by_ref()
         .take(AGE.len() as u64)

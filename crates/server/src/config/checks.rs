@@ -105,6 +105,8 @@ pub(super) fn console_address(
     Ok(address)
 }
 
+/// Checks the servers that form a new cluster. They must include this server, `name`, unless it is
+/// to `join` an existing cluster, in which case there must be none.
 pub(super) fn check_initial_servers(
     name: &str,
     join: bool,
@@ -454,6 +456,8 @@ pub(super) fn traces(
     }))
 }
 
+/// Validates the settings for scheduled backups. Returns none if neither the backup settings nor
+/// the directory in `fallback`, which has the choices of `quorid init`, are set.
 pub(super) fn backup(
     section: BackupConfigSection,
     fallback: &FallbackConfigSection,

@@ -160,17 +160,19 @@ struct Replay<'a> {
     /// Size of the entries that were applied since the last checkpoint.
     unwritten_bytes: usize,
     /// If the target is a time: commands up to this revision are applied regardless of their time.
-    floor: u64,
-    /// If the target is a time: the points of the backup and of the commands applied after `floor`.
+    floor_revision: u64,
+    /// If the target is a time: the points of the backup and of the commands applied after
+    /// `floor_revision`.
     applied: Vec<Point>,
     /// If the target is a time: the known points after the last applied entry.
-    rest: Vec<Point>,
+    unapplied: Vec<Point>,
 }
 
 impl Rebuild<'_> {
     /// Rebuilds the state inside a data directory, whose other content stays as it is.
     pub fn run(&self, directory: &Path) -> Result<RebuiltState, RebuildError> {
         let end = self.lineage.end();
+        // The time in a file name is truncated, so the archive may reach a little further.
         let end_rounded_up = Point {
             time: end.time.after(NAME_ROUNDING_MS),
             ..end
@@ -182,12 +184,12 @@ impl Rebuild<'_> {
         let (base, head) = self.load_best(&state)?;
         let mut replay = Replay::new(&state, head);
         let dates = self.dates();
-        replay.floor = dates.as_ref().map_or(0, |dates| dates.floor().revision);
+        replay.floor_revision = dates.as_ref().map_or(0, |dates| dates.floor().revision);
         self.replay(&mut replay)?;
         // If a wrong clock leaves it open which revisions precede the target, the admin must
         // decide.
         if let Some(revisions) =
-            dates.and_then(|dates| dates.ambiguous_revisions(&replay.applied, &replay.rest))
+            dates.and_then(|dates| dates.ambiguous_revisions(&replay.applied, &replay.unapplied))
         {
             let until = self.until;
             return Err(RebuildError::Undated { until, revisions });
@@ -237,6 +239,8 @@ impl Rebuild<'_> {
         let replayed = latest
             .load_best(&state)
             .and_then(|(_, head)| latest.replay(&mut Replay::new(&state, head)));
+        // An unreadable file or a local error still fails the rebuild. Any other error is only
+        // noted, and the state is compared as far as the replay got.
         let gap = match replayed {
             Err(error @ (RebuildError::Unavailable(..) | RebuildError::Restore(_))) => {
                 return Err(error);
@@ -445,9 +449,9 @@ impl<'a> Replay<'a> {
             point,
             verified: point,
             unwritten_bytes: 0,
-            floor: 0,
+            floor_revision: 0,
             applied: vec![point],
-            rest: Vec::new(),
+            unapplied: Vec::new(),
         }
     }
 
@@ -532,10 +536,10 @@ impl<'a> Replay<'a> {
     /// Returns the last revision of `segment` to apply, or `u64::MAX` for all of it. Finds the last
     /// command that is not dated after `target`, and stops just before the next command.
     ///
-    /// Records the commands up to there in `applied` and the others in `rest`, for the later check
-    /// of the dates.
+    /// Records the commands up to there in `applied` and the others in `unapplied`, for the later
+    /// check of the dates.
     fn last_revision_until(&mut self, target: Time, segment: &Segment) -> u64 {
-        let last_certain = self.point.revision.max(self.floor);
+        let last_certain = self.point.revision.max(self.floor_revision);
         let mut commands: Vec<_> = segment
             .entries()
             .filter(|(at, _)| at.index > last_certain)
@@ -554,12 +558,13 @@ impl<'a> Replay<'a> {
             let last = commands.iter().rposition(|at| at.time <= target);
             last.map_or(0, |last| last + 1)
         };
-        self.rest = commands.split_off(count_to_apply);
+        self.unapplied = commands.split_off(count_to_apply);
         self.applied.extend(commands);
-        let Some(next) = self.rest.first().copied() else {
+        let Some(next) = self.unapplied.first().copied() else {
             return u64::MAX;
         };
-        self.rest.push(Point {
+        // The time of the segment itself is one more date by which a wrong clock can show.
+        self.unapplied.push(Point {
             revision: segment.last(),
             time: Time(segment.time_ms),
         });

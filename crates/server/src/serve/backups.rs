@@ -7,6 +7,8 @@
 //! The log is archived in *segments*, files with consecutive log entries. A *timeline* numbers the
 //! files of one history: if the cluster's data is rolled back, for example to a VM snapshot, the
 //! next timeline begins. A *survey* lists a place and compares it with this server's history.
+//!
+//! The *site's* settings are stored in the cluster and apply to all its servers.
 
 mod archiver;
 mod bucket;
@@ -250,6 +252,7 @@ impl ScheduledBackupTask {
         if kind == PlaceKind::Bucket {
             bucket::clear_spool(&folder).await;
         }
+        // Reads the current settings, and adds the archiver's request for a backup.
         let read_job = |frontend: &Frontend| {
             let job = self.job(kind, frontend)?;
             let due_revision = job
@@ -269,6 +272,7 @@ impl ScheduledBackupTask {
                 // The first check can take a long time, and `quorid backup now` must already know
                 // about the place.
                 let pending = BackupPlace {
+                    // No backup has been attempted yet.
                     tried_revision: 0,
                     ..self.place(&frontend, &folder, job, state).report(&progress)
                 };
@@ -277,7 +281,8 @@ impl ScheduledBackupTask {
             // A new wakeup from the archiver cancels both the retry delay and the wait for the next
             // check.
             let wakeups = state.wakeups.load(Ordering::Relaxed);
-            if std::mem::replace(&mut known_wakeups, wakeups) != wakeups {
+            if wakeups != known_wakeups {
+                known_wakeups = wakeups;
                 progress.failed_at = None;
                 progress.next_check = None;
             }
@@ -309,6 +314,7 @@ impl ScheduledBackupTask {
                 (Some(_), None) => {}
                 (None, _) => frontend.note_backups(kind, None),
             }
+            // Do not keep the frontend alive while sleeping: the loop ends when it is gone.
             drop(frontend);
             sleep(TICK).await;
         }
@@ -659,6 +665,7 @@ impl Place<'_> {
             for timeline in oldest_pruned.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {
                 let oldest = kept.iter().find(|backup| backup.timeline == timeline);
                 SegmentStore::new(self, timeline)?
+                    // Without a backup, a timeline cannot be restored, so all its segments go.
                     .remove_until(oldest.map_or(u64::MAX, |backup| backup.revision))
                     .await?;
             }

@@ -6,6 +6,11 @@
 //!
 //! An account keeps a value as long as the source still gives it that value. A free value goes to
 //! the highest-ranked claim, regardless of record order. The other records are written without it.
+//!
+//! A variable `row` is an index into `Planner::rows`, and accounts are identified by their index in
+//! the *snapshot*, which is the directory before the run. The source is a file in `Mode::Sync`, an
+//! LDAP server that is being replaced in `Mode::Migration`, an LDAP server that is synced on a
+//! schedule in `Mode::Live`, and a Keycloak export in `Mode::Realm`.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -38,8 +43,11 @@ pub(super) const NO_POSIX_NAME: &str = "the name is not a valid POSIX name";
 pub(super) type Swaps = BTreeMap<usize, usize>;
 
 /// Hashes a unique value. At worst, a collision causes a value to be dropped.
-pub(super) fn claim_key(row: &SchemaAttribute, value: &str) -> Option<u64> {
-    Some(content_hash((row.number, value_key(row, value)?)))
+pub(super) fn claim_key(attribute: &SchemaAttribute, value: &str) -> Option<u64> {
+    Some(content_hash((
+        attribute.number,
+        value_key(attribute, value)?,
+    )))
 }
 
 impl Planner {
@@ -78,14 +86,14 @@ impl Planner {
 
     /// Points each username in a file's references at the row that keeps or gets it, if any.
     fn retarget_references(&mut self) {
-        for (index, row) in self.rows.iter().enumerate() {
+        for (row_index, row) in self.rows.iter().enumerate() {
             let name = row.name.as_str();
             let is_holder =
                 || row.account.is_some() && row.account.as_ref() == self.snapshot.by_name.get(name);
             if let Some(target) = self.names.get_mut(name)
                 && (row.is_accepted() || is_holder())
             {
-                *target = index;
+                *target = row_index;
             }
         }
     }
@@ -94,11 +102,11 @@ impl Planner {
     fn assign_usernames(&mut self) -> Swaps {
         // The rows that want a username which their account does not have, by that username.
         let mut claims = BTreeMap::<_, Vec<_>>::new();
-        for (index, row) in self.rows.iter().enumerate() {
+        for (row_index, row) in self.rows.iter().enumerate() {
             let holder = self.snapshot.by_name.get(row.name.as_str()).copied();
             if row.record().is_some() && (row.account.is_none() || holder != row.account) {
                 let key = AttributeSyntax::LoginName.fold(&row.name);
-                claims.entry(key).or_default().push(index);
+                claims.entry(key).or_default().push(row_index);
             }
         }
         // The best-ranked row wins. It is a takeover if it renames an account to a name in use.
@@ -197,6 +205,8 @@ impl Planner {
     /// Whether the username that a row wants is freed by a cycle of renames.
     fn is_swap(&self, takeovers: &Swaps, start: usize) -> bool {
         let is_written = |row: &usize| self.rows[*row].record().is_some();
+        // Go from a row to the row of the account that holds the username it wants. In a swap, this
+        // leads back to `start`. `take` ends a chain that runs into another cycle.
         let next = |row: &usize| self.row_of[*takeovers.get(row)?].filter(is_written);
         let chain = std::iter::successors(next(&start), next);
         chain.take(takeovers.len()).any(|row| row == start)
@@ -247,6 +257,8 @@ impl Planner {
             if let Some(&index) = key.and_then(|key| self.snapshot.by_key.get(key.as_str())) {
                 *value = self.snapshot.entries[index].id.to_string();
             }
+            // A value that names no row stays as it is. Otherwise it becomes the id of the row's
+            // account, or the username of a new one.
             let Some(&target) = self.names.get(stored_username(value).as_str()) else {
                 return true;
             };
@@ -337,17 +349,22 @@ impl Planner {
         &'a self,
         attributes: &'a [Attribute],
     ) -> impl Iterator<Item = (u64, &'a SchemaAttribute, &'a str)> {
-        let rows = attributes.iter().filter_map(|attribute| {
-            let row = self.writer.schema.by_name(&attribute.name).ok()?;
-            (row.unique && self.writer.is_optional(&row.name)).then_some((row, &attribute.values))
+        let unique = attributes.iter().filter_map(|attribute| {
+            let definition = self.writer.schema.by_name(&attribute.name).ok()?;
+            (definition.unique && self.writer.is_optional(&definition.name))
+                .then_some((definition, &attribute.values))
         });
-        rows.flat_map(|(row, values)| {
+        unique.flat_map(|(definition, values)| {
             let values = values.iter();
-            values.filter_map(move |value| Some((claim_key(row, value)?, row, value.as_str())))
+            values.filter_map(move |value| {
+                Some((claim_key(definition, value)?, definition, value.as_str()))
+            })
         })
     }
 
-    /// Whether the source no longer has this value of an account.
+    /// Whether the account at `index` gives up the value with this [`claim_key`], because the
+    /// source no longer has it. An account without a row does so only if its user has left the
+    /// source, and the source has written the attribute.
     fn releases_value(
         &self,
         index: usize,

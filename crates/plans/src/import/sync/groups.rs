@@ -4,6 +4,10 @@
 //! A *live* source is an LDAP server that the leader syncs on a schedule. A *handle* identifies an
 //! LDAP entry within a run: it is the entry's name, or a unique text if an earlier entry has that
 //! name.
+//!
+//! A *record* is a user as the source has it, and a *row* is a record after matching. The source is
+//! a file in `Mode::Sync`, an LDAP server that is being replaced in `Mode::Migration`, an LDAP
+//! server that is synced on a schedule in `Mode::Live`, and a Keycloak export in `Mode::Realm`.
 
 mod naming;
 mod numbers;
@@ -31,7 +35,7 @@ use crate::{
 };
 
 /// Attributes that a group of a live source takes from its entry. Others could grant access.
-const COPIED: [&str; 2] = ["description", POSIX_NUMBER_NAME];
+const LIVE_ATTRIBUTES: [&str; 2] = ["description", POSIX_NUMBER_NAME];
 
 #[derive(Default)]
 pub(super) struct Groups {
@@ -52,6 +56,7 @@ pub(super) struct Groups {
 
 #[derive(Default)]
 struct Memberships {
+    /// Indexes into `Groups::list`.
     groups: Vec<usize>,
     /// Whether the source has a record for the member, even an unreadable one.
     has_record: bool,
@@ -82,9 +87,11 @@ pub(super) struct Entry {
     pub(super) groups: BTreeSet<usize>,
     /// Indexes of the members that only the directory has.
     pub(super) accounts: BTreeSet<usize>,
+    /// Whether a live source takes over an existing group in this run.
     is_adopted: bool,
     /// Whether the group gives up its POSIX number, which another object may get.
     releases_number: bool,
+    /// Messages about the values that were dropped from the entry.
     left_out: Vec<String>,
     rejections: Vec<Error>,
     /// `None` until the group is saved.
@@ -131,7 +138,8 @@ impl Groups {
         self.namesakes.handle(position.line, username)
     }
 
-    /// Returns the groups of a record.
+    /// Returns the indexes of the groups that a record names or that list its `handle` as a member,
+    /// and notes that this member has a record.
     pub(super) fn assign(&mut self, handle: &str, record: &ParsedAccount) -> Box<[usize]> {
         let mut groups: Vec<_> = record.groups.iter().map(|name| self.index(name)).collect();
         if let Some(memberships) = self.memberships.get_mut(handle) {
@@ -178,6 +186,8 @@ impl Planner {
         self.has_groups = true;
         self.deletes_missing = remainder.deletes_others;
         self.groups.namesakes = remainder.namesakes;
+        // `indexes` has the group of each entry, or `None` if the entry is rejected. All groups are
+        // indexed by handle first, because an entry can contain a later one.
         let indexes = self.name_groups(&remainder.groups);
         let mut groups_by_handle = HashMap::new();
         for (entry, index) in remainder.groups.iter().zip(&indexes) {
@@ -226,7 +236,8 @@ impl Planner {
         let mut attributes = Vec::new();
         let mut left_out = Vec::new();
         for (name, values) in &group.line.attributes {
-            let is_excluded = source.mode == Mode::Live && !COPIED.contains(&name.as_str());
+            let is_excluded =
+                source.mode == Mode::Live && !LIVE_ATTRIBUTES.contains(&name.as_str());
             if is_excluded || self.writer.is_bookkeeping(name) {
                 continue;
             }
@@ -239,6 +250,7 @@ impl Planner {
                 attributes.push(attribute);
             }
         }
+        // The next run finds the group by `link`, even if its entry was renamed.
         let link = format!("{}:{}", source.id, group.key);
         let attribute = |number, values| Attribute {
             name: schema.name(number).name.into_owned(),
@@ -317,6 +329,8 @@ impl Planner {
         others.sort_by(|(name, _), (other_name, _)| name.cmp(other_name));
         for (name, memberships) in others {
             let account = self.snapshot.by_name.get(name.as_str()).copied();
+            // An account that is tied to the source, or that a row has matched, belongs to another
+            // entry, whatever its username is now.
             let account = account.filter(|index| {
                 !self.snapshot.entries[*index].is_claimed && self.row_of[*index].is_none()
             });

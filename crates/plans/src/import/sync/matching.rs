@@ -2,6 +2,11 @@
 //!
 //! A record's *key* is its immutable id at the source. Its username is *derived* if the reader has
 //! built it from other values; such a name never selects an account.
+//!
+//! A *record* is a user as the source has it, and the *snapshot* has the accounts before the run.
+//! An account is *claimed* if an earlier run has tied it to the source. The source is a file in
+//! `Mode::Sync`, an LDAP server that is being replaced in `Mode::Migration`, an LDAP server that is
+//! synced on a schedule in `Mode::Live`, and a Keycloak export in `Mode::Realm`.
 
 use quorid_api::Account;
 use quorid_directory::{
@@ -38,6 +43,8 @@ pub(super) fn find(
     let key_name = source.key_name();
     let key = source.key(schema, &record.attributes);
     let subject = text(schema, &record.attributes, FORMER_SUBJECT).trim();
+    // Try the account id, then the key, then the id at another identity server, and only then the
+    // username.
     let mut by_identifier = record
         .id
         .and_then(|id| snapshot.by_id.get(&id))
@@ -68,6 +75,8 @@ pub(super) fn find(
     let account = &matched.account;
     let name = account.login_name.clone();
     let stored_key = source.key(schema, &account.attributes);
+    // Keys that differ only in leading zeros probably mean the same user, so they get an error of
+    // their own instead of `DifferentKey` below.
     if let (Some(new), Some(old)) = (&key, &stored_key)
         && matched.is_by_name
         && is_same_number(new, old)
@@ -102,6 +111,7 @@ pub(super) fn find(
     }
     // An account of another source would keep that source's groups, and that source could no longer
     // disable it.
+    // The value has the form `SOURCE:ID`.
     let link = text(schema, &account.attributes, PASSWORD_SOURCE).split_once(':');
     if source.mode == Mode::Live
         && let Some((other, _)) = link
@@ -141,6 +151,7 @@ pub(super) fn keep_references(
         ) else {
             continue;
         };
+        // Find the attribute by which `alias` names the user. A username needs no replacement.
         let (attribute, value) = match alias.strip_prefix(BY_EMPLOYEE_NUMBER) {
             Some(number) => (EMPLOYEE_NUMBER.into(), number),
             None if snapshot

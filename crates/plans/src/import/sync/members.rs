@@ -2,6 +2,11 @@
 //!
 //! A membership has *origins*, which say who has added it; a source is one of them. A *row* is a
 //! user's record after matching, and a *dynamic group* gets its members from a rule.
+//!
+//! Indexes of groups refer to the planner's `groups.list`, and those of accounts to its snapshot of
+//! the directory. The source is a file in `Mode::Sync`, an LDAP server that is being replaced in
+//! `Mode::Migration`, an LDAP server that is synced on a schedule in `Mode::Live`, and a Keycloak
+//! export in `Mode::Realm`.
 
 mod send;
 
@@ -65,6 +70,14 @@ struct MissingMembers {
     groups: BTreeSet<usize>,
 }
 
+/// A group that the source adds to another, unless that forms a cycle.
+struct NewNesting {
+    /// Index of the outer group's change in `Members::changes`.
+    change: usize,
+    outer: usize,
+    inner: usize,
+}
+
 /// Compares the current members of groups with the source.
 struct Comparison<'a> {
     planner: &'a Planner,
@@ -110,7 +123,6 @@ impl Members {
                 .collect(),
             nesting: HashMap::new(),
         };
-        // The new nested groups, as indexes of the change, the outer group and the inner group.
         let mut nestings = Vec::new();
         for (index, mut missing) in missing.into_iter().enumerate() {
             let group = &groups[index];
@@ -118,7 +130,10 @@ impl Members {
                 missing.accounts.clone_from(&entry.accounts);
                 missing.groups.clone_from(&entry.groups);
             }
-            let Some(mut change) = comparison.group(client, index, &mut missing).await? else {
+            let Some(mut change) = comparison
+                .compare_group(client, index, &mut missing)
+                .await?
+            else {
                 continue;
             };
             for row in missing.rows {
@@ -129,15 +144,24 @@ impl Members {
                 change.joiners.push(Joiner::Account(id));
             }
             for inner in missing.groups {
-                nestings.push((members.changes.len(), index, inner));
+                nestings.push(NewNesting {
+                    change: members.changes.len(),
+                    outer: index,
+                    inner,
+                });
             }
             members.changes.push(change);
         }
         // Sort by name, so that the order of the entries does not decide which nesting of a cycle
         // is rejected.
-        nestings.sort_by_key(|(_, outer, inner)| (&groups[*outer].name, &groups[*inner].name));
+        nestings.sort_by_key(|nesting| (&groups[nesting.outer].name, &groups[nesting.inner].name));
         let mut cycles = Vec::new();
-        for (change, outer, inner) in nestings {
+        for NewNesting {
+            change,
+            outer,
+            inner,
+        } in nestings
+        {
             if comparison.contains(inner, outer) {
                 cycles.push((outer, groups[inner].name.clone()));
             } else {
@@ -156,7 +180,7 @@ impl Members {
 impl Comparison<'_> {
     /// Finds the members who leave a group, and removes its current members from `missing`. `None`
     /// if the source does not affect the group.
-    async fn group(
+    async fn compare_group(
         &mut self,
         client: &Client,
         index: usize,
@@ -176,6 +200,7 @@ impl Comparison<'_> {
             return Ok(group.entry.is_some().then_some(change));
         };
         let owner = text(schema, &stored.attributes, MANAGED_BY);
+        // The source also owns a group that it takes over in this run.
         let is_owned = match source.mode {
             Mode::Sync => owner == source.id || (owner.is_empty() && group.entry.is_some()),
             Mode::Live => owner == source.id || group.entry.is_some(),
@@ -208,11 +233,14 @@ impl Comparison<'_> {
             // `remove` is true if the source lists the member, who then need not be added.
             let must_stay = row.is_some_and(|row| missing.rows.remove(&row))
                 || missing.accounts.remove(&account);
+            // Whether the source says that the user is not a member. A row that is rejected
+            // outright says nothing about groups.
             let is_unlisted = match row.map(|row| &planner.rows[row]) {
                 Some(row) => row.lists_groups() && !row.groups.contains(&index),
                 None if source.mode == Mode::Migration => true,
                 None => planner.is_missing(self.absence, account),
             };
+            // A membership with an end time stays, even in the source's own groups.
             let is_removable = if is_owned {
                 member.end_time.is_none()
             } else {

@@ -4,6 +4,11 @@
 //! An account or a group has a value of `source_attributes` for each of its sources, such as
 //! `ldap:corp=mail,ssh_public_key`. A source replaces all values of these attributes, and clears
 //! one when its record no longer has it. It leaves all other attributes alone.
+//!
+//! A *record* is a user as the source has it. `provided` names the attributes that the source
+//! writes now, and `owned` those that it wrote before. The source is a file in `Mode::Sync`, an
+//! LDAP server that is being replaced in `Mode::Migration`, an LDAP server that is synced on a
+//! schedule in `Mode::Live`, and a Keycloak export in `Mode::Realm`.
 
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
@@ -42,15 +47,15 @@ impl Writer {
     pub(in crate::import) fn is_optional(&self, name: &str) -> bool {
         let is_key = match self.source.mode {
             Mode::Sync => name == EMPLOYEE_NUMBER,
-            Mode::Migration => self.is_among(&[EXTERNAL_ID], name),
+            Mode::Migration => self.is_one_of(&[EXTERNAL_ID], name),
             Mode::Live | Mode::Realm => false,
         };
-        !is_key && !self.is_among(&ESSENTIAL, name) && !self.is_bookkeeping(name)
+        !is_key && !self.is_one_of(&ESSENTIAL, name) && !self.is_bookkeeping(name)
     }
 
-    /// Whether a change of this attribute is not worth reporting.
+    /// Whether the attribute only holds a sync's own notes, whose changes are not reported.
     pub(in crate::import) fn is_bookkeeping(&self, name: &str) -> bool {
-        self.is_among(&[SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS], name)
+        self.is_one_of(&[SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS], name)
     }
 
     /// The names of the fields that edits change, for the report.
@@ -59,7 +64,7 @@ impl Writer {
         names.filter(|name| !self.is_bookkeeping(name)).collect()
     }
 
-    fn is_among(&self, numbers: &[AttributeNumber], name: &str) -> bool {
+    fn is_one_of(&self, numbers: &[AttributeNumber], name: &str) -> bool {
         let mut rows = numbers
             .iter()
             .flat_map(|number| self.schema.by_number(*number));
@@ -143,6 +148,8 @@ impl Writer {
             Some(_) if self.source.mode.is_ldap() => &[][..],
             Some(_) | None => &record.cleared,
         };
+        // If the source writes the same attributes as last time, `source_attributes` stays.
+        // Otherwise clear those that it no longer has, and store the new list.
         if owned.as_ref() == Some(&provided) {
             return AccountDiff::exact(&self.schema, account, record, explicitly_cleared);
         }

@@ -5,6 +5,11 @@
 //! is a record that itself locks its user out; a *missing* user has no record. An account is
 //! *claimed* if an earlier run has tied it to the source. A *dynamic group* gets its members from a
 //! rule.
+//!
+//! A *row* is a record after matching. Accounts are identified by their index in the *snapshot*,
+//! which is the directory before the run. The source is a file in `Mode::Sync`, an LDAP server that
+//! is being replaced in `Mode::Migration`, an LDAP server that is synced on a schedule in
+//! `Mode::Live`, and a Keycloak export in `Mode::Realm`.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -170,6 +175,7 @@ impl Planner {
         let mut dynamic_losses = self.compare_rules(&rules);
         self.add_named_groups();
         let mut members = Members::compare(&mut self, client, &absence, &dynamic_losses).await?;
+        // The last row of a file may be cut off in its list of groups.
         self.restrict_truncated_groups(&members);
         let mut lockouts = self.lockouts(&absence);
 
@@ -281,11 +287,11 @@ impl Planner {
     /// accounts would all count as missing.
     fn check_replaced_keys(&self) -> Result {
         let entries = &self.snapshot.entries;
-        let namesakes = self
+        let rejected = self
             .rows
             .iter()
             .filter(|row| matches!(row.action, Action::Reject(_)));
-        let replaced = namesakes
+        let replaced = rejected
             .filter_map(|row| self.snapshot.by_name.get(row.name.as_str()))
             .filter(|index| entries[**index].is_claimed && self.row_of[**index].is_none())
             .count();
@@ -357,14 +363,15 @@ impl Planner {
 
     /// Decides whether the users without a row have left.
     pub(super) fn absence(&self) -> Absence {
-        let mut named = HashSet::new();
+        let mut protected = HashSet::new();
+        // A source without any record is not taken to mean that everybody has left.
         if self.rows.is_empty() {
             return Absence::Unknown;
         }
         // A large directory always has invalid entries, and they must not keep leavers enabled. The
         // user of an unreadable entry counts as missing, because their status is unknown.
         if self.writer.source.mode != Mode::Sync {
-            return Absence::Departure(named);
+            return Absence::Departure(protected);
         }
         for row in self.rows.iter().filter(|row| row.problem().is_some()) {
             match self
@@ -374,20 +381,20 @@ impl Planner {
             {
                 // The row is another user's, so it does not protect the account with its username.
                 Some(_) if row.is_successor => {}
-                Some(&index) => drop(named.insert(index)),
+                Some(&index) => drop(protected.insert(index)),
                 // The row has a key or an explicit username, so it cannot be just anybody's.
                 None if row.is_identified => {}
                 None => return Absence::Unknown,
             }
         }
-        Absence::Departure(named)
+        Absence::Departure(protected)
     }
 
     /// Whether an account belongs to a user who has left the source.
     pub(super) fn is_missing(&self, absence: &Absence, index: usize) -> bool {
         self.snapshot.entries[index].is_claimed
             && self.row_of[index].is_none()
-            && matches!(absence, Absence::Departure(named) if !named.contains(&index))
+            && matches!(absence, Absence::Departure(protected) if !protected.contains(&index))
     }
 
     /// The explicit terminations, and the source's users who have gone missing.
@@ -409,19 +416,21 @@ impl Planner {
                 name,
             });
         }
+        // Missing users need no lockout if the run deletes them.
         if self.deletes_missing {
             return lockouts;
         }
         for (index, entry) in self.snapshot.entries.iter().enumerate() {
+            // A `restorable` account was already deleted by an earlier run.
             if !self.is_missing(absence, index) || self.snapshot.restorable.contains(&index) {
                 continue;
             }
             let account = self.snapshot.account(index);
             let status = Status::missing();
             if !self.writer.status_edits(&account, &status).is_empty() {
-                let bar = status::login_block(&self.writer.schema, &account.attributes);
+                let block = status::login_block(&self.writer.schema, &account.attributes);
                 lockouts.push(Lockout {
-                    is_loss: bar != Some(LoginBlock::Disabled),
+                    is_loss: block != Some(LoginBlock::Disabled),
                     id: entry.id,
                     name: account.login_name,
                     position: None,
@@ -458,10 +467,10 @@ impl Planner {
         let privileged = losses
             .iter()
             .find(|(name, loss)| self.privileges.is_affected(name, loss));
-        let is_missing = |lockout: &Lockout| lockout.needs_approval && lockout.is_loss;
+        let is_unapproved_loss = |lockout: &Lockout| lockout.needs_approval && lockout.is_loss;
         let reason = match privileged {
             Some((name, _)) => format!("`{name}` would lose a role"),
-            None if self.has_referrals && lockouts.iter().any(is_missing) => {
+            None if self.has_referrals && lockouts.iter().any(is_unapproved_loss) => {
                 "users are missing, and may be on another server that an LDAP referral points \
                  to"
                 .to_owned()

@@ -4,6 +4,10 @@
 //! earlier run has tied it to the source, and the source *adopts* an existing account by claiming
 //! it. A *termination* is a record that locks its user out. A *live* source is an LDAP server that
 //! the leader syncs on a schedule.
+//!
+//! The *snapshot* has the accounts before the run. The source is a file in `Mode::Sync`, an LDAP
+//! server that is being replaced in `Mode::Migration`, an LDAP server that is synced on a schedule
+//! in `Mode::Live`, and a Keycloak export in `Mode::Realm`.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -194,6 +198,7 @@ impl Planner {
         Ok(planner)
     }
 
+    /// Creates a planner without any rows or groups.
     fn with(writer: Writer, snapshot: Snapshot) -> Self {
         Self {
             row_of: vec![None; snapshot.entries.len()],
@@ -251,7 +256,8 @@ impl Planner {
         self.rows.push(row);
     }
 
-    /// Completes the row that is being added, and decides on its record.
+    /// Completes the row that is being added, and decides on its record. The row is not in
+    /// `self.rows` yet, so its index is `self.rows.len()`, here and in the functions below.
     fn compare(&mut self, row: &mut Row, mut record: ParsedAccount) -> Result<Action, RecordError> {
         row.name = stored_username(&record.login_name);
         let mode = self.writer.source.mode;
@@ -308,6 +314,8 @@ impl Planner {
             record.has_derived_name = false;
         }
         record.id = Some(self.snapshot.entries[matched.index].id);
+        // `record.service` states whether the account is a service account. The kind changes if
+        // that is the opposite of what the account is now.
         let changes_kind = record.service == Some(account.kind != SERVICE);
         if changes_kind {
             // The importer rejects the change of kind.
@@ -332,12 +340,13 @@ impl Planner {
             groups.try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
         // A record that would join a privileged group is rejected, but still revokes access.
-        match join_check {
-            Err(why) if adoption.is_ok() => {
-                return Ok(Action::Restrict(Some(Box::new(record)), why.to_string()));
-            }
-            join_check => join_check.and(adoption)?,
+        if let Err(why) = &join_check
+            && adoption.is_ok()
+        {
+            return Ok(Action::Restrict(Some(Box::new(record)), why.to_string()));
         }
+        join_check?;
+        adoption?;
         self.compare_values(&matched, record, &status, had_derived_name)
     }
 
@@ -384,6 +393,8 @@ impl Planner {
         if self.writer.source.mode == Mode::Live && !self.writer.source.adopts {
             return Err(RecordError::LocalAccount { name: name.clone() });
         }
+        // The source's first run may adopt accounts that have credentials. A later run needs
+        // `--adopt` for them.
         if !self.snapshot.has_run
             || self.writer.source.adopts
             || !matching::has_credentials(&self.writer.schema, &matched.account)
@@ -400,27 +411,30 @@ impl Planner {
     fn register(&mut self, matched: &Match, status: &Status) -> Result<(), RecordError> {
         let current = self.rows.len();
         let restriction = status.restriction(&self.writer.schema);
-        let earlier = *self.row_of[matched.index].get_or_insert(current);
+        let first_row = *self.row_of[matched.index].get_or_insert(current);
+        // False if an earlier row was matched to the account but not linked to it, because it
+        // changes the account's kind. Such a row cannot have a termination.
+        let is_first_row_linked = self
+            .rows
+            .get(first_row)
+            .is_none_or(|row| row.account.is_some());
         // For a second row in a file, cancel the first row's termination unless this row also
         // terminates, or may be cut off. In all other cases, record this row's termination.
-        if earlier != current && !self.writer.source.mode.is_ldap() {
-            if restriction.is_none() && self.unterminated != Some((current, TruncatedField::Access))
-            {
-                self.terminations.remove(&earlier);
+        if first_row != current && !self.writer.source.mode.is_ldap() {
+            let may_be_cut_off = self.unterminated == Some((current, TruncatedField::Access));
+            if restriction.is_none() && !may_be_cut_off {
+                self.terminations.remove(&first_row);
             }
         } else if let Some(restriction) = restriction
-            && self
-                .rows
-                .get(earlier)
-                .is_none_or(|row| row.account.is_some())
+            && is_first_row_linked
             && self.is_loss(&matched.account, &restriction)
         {
-            self.terminations.insert(earlier, restriction);
+            self.terminations.insert(first_row, restriction);
         }
-        if earlier == current {
+        if first_row == current {
             return Ok(());
         }
-        Err(self.reject_duplicate(earlier, "user"))
+        Err(self.reject_duplicate(first_row, "user"))
     }
 
     /// Whether a restriction disables an account, or locks out one that can log in.
@@ -473,6 +487,7 @@ impl Planner {
         let gain = Gain {
             is_adopted: !source.has_claimed(schema, &account.attributes)
                 && source.has_claimed(schema, &after),
+            // Replacing a lockout with a future start date also counts as enabling.
             is_enabled: match status::login_block(schema, &after) {
                 None => old_block.is_some(),
                 Some(LoginBlock::NotYetValid) => {

@@ -6,6 +6,8 @@
 //!
 //! A marker expires once it is a week older than the last successful sync. A sync that holds
 //! something back fails, so no marker expires while it is needed.
+//!
+//! A *row* is a user of the source, and `object` is the attributes of an account or a group.
 
 use std::{
     collections::HashSet,
@@ -130,14 +132,14 @@ impl Planner {
                 regains.extend(regain(target, name, &stored.attributes, &entry.key));
             }
         }
-        for (number, row) in self.rows.iter().enumerate() {
+        for (row_index, row) in self.rows.iter().enumerate() {
             let Some(index) = row.account else { continue };
-            if joining_rows.contains(&number) || self.gains_by_values(number, rules) {
+            if joining_rows.contains(&row_index) || self.gains_by_values(row_index, rules) {
                 let account = self.snapshot.account(index);
                 let key = self.writer.key(&account.attributes).unwrap_or_default();
                 // The stored key has the form `SOURCE:ID`.
                 let (_, id) = key.split_once(':').unwrap_or_default();
-                let target = Target::Row(number);
+                let target = Target::Row(row_index);
                 regains.extend(regain(target, account.login_name, &account.attributes, id));
             }
         }
@@ -158,15 +160,17 @@ impl Planner {
             || self.grants_more_access(&after, &account.attributes)
     }
 
-    /// Whether `first` grants access that `second` does not, ignoring groups.
-    fn grants_more_access(&self, first: &[Attribute], second: &[Attribute]) -> bool {
-        let only_in_first = lost_values(&self.writer.schema, first, second);
+    /// Whether `attributes` grant access that `baseline` does not, ignoring groups.
+    fn grants_more_access(&self, attributes: &[Attribute], baseline: &[Attribute]) -> bool {
+        let extra_values = lost_values(&self.writer.schema, attributes, baseline);
         let holds = self.writer.schema.name(HOLDS).name;
         // A hold is the mark by which this source keeps a user disabled.
         let has_hold = |object| values(object, &holds).contains(&self.writer.origin);
-        Expiry::from_attributes(first) > Expiry::from_attributes(second)
-            || (!has_hold(first) && has_hold(second))
-            || only_in_first.iter().any(|(attribute, _)| {
+        let expires_later = Expiry::from_attributes(attributes) > Expiry::from_attributes(baseline);
+        let lifts_hold = !has_hold(attributes) && has_hold(baseline);
+        expires_later
+            || lifts_hold
+            || extra_values.iter().any(|(attribute, _)| {
                 grants_access(attribute) && self.writer.is_optional(&attribute.name)
             })
     }
@@ -232,13 +236,13 @@ impl Planner {
             }
             accounts_to_mark.extend(change.leavers.iter().filter_map(|leaver| leaver.account));
         }
-        for (number, row) in self.rows.iter().enumerate() {
+        for (row_index, row) in self.rows.iter().enumerate() {
             let Some(index) = row.account else { continue };
             let loses_values = row.record().is_some_and(|record| {
                 let (account, after) = self.before_and_after(index, record);
                 self.grants_more_access(&account.attributes, &after)
             });
-            if loses_values || withdrawals.has(index) || allowed.contains(&Target::Row(number)) {
+            if loses_values || withdrawals.has(index) || allowed.contains(&Target::Row(row_index)) {
                 accounts_to_mark.insert(index);
             }
         }

@@ -4,6 +4,9 @@
 //! that the source states explicitly, whereas a missing user's is inferred. *Losses* and *gains*
 //! are the changes of access that the report lists. A *refusal* is the server's rejection of one
 //! request, after which the run continues.
+//!
+//! A *row* is a user's record after matching. *Withdrawals* are values that are removed from
+//! accounts before any record is written. A *dynamic group* gets its members from a rule.
 
 use std::mem::{replace, take};
 
@@ -80,6 +83,7 @@ impl Plan {
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>, R::Error> {
         let refusal = self.disable(import, report).await?;
+        // An error in `written` is returned only after the losses are reported.
         let written = self.write(import, report).await;
         // After an interruption the removals from groups may not have happened, so only the
         // lockouts are reported.
@@ -146,6 +150,7 @@ impl Plan {
         report: &mut Recorder<R>,
     ) -> Result<Error, R::Error> {
         let is_dry_run = import.client.is_dry_run();
+        // Only the lockouts are sent, so they replace the planned losses in the report.
         if !is_dry_run {
             let loss = || Loss {
                 is_disabled: true,
@@ -277,7 +282,8 @@ impl Plan {
     /// those dates fails or might grant a role, the user is disabled instead until the full record
     /// is written.
     ///
-    /// Returns the changed fields, or the server's refusal.
+    /// The outer error stops the run. The inner result has the changed fields, or the server's
+    /// refusal.
     async fn lock_out(&self, import: &Import, lockout: &Lockout) -> Result<Result<Vec<String>>> {
         let mut result = self.restrict(import, lockout, &lockout.status).await;
         if result.is_err() {
@@ -333,6 +339,7 @@ impl Plan {
 /// Takes the record out of a row. For an unchanged user, it contains only what the report needs.
 fn task(row: &mut Row) -> Option<Task> {
     let known_effect = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
+    // `Reread` is only a placeholder for the action that is moved out.
     let content = match replace(&mut row.action, Action::Reread) {
         Action::Keep(left_out) => Ok(ParsedAccount {
             login_name: row.name.clone(),

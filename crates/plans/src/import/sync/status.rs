@@ -6,6 +6,8 @@
 //!
 //! A *hold* is a value of the attribute `holds` that names who has disabled the user. The user
 //! stays disabled until all holds are lifted.
+//!
+//! A *record* is a user as the source has it, and `account` is the attributes of an account.
 
 use std::fmt;
 
@@ -175,6 +177,7 @@ impl Status {
         let is_disabled_by_source = holds.iter().any(|value| Some(value.as_str()) == hold)
             || (holds.is_empty() && is_disabled && state.cause.is_some());
         if presence.disables() {
+            // An account that cannot have holds gets the flag `disabled` instead.
             let edit = match hold {
                 _ if is_disabled_by_source => None,
                 Some(hold) => Some(AttributeEdit::add(&holds_name, [hold.to_owned()])),
@@ -221,6 +224,7 @@ impl Status {
             state.end = Some(source_expiry.clone());
             state.replaced = admin_expiry;
         } else if state.end.is_some() {
+            // The admin's expiry applies, so the source has none in effect.
             state.end = Some(Expiry::Never);
             state.replaced = Expiry::Never;
         }
@@ -277,6 +281,8 @@ impl Expiry {
 }
 
 impl SourceState {
+    /// Parses a value of `migrated_state`, such as `inactive end=TIME was=TIME`. Unknown words are
+    /// ignored.
     pub(super) fn parse(text: &str) -> Self {
         let mut state = Self::default();
         for word in text.split(' ') {

@@ -3,6 +3,10 @@
 //!
 //! A *withdrawal* is the request that makes these edits to one account. An `index` is that of the
 //! account in the snapshot of the directory.
+//!
+//! A *record* is a user as the source has it, and a *row* is a record after matching. An account is
+//! *claimed* if an earlier run has tied it to the source. A *live* source is an LDAP server that
+//! the leader syncs on a schedule. A *dynamic group* gets its members from a rule.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -118,6 +122,8 @@ impl Planner {
         dynamic_losses: &mut BTreeMap<usize, BTreeSet<String>>,
         withdrawals: &mut Withdrawals,
     ) {
+        // Select the rows that have a record which is not written: it is restricted, or it has an
+        // invalid date.
         for row in self.rows.iter().filter(|row| row.record().is_none()) {
             let (Some(index), Action::Write(record) | Action::Restrict(Some(record), _)) =
                 (row.account, &row.action)
@@ -196,7 +202,7 @@ impl Planner {
             return Ok(());
         }
         let source_actor = format!("operator source:{}", writer.source.key_prefix());
-        for (number, row) in self.rows.iter().enumerate() {
+        for (row_index, row) in self.rows.iter().enumerate() {
             let (Some(index), Some(record)) = (row.account, row.record()) else {
                 continue;
             };
@@ -206,6 +212,7 @@ impl Planner {
             {
                 continue;
             }
+            // The optional attributes that the account has, and the record does not.
             let mut unlisted = account.attributes;
             unlisted.retain(|other| {
                 writer.is_optional(&other.name)
@@ -229,7 +236,7 @@ impl Planner {
                     changes.map(|change| &change.actor).collect::<Vec<_>>()
                 };
                 if name == SSH_KEY && values.iter().any(|value| authors(value).is_empty()) {
-                    self.warnings.insert((number, format!(
+                    self.warnings.insert((row_index, format!(
                         "the user has SSH keys that their entry does not have; if an earlier sync added them, use \
                          `quorid modify --clear {SSH_KEY}`"
                     )));
@@ -251,12 +258,13 @@ impl Plan {
         import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>> {
-        let all: Vec<_> = self.withdrawals.accounts.values().collect();
-        let results = stream::iter(0..all.len()).map(|index| self.send(&import.client, all[index]));
+        let withdrawals: Vec<_> = self.withdrawals.accounts.values().collect();
+        let results = stream::iter(0..withdrawals.len())
+            .map(|withdrawal_index| self.send(&import.client, withdrawals[withdrawal_index]));
         let mut results = results.buffered(import.in_flight).enumerate();
         let mut refusal = None;
-        while let Some((index, result)) = results.next().await {
-            let withdrawal = all[index];
+        while let Some((withdrawal_index, result)) = results.next().await {
+            let withdrawal = withdrawals[withdrawal_index];
             match (result, withdrawal.position) {
                 (Ok(()), Some(position)) => {
                     report.add_changed_fields(position, self.writer.fields(&withdrawal.edits))

@@ -5,6 +5,11 @@
 //!
 //! A source *claims* an account by writing its own ID, or its key for the user, to an attribute. A
 //! *hold* is the mark by which it keeps a user disabled.
+//!
+//! A *record* is a user as the source has it. Its *status* says whether and when the user may log
+//! in. The source is a file in `Mode::Sync`, an LDAP server that is being replaced in
+//! `Mode::Migration`, an LDAP server that is synced on a schedule in `Mode::Live`, and a Keycloak
+//! export in `Mode::Realm`.
 
 use std::collections::{HashMap, HashSet};
 
@@ -93,6 +98,7 @@ impl Writer {
         if self.source.mode != Mode::Realm {
             take(MIGRATED_STATE);
         }
+        // The attribute that claims the account, and its values.
         let (number, values) = match self.source.mode {
             // The realm's reader writes the claim and the state for the next run itself.
             Mode::Realm => return,
@@ -202,8 +208,11 @@ impl Writer {
         let attributes = &account.attributes;
         let is_claimed = source.has_claimed(schema, attributes);
         let stored_state = text(schema, attributes, MIGRATED_STATE);
+        // Service accounts have no holds.
         let hold = (account.kind != SERVICE).then_some(self.origin.as_str());
-        // `migrated_state` belongs to whoever manages the account.
+        // `migrated_state` belongs to whoever manages the account. A file source ignores it until
+        // it has claimed the account, and an LDAP source leaves it alone if `managed_by` is set. A
+        // realm only reads it here, because its reader writes it.
         let (reads_state, writes_state) = match source.mode {
             Mode::Realm => {
                 let mut state = SourceState::from_flag(keycloak::was_disabled(stored_state));

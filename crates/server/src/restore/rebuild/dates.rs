@@ -29,6 +29,7 @@ impl Dates {
     pub(super) fn new(lineage: &Lineage, target: Time, now: Time) -> Self {
         let latest = if now >= target { now } else { Time(u64::MAX) };
         let mut times = lineage.backups.iter().map(|backup| backup.time);
+        // The archive starts at its first backup that is not dated in the future.
         let earliest = times.find(|time| *time <= latest).unwrap_or_default();
         let credible = Time(earliest.0.saturating_sub(TOLERANCE_MS))..=latest.after(TOLERANCE_MS);
         let start = lineage.start().revision;
@@ -75,6 +76,8 @@ impl Dates {
         unapplied: &[Point],
     ) -> Option<RangeInclusive<u64>> {
         let floor = self.floor();
+        // `last` is the last point that counts as before the target. `before` collects all known
+        // points up to there, in the order of their revisions.
         let last = floor.max(*applied.last()?);
         let is_earlier = |point: &&Point| point.revision < last.revision || **point == floor;
         let earlier = self.named_points.iter().filter(is_earlier);
@@ -94,6 +97,8 @@ impl Dates {
             Some(index) => before[index.saturating_sub(1)].revision + 1,
             None => last.revision + 1,
         };
+        // The doubt ends at `last`, unless a later reset of the clock shows that unapplied commands
+        // may be before the target too.
         let end = self
             .revision_before_clock_reset(unapplied)
             .unwrap_or(last.revision);
@@ -131,6 +136,8 @@ impl Dates {
             let is_unexplained_reset =
                 step_back > TOLERANCE_MS && !forward_steps.iter().any(matches_step_back);
             if is_unexplained_reset && next.time <= doubtful_until {
+                // The doubt ends at the first date that is after the target even on such a clock,
+                // and at the latest just before the step back.
                 let first_safe = later.iter().find(|point| point.time > doubtful_until);
                 let first_safe = first_safe.unwrap_or(&previous);
                 return Some(first_safe.revision.min(previous.revision));

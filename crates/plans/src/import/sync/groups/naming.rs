@@ -6,6 +6,9 @@
 //! **Invariant:** a group is matched by the immutable ID of its entry, and never loses its name to
 //! another entry. A live source adopts a local group only on request, and never one that grants a
 //! role.
+//!
+//! An entry's `key` is its immutable ID, whereas a `name_key` is a normalized group name. A *live*
+//! source is an LDAP server that the leader syncs on a schedule.
 
 use std::collections::{HashMap, HashSet};
 
@@ -61,9 +64,9 @@ impl Planner {
         let mut first_with_key = HashMap::new();
         let mut claims = Vec::new();
         for (entry_index, entry) in entries.iter().enumerate() {
-            if entry.key.is_empty()
-                || *first_with_key.entry(&entry.key).or_insert(entry_index) == entry_index
-            {
+            let is_first_copy = entry.key.is_empty()
+                || *first_with_key.entry(&entry.key).or_insert(entry_index) == entry_index;
+            if is_first_copy {
                 let names =
                     [&entry.line.group_name, &entry.sam_name].map(|name| GroupName::parse(name));
                 let names = names
@@ -167,6 +170,8 @@ impl Planner {
             let stuck_before = stuck.len();
             let mut names = Vec::new();
             for claim in claims {
+                // The old name of a linked group counts as free, because that group chooses its
+                // name in this loop too.
                 let is_free = |name: &&String| {
                     let key = name_key(name);
                     let holder = self.groups.by_key.get(&key);
@@ -223,6 +228,7 @@ impl Planner {
         Err(NamingError::Duplicate)
     }
 
+    /// Fails if an entry must not adopt this existing group.
     fn check_adoption_of(&self, group: &Group) -> Result<(), NamingError> {
         let source = &self.writer.source;
         let text = |attribute| text(&self.writer.schema, &group.attributes, attribute);

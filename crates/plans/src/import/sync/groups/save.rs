@@ -1,4 +1,7 @@
 //! Creates and updates the groups of a source, and reports them. This changes nobody's access.
+//!
+//! An *entry* is a group as the source has it, and `stored` is the group before the run. To
+//! *release* a name or a POSIX number is to remove it from its group, so that another can get it.
 
 use std::mem::{replace, take};
 
@@ -20,7 +23,7 @@ use crate::{
     requests::{group_update, new_group},
 };
 
-const NAME: &str = "group_name";
+const GROUP_NAME: &str = "group_name";
 
 impl Groups {
     /// Saves all groups. First releases the names and numbers that they give up, and adds those to
@@ -44,7 +47,10 @@ impl Groups {
             let successor = self.by_key.get(&name_key(&stored.group_name));
             if successor.is_some_and(|successor| *successor != index) {
                 stored.group_name = interim_name(&stored.id);
-                edits.push(AttributeEdit::replace(NAME, [stored.group_name.clone()]));
+                edits.push(AttributeEdit::replace(
+                    GROUP_NAME,
+                    [stored.group_name.clone()],
+                ));
             }
             for edit in &edits {
                 released.insert((edit.attribute.clone(), stored.id.clone()));
@@ -72,6 +78,8 @@ impl Groups {
             .await
     }
 
+    /// Reports the entries that got no group, and then the result of each other entry, both in the
+    /// order of the source. This takes the entries out of the groups.
     pub(in crate::import::sync) fn report<R: Report>(
         &mut self,
         report: &mut Recorder<R>,
@@ -124,6 +132,8 @@ impl PlannedGroup {
         let Some(entry) = &mut self.entry else {
             return Ok(());
         };
+        // Each pass sends the edits. If the server rejects a value that the group can do without,
+        // the next pass omits it.
         let edits = loop {
             let edits = entry.edits(writer, &self.name, self.stored.as_ref());
             let error = match send(client, &self.name, self.stored.as_ref(), &edits).await {
@@ -146,7 +156,7 @@ impl PlannedGroup {
             }
             // Drop the value, or keep the old name, and try again.
             let mut dropped = None;
-            if refused.attribute == NAME {
+            if refused.attribute == GROUP_NAME {
                 if let Some(stored) = &self.stored
                     && stored.group_name != self.name
                 {
@@ -193,12 +203,14 @@ impl Entry {
         });
         let mut edits = Vec::new();
         if stored.is_none_or(|group| group.group_name != name) {
-            edits.push(AttributeEdit::replace(NAME, [name.to_owned()]));
+            edits.push(AttributeEdit::replace(GROUP_NAME, [name.to_owned()]));
         }
         let attributes = self.attributes.iter();
         // `provided` are the attributes that the source writes now, and `owned` those that it wrote
         // before. `ownership` records the new list, and what is no longer provided is cleared.
         let provided = writer.optional_names(attributes.map(|attribute| attribute.name.as_str()));
+        // A group that only users' records name has no attributes at the source, so none of its
+        // attributes is cleared.
         let owned = if self.is_complete {
             writer.owned_names(current).unwrap_or_default()
         } else {
@@ -239,7 +251,7 @@ async fn send(
         }
         return Ok(None);
     }
-    let attributes = edits.iter().filter(|edit| edit.attribute != NAME);
+    let attributes = edits.iter().filter(|edit| edit.attribute != GROUP_NAME);
     let attributes = attributes.map(|edit| Attribute {
         name: edit.attribute.clone(),
         values: edit.values.clone(),

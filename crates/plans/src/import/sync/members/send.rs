@@ -1,4 +1,7 @@
 //! Sends membership changes. A rejected member does not block the others.
+//!
+//! A *row* is a user of the source, and a *dynamic group* gets its members from a rule. The
+//! *origins* of a membership say who has added it; a source is one of them.
 
 use std::collections::HashSet;
 
@@ -46,9 +49,14 @@ struct Request {
     is_added: bool,
     /// Whether a removal deletes the whole membership, regardless of its origins.
     removes_all_origins: bool,
-    /// Each member as requests refer to it, and its name for messages. The first is `None` if a dry
-    /// run cannot refer to the member, which is then not sent.
-    members: Vec<(Option<MemberName>, String)>,
+    members: Vec<RequestMember>,
+}
+
+struct RequestMember {
+    /// How the request refers to the member. `None` if a dry run cannot, and so does not send it.
+    target: Option<MemberName>,
+    /// The member's name in messages.
+    name: String,
 }
 
 impl Plan {
@@ -90,13 +98,13 @@ impl Plan {
                 {
                     result.add_field("members");
                 }
-                for (index, (_, name)) in request.members.iter().enumerate() {
+                for (index, RequestMember { name, .. }) in request.members.iter().enumerate() {
                     if is_nesting && errors.iter().all(|(failed, _)| *failed != index) {
                         report.nests(name, &group.name, request.is_added);
                     }
                 }
                 for (index, error) in errors {
-                    let (_, name) = &request.members[index];
+                    let name = &request.members[index].name;
                     if request.is_added {
                         group.add_error(error.context(&format!("cannot add `{name}`")));
                         continue;
@@ -113,7 +121,8 @@ impl Plan {
         Ok(refusal)
     }
 
-    /// Sets the revocation markers of groups (see `replicas`). Returns the server's first refusal.
+    /// Stores in each group the marker that keeps a lagging LDAP replica from adding a removed
+    /// nested group again (see `replicas`). Returns the server's first refusal.
     async fn set_markers(&self, client: &Client) -> Result<Option<Error>> {
         let mut refusal = None;
         for change in &self.members.changes {
@@ -161,7 +170,10 @@ impl Plan {
             is_added: false,
             removes_all_origins: change.removes_all_origins && (for_users || self.deletes_missing),
             members: leavers
-                .map(|leaver| (Some(leaver.member.clone()), leaver.name.clone()))
+                .map(|leaver| RequestMember {
+                    target: Some(leaver.member.clone()),
+                    name: leaver.name.clone(),
+                })
                 .collect(),
         }
     }
@@ -177,13 +189,20 @@ impl Plan {
         let members = members.map(|joiner| match *joiner {
             Joiner::Row(row) => {
                 let row = &self.rows[row];
+                // A new account has no id in the plan, and a dry run has not created it.
                 let new = is_real_run.then(|| AccountName::Login(row.name.clone()));
                 let account = row.id.map(AccountName::Id).or(new);
-                (account.map(MemberName::Account), row.name.clone())
+                RequestMember {
+                    target: account.map(MemberName::Account),
+                    name: row.name.clone(),
+                }
             }
             Joiner::Account(id) => {
                 let member = MemberName::Account(AccountName::Id(id));
-                (Some(member), id.to_string())
+                RequestMember {
+                    target: Some(member),
+                    name: id.to_string(),
+                }
             }
             Joiner::Group(inner) => {
                 let inner = &self.groups.list[inner];
@@ -191,7 +210,10 @@ impl Plan {
                     Some(id) if is_real_run => Some(MemberName::Group(GroupName::meant_by(id))),
                     Some(_) | None => None,
                 };
-                (member, inner.name.clone())
+                RequestMember {
+                    target: member,
+                    name: inner.name.clone(),
+                }
             }
         });
         Request {
@@ -235,7 +257,7 @@ impl Plan {
         while let Some(batch) = batches.pop() {
             let names = request.members[batch.clone()]
                 .iter()
-                .filter_map(|(name, _)| name.clone())
+                .filter_map(|member| member.target.clone())
                 .collect();
             let mut changes = MemberChanges::default();
             if request.is_added {
@@ -248,6 +270,7 @@ impl Plan {
                 Ok(()) => {}
                 Err(error) if error.stops_sync() => return Err(error),
                 Err(error) if batch.len() == 1 => errors.push((batch.start, error)),
+                // Retry one member at a time. `batches` is a stack, so push them in reverse.
                 Err(_) => batches.extend(batch.rev().map(|index| index..index + 1)),
             }
         }

@@ -5,6 +5,10 @@
 //!
 //! A *row* is a user of the Keycloak export. The *snapshot* has the accounts that were in the
 //! directory before the run.
+//!
+//! A *line* is the record that the run writes for a user, and a *subject* is a user's ID in
+//! Keycloak. A *predecessor* is an account that the run deletes, and whose username or email
+//! address another user takes over.
 
 use std::collections::{HashMap, HashSet};
 
@@ -80,6 +84,7 @@ impl Claim {
 }
 
 impl Conflicts {
+    /// Starts with the usernames and email addresses of the existing accounts.
     pub(super) fn new(planner: &Planner) -> Self {
         let mut holders = HashMap::new();
         for index in 0..planner.snapshot.entries.len() {

@@ -3,6 +3,9 @@
 //!
 //! An `index` is that of an account in the snapshot of the directory, and a `row` is the number of
 //! a user in the export. A *restorable* account is one that an earlier run has deleted.
+//!
+//! The attribute `migrated_state` has digests of a user as of the last run, by which this run
+//! recognizes an unchanged user.
 
 use futures_util::{Stream, StreamExt as _, stream};
 use quorid_api::{AccountName, AttributeEdit, Client, DeleteAccount, Error as ApiError, HistoryOf};
@@ -136,7 +139,7 @@ impl RealmPlan {
         let index = self.snapshot.by_subject.get(user.subject.trim()).copied();
         if planned
             .account
-            .is_some_and(|planned| index != Some(planned))
+            .is_some_and(|planned_index| index != Some(planned_index))
         {
             return Err(export_changed_error());
         }
@@ -172,6 +175,7 @@ impl RealmPlan {
             record.login_name.clone_from(&account.login_name);
         }
         let status = writer.status(&record);
+        // With a `known_effect`, the result is reported without writing the record.
         let known_effect = if is_unchanged && writer.status_edits(&account, &status).is_empty() {
             Some(Effect::Unchanged)
         } else {
@@ -208,6 +212,8 @@ impl RealmPlan {
             }
             self.restore(index, client).await?;
         }
+        // Disable and mark the account first, so that a later run can recognize it, and it is still
+        // disabled when it is restored.
         let edits = writer.status_edits(&account, &Status::missing());
         let mut change = account_update(AccountName::Id(id), edits);
         let state = set(&writer.schema, MIGRATED_STATE, DELETED_STATE);
