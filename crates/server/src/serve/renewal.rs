@@ -77,7 +77,8 @@ async fn retire_renewals(
                 issuance_of(&der.as_slice().into()).map(|issuance| issuance.issued_at)
             };
             // A certificate that is newer than the renewals belongs to a replacement.
-            if renewals.certificates.first().and_then(issued_at) < issued_at(&current.certificate) {
+            let renewals_issued_at = renewals.certificates.first().and_then(issued_at);
+            if renewals_issued_at < issued_at(&current.certificate) {
                 retired.push(renewals);
             }
         }
@@ -87,12 +88,12 @@ async fn retire_renewals(
     let certificates = frontend.service.certificates();
     // The members count as compared only once the result is stored. After a failure, the next tick
     // or the next leader retries.
-    if retired.is_empty()
+    let is_stored = retired.is_empty()
         || certificates
             .update(IfNotLeader::Refuse, retire)
             .await
-            .is_ok()
-    {
+            .is_ok();
+    if is_stored {
         compared_ids.extend(newly_compared_ids);
     }
 }
@@ -115,6 +116,8 @@ async fn warn_of_expiries(frontend: &Weak<Frontend>) {
     let mut last_check: Option<Time> = None;
     while let Some(frontend) = frontend.upgrade() {
         let now = frontend.clock.now();
+        // The first check comes one interval after the start. `abs_diff` also triggers one if the
+        // clock was set back.
         if last_check.get_or_insert(now).0.abs_diff(now.0) >= WARNINGS_EVERY_MS {
             last_check = Some(now);
             if let Err(error) = Box::pin(send_warnings(&frontend)).await {

@@ -61,6 +61,7 @@ impl Accounts<'_> {
         }
         let issuer = self.moved_issuer();
         let view = self.service.node.read()?;
+        // Continue after the end of the history, unless the scan stops early at its limit.
         let mut next = view.revision()?;
         let mut remaining = SCAN_STEP_MAX;
         view.changes(seen, |revision, record| {
@@ -77,6 +78,7 @@ impl Accounts<'_> {
     }
 }
 
+/// The notices that one change causes: one for each kind of change and each address to notify.
 fn notices_of(
     view: &ReadView,
     issuer: Option<&Issuer>,
@@ -171,6 +173,8 @@ fn accepts_invitation(
 fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
         PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),
+        // If tokens changed too, the removal may be part of adding a passkey, so the checks below
+        // decide.
         PasswordEffect::Removed { .. } if record.tokens.is_empty() => {
             return Some(CredentialChange::PasswordRemoved);
         }

@@ -6,6 +6,8 @@
 //!
 //! A page token names a revision, so later pages are computed from the history, and no server has
 //! to keep a view open between pages.
+//!
+//! A *service* is an app or an API.
 
 mod counts;
 mod pages;
@@ -376,10 +378,12 @@ impl Reports<'_> {
         let turn = queue.turn(caller.source()).await;
         let view = service.node.read()?;
         let now = service.clock.now();
+        // Whether clients without a login may create accounts.
         let is_open = service.access.anonymous_can_write();
-        let work = move || {
+        let task = move || {
             // Hold the turn until the work ends, even if the client cancels the request.
             let _turn = turn;
+            // Every app has a redirect URI, and every API has an address.
             let mut services = BTreeSet::new();
             for attribute in [REDIRECT_URI, API_ADDRESS] {
                 services.extend(view.holders_with_prefix(attribute, "", usize::MAX)?);
@@ -387,7 +391,7 @@ impl Reports<'_> {
             let value = work(&view, Setup { services, is_open }, now)?;
             Ok(AtRevision::read_from(&view, value)?)
         };
-        self.threads.run_in_pool(work).await?
+        self.threads.run_in_pool(task).await?
     }
 }
 

@@ -162,7 +162,7 @@ struct Counter {
     failures: u32,
     last_failure: Instant,
     /// Keyed hash of the last wrong password.
-    password: u64,
+    password_hash: u64,
     /// Revision at which the account was locked. If the account has a later version that is not
     /// locked, somebody has unlocked it.
     locked_at: Option<Revision>,
@@ -207,6 +207,8 @@ impl FailureCounters {
         now: Instant,
     ) -> Result<PasswordHashPriority, Duration> {
         let target_key = self.counter_key(origin);
+        // The account's counter applies, and possibly that of the address. The longer delay wins,
+        // and the failures of both determine the priority in the queue for password hashes.
         let keys = [Some(target_key), source_counter_key(origin, target_key)];
         let counts = keys.into_iter().flatten();
         let counts = counts.filter_map(|key| Some((key, self.recent_counter(key, limits, now)?)));
@@ -291,9 +293,9 @@ impl FailureCounters {
         now: Instant,
     ) -> FailureCount {
         let key = self.counter_key(origin);
-        let password = self.hash_key.hash_one(password);
+        let password_hash = self.hash_key.hash_one(password);
         if let Some(count) = self.recent_counter(key, limits, now)
-            && count.password == password
+            && count.password_hash == password_hash
         {
             return FailureCount {
                 failures: count.failures,
@@ -301,9 +303,9 @@ impl FailureCounters {
             };
         }
         if let Some(source) = source_counter_key(origin, key) {
-            self.increment(source, password, limits, now);
+            self.increment(source, password_hash, limits, now);
         }
-        let failures = self.increment(key, password, limits, now);
+        let failures = self.increment(key, password_hash, limits, now);
         FailureCount {
             failures,
             reached_limit: failures == limits.failures_max,
@@ -314,7 +316,7 @@ impl FailureCounters {
     fn increment(
         &mut self,
         key: CounterKey,
-        password: u64,
+        password_hash: u64,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> u32 {
@@ -332,7 +334,7 @@ impl FailureCounters {
         let count = Counter {
             failures: before.saturating_add(1),
             last_failure: now,
-            password,
+            password_hash,
             locked_at: None,
         };
         self.counts.insert(key, count);

@@ -96,8 +96,9 @@ pub struct FailedLoginCounts {
 }
 
 pub(crate) struct PasswordGuessThrottle {
+    /// The pool in which password hashes are computed.
     passwords: Arc<HashPool>,
-    guesses: Mutex<FailureCounters>,
+    counters: Mutex<FailureCounters>,
     /// Lock that allows one password check at a time for each failure counter. Without it,
     /// simultaneous guesses could exceed the limit before they are counted.
     check_locks: KeyedLock<CounterKey>,
@@ -111,7 +112,7 @@ impl PasswordGuessThrottle {
     pub(crate) fn new(passwords: Arc<HashPool>, random: u64) -> Self {
         Self {
             passwords,
-            guesses: Mutex::default(),
+            counters: Mutex::default(),
             check_locks: KeyedLock::default(),
             wrong: AtomicU64::new(0),
             throttled: AtomicU64::new(0),
@@ -132,9 +133,9 @@ impl PasswordGuessThrottle {
         ldap_source: Option<&SourceCheck<'_>>,
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
-        let counter_key = self.guesses.lock().counter_key(origin);
+        let counter_key = self.counters.lock().counter_key(origin);
         if !locked && let Some(account) = attempt.account {
-            self.guesses
+            self.counters
                 .lock()
                 .reset_if_unlocked(origin, account.version);
         }
@@ -157,10 +158,10 @@ impl PasswordGuessThrottle {
         } else {
             self.priority_or_throttle(origin, limits)?
         };
-        // Other servers may have counted more wrong passwords, so the Raft leader decides whether
-        // the client must wait.
+        // Other servers may have counted more wrong passwords. So once this server has counted one,
+        // the Raft leader decides whether the client must wait, and is told of a success.
         let has_failures = || {
-            self.guesses
+            self.counters
                 .lock()
                 .has_failures(origin, limits, Instant::now())
         };
@@ -174,6 +175,7 @@ impl PasswordGuessThrottle {
                 return Err(self.refuse(decision.wait));
             }
         }
+        // The attempt is allowed, so compare the passwords.
         let target = origin.target.bytes();
         let scope = attempt.caller.scope(&target);
         // An LDAP source counts every wrong bind towards its own lockout. So only one password is
@@ -198,7 +200,7 @@ impl PasswordGuessThrottle {
                 is_right = Box::pin(ldap_source.bind(password)).await?;
             }
             if is_right {
-                self.guesses.lock().record_success(origin, Instant::now());
+                self.counters.lock().record_success(origin, Instant::now());
                 if let Some(node) = leader_to_notify {
                     let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
                     node.count_guess(guess).await;
@@ -221,7 +223,8 @@ impl PasswordGuessThrottle {
         Ok(PasswordCheckResult::Wrong { reached_limit })
     }
 
-    /// Counts a bind that the source has not answered. Returns true if it reached the limit.
+    /// Counts a bind that an LDAP source has not answered as a wrong password. Returns true if the
+    /// account must be locked.
     pub(crate) async fn count_unanswered(
         &self,
         caller: &Caller,
@@ -274,7 +277,7 @@ impl PasswordGuessThrottle {
         leader: Option<&RaftNode>,
     ) -> bool {
         let local_count =
-            self.guesses
+            self.counters
                 .lock()
                 .record_failure(origin, digest, limits, Instant::now());
         self.report(caller, username, Some(local_count.failures));
@@ -301,18 +304,18 @@ impl PasswordGuessThrottle {
             is_shared: guess.is_shared,
         };
         let now = Instant::now();
-        let mut guesses = self.guesses.lock();
+        let mut counters = self.counters.lock();
         if guess.is_familiar {
-            guesses.record_known_address(origin, now);
+            counters.record_known_address(origin, now);
         }
         if let Some((account, is_locked)) = account
             && !is_locked
         {
-            guesses.reset_if_unlocked(origin, account.version);
+            counters.reset_if_unlocked(origin, account.version);
         }
         let must_lock = match guess.outcome {
             AttemptOutcome::Unchecked => {
-                let delay = guesses.check_delay(origin, limits, now);
+                let delay = counters.check_delay(origin, limits, now);
                 let wait = delay.err().unwrap_or_default();
                 return ThrottleDecision {
                     wait,
@@ -320,11 +323,11 @@ impl PasswordGuessThrottle {
                 };
             }
             AttemptOutcome::Right => {
-                guesses.record_success(origin, now);
+                counters.record_success(origin, now);
                 false
             }
             AttemptOutcome::Wrong(digest) => {
-                guesses
+                counters
                     .record_failure(origin, WrongPasswordDigest(digest), limits, now)
                     .reached_limit
             }
@@ -332,7 +335,7 @@ impl PasswordGuessThrottle {
         if must_lock && let Some((account, _)) = account {
             // The Raft leader does not propose to lock the account, because the follower that
             // reported the attempt does so.
-            guesses.record_lock(origin, account.version);
+            counters.record_lock(origin, account.version);
         }
         ThrottleDecision {
             wait: Duration::ZERO,
@@ -343,7 +346,7 @@ impl PasswordGuessThrottle {
     /// Records the revision at which the account was locked on all servers.
     pub(crate) fn record_lock(&self, caller: &Caller, target: LoginTarget, at: Revision) {
         let origin = self.origin(caller, target);
-        self.guesses.lock().record_lock(origin, at);
+        self.counters.lock().record_lock(origin, at);
     }
 
     /// Whether this client must wait before the server checks another password for the account.
@@ -364,7 +367,7 @@ impl PasswordGuessThrottle {
         limits: WrongPasswordLimits,
     ) -> bool {
         let origin = self.origin(caller, target);
-        self.guesses
+        self.counters
             .lock()
             .has_failures(origin, limits, Instant::now())
     }
@@ -401,8 +404,8 @@ impl PasswordGuessThrottle {
         origin: AttemptOrigin,
         limits: WrongPasswordLimits,
     ) -> Result<PasswordHashPriority, Duration> {
-        let guesses = self.guesses.lock();
-        guesses.check_delay(origin, limits, Instant::now())
+        let counters = self.counters.lock();
+        counters.check_delay(origin, limits, Instant::now())
     }
 
     /// Updates the metrics for a login whose password or code was not checked because of
@@ -427,7 +430,7 @@ impl PasswordGuessThrottle {
             target: origin.target.bytes(),
             client: caller.address.clone(),
             is_familiar: matches!(
-                self.guesses.lock().counter_key(origin),
+                self.counters.lock().counter_key(origin),
                 CounterKey::Familiar(..)
             ),
             is_shared: origin.is_shared,

@@ -141,6 +141,8 @@ impl<'a> Authenticator<'a> {
                     password_version,
                 } => self.authenticate_verified(*account, *password_version)?,
             };
+            // A repeat is a login that was accepted because of an earlier check, such as a cached
+            // one.
             let is_repeat = authenticated.is_repeat;
             self.service
                 .factors()
@@ -148,9 +150,11 @@ impl<'a> Authenticator<'a> {
             // Record the login. One in a browser is recorded when its session begins instead,
             // because a second factor may still fail. A `Verified` login is always a repeat, but
             // counts as activity: an LDAP connection may stay logged in for weeks.
+            let is_activity = !is_repeat || matches!(login, LoginCredentials::Verified { .. });
+            let is_browser_login = caller.checks_second_factor;
             if let Principal::Account { id, .. } = authenticated.principal
-                && (!is_repeat || matches!(login, LoginCredentials::Verified { .. }))
-                && !caller.checks_second_factor
+                && is_activity
+                && !is_browser_login
             {
                 self.service.accounts().record_login(caller, id).await?;
                 if !is_repeat {
@@ -363,8 +367,9 @@ impl VerifiedLoginCache {
             .into()
     }
 
-    /// Whether the login is in the cache. While the client must wait after wrong passwords, only
-    /// earlier logins of the same connection count.
+    /// Whether the login is in the cache. While the client must wait after wrong passwords, or the
+    /// entry is under attack, only earlier logins of the same connection count. Records a wrong
+    /// `digest` as a miss, and a new connection as known.
     fn contains(
         &self,
         account: ObjectId,

@@ -140,6 +140,7 @@ impl<'a> Logins<'a> {
         }
         let view = service.node.read()?;
         let mut entries = Vec::new();
+        // Successes and failures have separate limits, so that neither can push the other out.
         let mut successes = 0;
         let mut failures = 0;
         for attempts in merged {
@@ -199,8 +200,9 @@ impl<'a> Logins<'a> {
         let service = self.service;
         let found = service.node.read()?.find(selector)?;
         let permissions = service.permissions();
-        // Either of two permissions is enough. First try that to revoke the account's tokens, which
-        // its owner has, without auditing a denial. Then require that to read its history.
+        // Either of two permissions is enough. First try the permission to revoke the account's
+        // tokens, which its owner has; a denial of it is not audited. Failing that, require the
+        // permission to read the account's history.
         let mut principal = None;
         if caller.has_login() {
             let logged_in = service.authenticator().authenticate(caller).await?;

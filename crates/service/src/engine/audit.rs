@@ -42,8 +42,10 @@ const REFUSALS_MAX: u32 = 20;
 /// that count the omitted ones.
 #[derive(Debug, Default)]
 pub(crate) struct RefusalAuditRateLimiter {
+    /// The second, in Unix time, that `logged` refers to.
     second: u64,
     logged: u32,
+    /// Number of denials that were omitted since the last logged one.
     left_out: u64,
 }
 
@@ -161,11 +163,11 @@ impl Audit<'_> {
     }
 
     /// Returns `result` unchanged. If it is a denial for lack of permissions, writes it to the
-    /// audit log, within the rate limit. `line` creates the line that describes the request.
+    /// audit log, within the rate limit. `make_line` creates the line that describes the request.
     pub(crate) fn record_refusal<T>(
         self,
         caller: &Caller,
-        line: impl FnOnce() -> AuditLine,
+        make_line: impl FnOnce() -> AuditLine,
         result: Result<T, ServiceError>,
     ) -> Result<T, ServiceError> {
         if let Some(audit) = &self.state.queue
@@ -173,7 +175,7 @@ impl Audit<'_> {
             && is_permission_denied(error)
             && let Some(left_out) = self.admit_refusal()
         {
-            let mut line = line();
+            let mut line = make_line();
             line.outcome = AuditedRequestOutcome::Refused;
             let reason = match line.reason.as_str() {
                 "" => error.to_string(),
@@ -305,9 +307,9 @@ impl Audit<'_> {
     pub(crate) fn account_line(
         self,
         principal: &Principal,
-        claim: &AccountChange<'_>,
+        change: &AccountChange<'_>,
     ) -> AuditLine {
-        with_actor(claim_line(claim), self.actor_line(principal))
+        with_actor(claim_line(change), self.actor_line(principal))
     }
 
     /// Creates a line that has only the identity of a principal.
@@ -342,7 +344,9 @@ pub(crate) fn describe_accepted(accepted: &AcceptedCommand, line: &mut AuditLine
         line.kind = change.kind.to_string();
         line.id = change.id.to_string();
     }
-    if let (Some(object), "") = (&accepted.object, line.display_name.as_str()) {
+    if let Some(object) = &accepted.object
+        && line.display_name.is_empty()
+    {
         line.display_name = object.name().to_owned();
     }
 }
@@ -378,13 +382,13 @@ pub(crate) fn refused(action: Action<'_>, what: &str) -> AuditLine {
 }
 
 /// Creates the audit line for a refused request to change or delete an account.
-pub(crate) fn claim_line(claim: &AccountChange<'_>) -> AuditLine {
+pub(crate) fn claim_line(change: &AccountChange<'_>) -> AuditLine {
     AuditLine {
-        action: match claim.edits {
+        action: match change.edits {
             Some(_) => "change",
             None => "delete",
         },
-        ..selector_line(claim.account)
+        ..selector_line(change.account)
     }
 }
 

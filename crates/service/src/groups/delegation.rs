@@ -3,6 +3,9 @@
 //! The *owners* of a group may change its members without having a role. If a group has *reviews*,
 //! the memberships that owners give expire, and are *due for review* shortly before that. A
 //! *privileged* group is one through which its members have or can get a role.
+//!
+//! A [`Request`] is a user's request for membership. A parameter `request` of type [`RequestId`] is
+//! unrelated: it identifies a call, so that a retry is not executed twice.
 
 mod emails;
 
@@ -236,11 +239,10 @@ impl Delegation<'_> {
             }
         }
         shown.retain(|shown| now < shown.request.expires());
+        // `false` sorts first, so the client's own requests precede the others.
         shown.sort_by_key(|shown| {
-            (
-                Some(shown.request.key.account) != own_id,
-                shown.request.time,
-            )
+            let is_other_user = Some(shown.request.key.account) != own_id;
+            (is_other_user, shown.request.time)
         });
         AtRevision::read_from(&view, shown)
     }

@@ -245,7 +245,7 @@ impl History<'_> {
         // Authorize for the client's own account if the change concerns it, and otherwise for the
         // whole history. Naming the changed object instead would reveal it in the error to a client
         // that may read only its own history.
-        let concerned_self = match &caller.login {
+        let concerned_own_id = match &caller.login {
             Some(login) if caller.admin.is_none() => by_token::claimed_account(&view, login)?
                 .filter(|id| {
                     let object_change = record.as_ref().and_then(HistoryRecord::object);
@@ -254,7 +254,7 @@ impl History<'_> {
             Some(_) | None => None,
         };
         drop(view);
-        let principal = self.authorize_changes(caller, concerned_self).await?;
+        let principal = self.authorize_changes(caller, concerned_own_id).await?;
         Ok((record, principal))
     }
 
@@ -508,6 +508,8 @@ impl History<'_> {
         }
         more |= records.len() > limit;
         records.truncate(limit);
+        // The last page covers everything up to the revision of the view, even if no change was
+        // made at that revision.
         let revision = match records.last() {
             Some((last, _)) if more => *last,
             Some(_) | None => view.revision()?.max(since),
@@ -560,6 +562,8 @@ impl History<'_> {
         let reads_all = roles.iter().any(|role| role.includes(Role::Auditor));
         let own = if reads_all { None } else { principal.account() };
         Ok(ChangeHistoryVisibility {
+            // `client_view` limits a client with `own` to the addresses in changes of its own
+            // account.
             addresses: roles.contains(&Role::Operator) || own.is_some(),
             secret_paths: roles.contains(&Role::Operator),
             own,
@@ -577,7 +581,10 @@ pub(crate) fn check_since(
     floor: Revision,
 ) -> Result<(), ServiceError> {
     match view.first_after_skipped(since)? {
-        Some(floor) => Err(ServiceError::ChangesGone { since, floor }),
+        Some(first_after_restore) => Err(ServiceError::ChangesGone {
+            since,
+            floor: first_after_restore,
+        }),
         None if since < floor => Err(ServiceError::ChangesGone { since, floor }),
         None => Ok(()),
     }

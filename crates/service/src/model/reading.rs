@@ -152,6 +152,8 @@ impl Objects<'_> {
         let mut conditions = vec![SearchFilter::Kinds(kinds)];
         conditions.extend(filter);
         let filter = SearchFilter::And(conditions);
+        // `denial` is set if the filter needs an attribute that is hidden from the client. It is
+        // returned only if the whole search finds nothing.
         let denial = reader.visibility.denial(&reader.view, &filter)?;
         let after = cursor.map(|cursor| cursor.after);
         let mut search = reader.search(filter, after).await?;
@@ -171,8 +173,8 @@ impl Objects<'_> {
             if search.has_ended() || accounts.len() == limit {
                 break;
             }
-            // Requests for long pages of accounts are queued. Admins, and clients that want only
-            // a few accounts, skip this queue.
+            // A page that needs a second step is expensive too, so it joins `page_queue` now.
+            // Admins, and clients that want only a few accounts, skip this queue.
             if step == 1
                 && limit > FIRST_STEP_OBJECTS
                 && page_permit.is_none()
@@ -339,6 +341,7 @@ impl Reader {
         search: &mut RunningDirectorySearch,
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
+        // Only the first step of an indexed search runs without waiting for a turn.
         if search.has_begun || search.is_scan() {
             self.wait_for_turn().await;
         }
@@ -365,6 +368,7 @@ impl Reader {
         let (mut found, next) = found?;
         search.has_ended = next.is_none();
         search.after = next;
+        // Report a slow search once, in the step in which it reaches the limit.
         if !was_slow && search.misses >= MISSES_MAX {
             self.report_slow(&search.filter)?;
         }
@@ -395,6 +399,7 @@ impl Reader {
         let mut found = Vec::new();
         for (name, id) in names {
             if let Some(account) = self.object(&id)?
+                // The index may also list a former username, which must not list the account twice.
                 && account.username() == name
                 && search.filter.matches(&self.view, &account)?
             {

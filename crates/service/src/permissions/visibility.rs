@@ -153,6 +153,8 @@ impl Visibility {
         Cow::Owned(redacted)
     }
 
+    /// Redacts an object for a response, and records whether the client may see the addresses from
+    /// which it was changed.
     pub(crate) fn show(&self, object: DirectoryObject) -> VisibleObject {
         let addresses = self.addresses || self.own == Some(object.id);
         let object = match self.redact(&object) {
@@ -228,6 +230,7 @@ impl Visibility {
                 .collect()
         };
         let matches_nothing = SearchFilter::Or(Vec::new());
+        // The arms that match `Some` apply to a client that may see only those groups.
         Ok(match (filter, self.groups()) {
             (SearchFilter::And(filters), _) => SearchFilter::And(restrict_each(filters)?),
             (SearchFilter::Or(filters), _) => SearchFilter::Or(restrict_each(filters)?),
@@ -286,6 +289,9 @@ impl Visibility {
             not(SearchFilter::Ids(self.own.into_iter().collect())),
         ]);
         SearchFilter::Or(vec![
+            // For other users, the hidden attribute is redacted, so `condition` is false and the
+            // second operand makes the result undefined. For all other objects, the second operand
+            // is false, so `condition` decides.
             condition,
             SearchFilter::And(vec![other_users, SearchFilter::Undefined]),
         ])

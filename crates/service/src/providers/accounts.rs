@@ -33,8 +33,9 @@ const SYSTEM_NAMES: [&str; 8] = [
 ];
 
 impl Providers<'_> {
-    /// Denies guests, unless they are allowed, and users who do not have a claim of
-    /// `provider_admits`. A linked user who is excluded also loses their existing access.
+    /// Denies guests of the provider's tenant, unless they are allowed, and users whose claims do
+    /// not satisfy the provider's attribute `provider_admits`. A linked user who is excluded also
+    /// loses their existing access.
     pub(super) async fn admit(
         self,
         caller: &Caller,
@@ -229,6 +230,7 @@ fn membership_changes(
     user: &ObjectId,
 ) -> Result<BTreeMap<ObjectId, bool>, Fault> {
     let current_groups: BTreeSet<_> = view.groups_of(user)?.into_iter().collect();
+    // Only the groups that the user is in, and those that follow one of their claims, can change.
     let mut candidates = current_groups.clone();
     for (claim, value) in identity.pairs() {
         let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.username()));
@@ -247,10 +249,10 @@ fn membership_changes(
             .any(|(claim, value)| identity.has(claim, value));
         // A user leaves only a group that follows this provider, and only if none of its claims was
         // withheld for being too long, as Entra ID does with many groups.
-        let is_certain = should_be_member
+        let has_evidence = should_be_member
             || (!followed.is_empty()
                 && followed.iter().all(|(claim, _)| !identity.withholds(claim)));
-        if !is_certain || should_be_member == current_groups.contains(&id) {
+        if !has_evidence || should_be_member == current_groups.contains(&id) {
             continue;
         }
         // A provider can remove users from a privileged group, but never add them.
@@ -282,6 +284,7 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
     ];
     // Of a name that is an email address, only the part before the `@` is used.
     let names = names.map(|name| name.split('@').next().unwrap_or_default());
+    // The edit that sets an attribute to the first of `texts` that is valid for it.
     let first_valid = |attribute, texts: &[&str]| {
         let syntax = Schema::builtin().by_number(attribute)?.syntax;
         let value = texts.iter().find_map(|text| syntax.parse(text).ok())?;

@@ -110,7 +110,8 @@ impl Providers<'_> {
             .permissions()
             .authorize_admin(caller, MANAGING)
             .await?;
-        let issuer = self.issuer()?;
+        // Quorid's own issuer encrypts the secret. `settings.issuer` is the provider's URL.
+        let own_issuer = self.issuer()?;
         settings.complete();
         let mut edits = settings_edits(&settings)?;
         settings.check()?;
@@ -152,6 +153,7 @@ impl Providers<'_> {
         }) {
             service.providers.fetch(&settings).await?;
         }
+        // Store the settings in the provider's service account. The secret takes a second command.
         let saved = match stored {
             Some(stored) => {
                 let target = ObjectSelector::AccountId(stored.account.id);
@@ -165,11 +167,13 @@ impl Providers<'_> {
         };
         let saved = saved.await?;
         if !secret.is_empty() {
-            let (token, _) = service.tokens().generate();
+            let (token_id, _) = service.tokens().generate();
             let step = Step::SetSecret {
                 provider: saved.value.object.id,
-                token,
-                secret: service.sso().encrypt(&issuer, SECRET, secret.as_bytes()),
+                token: token_id,
+                secret: service
+                    .sso()
+                    .encrypt(&own_issuer, SECRET, secret.as_bytes()),
             };
             self.propose(caller, admin, step).await?;
         }

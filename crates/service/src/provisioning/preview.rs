@@ -104,6 +104,7 @@ impl TargetView {
         let plans = self
             .plans(ids)?
             .into_iter()
+            // Omit users who have left and were never sent to the target.
             .filter(|plan| !plan.is_for_checklist);
         for step in plans.flat_map(|plan| plan.steps) {
             if let Some(action) = self.action(&step) {
@@ -136,6 +137,7 @@ impl TargetView {
     fn action(&self, step: &Step) -> Option<&'static str> {
         // `copy` is `Some` only if the object exists at the target.
         let copy = step.copy.as_ref().filter(|copy| !copy.id.is_empty());
+        // `?` returns `None` if the target has nothing to delete or deactivate.
         Some(match step.desired_state {
             DesiredState::Purged if self.app.is_set(SCIM_DELETES) => copy.map(|_| "delete")?,
             DesiredState::Purged => copy

@@ -170,6 +170,8 @@ impl Deliveries<'_> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.authorize_status(caller).await?;
         let deadline = Instant::now() + wait.min(WAIT_MAX);
+        // Query the SCIM targets that have not been asked, and poll until no answer is pending or
+        // the deadline passes.
         let (mut status, checklist) = loop {
             let (account, status, checklist) = self.read_deprovisioning_status(account)?;
             let lines = status.value.confirmations.iter();
@@ -235,13 +237,13 @@ impl Deliveries<'_> {
                 app.username()
             ));
         }
-        let tick = DoneMark {
+        let mark = DoneMark {
             account: user.id,
             app: app.id,
             is_done,
         };
         self.service
-            .propose_any(caller, principal, request, Operation::MarkDone(tick))
+            .propose_any(caller, principal, request, Operation::MarkDone(mark))
             .await?;
         Ok(self
             .deprovisioning_status(caller, account, wait, asks_anew)
@@ -451,6 +453,8 @@ impl TargetView {
         if revision <= self.target.added_revision {
             return Ok(None);
         }
+        // The changes after `lost_after`, up to `lost_until`, were never delivered, although the
+        // cursor has passed them.
         let answer = if progress.lost_after < revision && revision <= progress.lost_until {
             Answer::Open(
                 "changes from that time were skipped, or were no longer in the history".to_owned(),
@@ -529,14 +533,14 @@ impl TargetView {
             .copy
             .as_ref()
             .expect("a confirmed step has a copy");
-        let status = is_deactivated.then(|| copy.deprovisioning(plan.evidence_after));
+        let deprovisioning = is_deactivated.then(|| copy.deprovisioning(plan.evidence_after));
         if copy.retry_at.is_some() {
             "an earlier request may still reach the app, so the status is checked again within a minute"
                 .clone_into(&mut remark);
         } else if is_deactivated && copy.id.is_empty() {
             "it has no active user with this name or email address".clone_into(&mut remark);
         }
-        Ok(Some(match status {
+        Ok(Some(match deprovisioning {
             None | Some(Deprovisioning::Confirmed) => Answer::Confirmed(remark),
             Some(Deprovisioning::NoAccountFound) => Answer::NoAccountFound {
                 remark,

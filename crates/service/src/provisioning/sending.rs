@@ -239,6 +239,7 @@ impl Deliveries<'_> {
             .propose_command(IfNotLeader::Refuse, command)
             .await?;
         let target = service.node.read()?.provisioning_target(&id)?;
+        // The report was stored if the target's last change is this command.
         let revision = target.map(|target| target.revision);
         Ok(revision.filter(|revision| *revision == accepted.revision))
     }
@@ -323,18 +324,19 @@ impl TargetView {
     /// The users in a group, at any depth.
     pub fn users_in(&self, group: ObjectId) -> Result<BTreeSet<ObjectId>, Fault> {
         let mut users = BTreeSet::new();
-        let mut groups = BTreeSet::from([group]);
-        let mut next = vec![(group, None)];
-        while let Some((group, after)) = next.pop() {
+        let mut seen_groups = BTreeSet::from([group]);
+        // The groups that remain to be read, each with the membership after which to continue.
+        let mut pending = vec![(group, None)];
+        while let Some((group, after)) = pending.pop() {
             let step = self
                 .view
                 .members_step(&group, after.as_ref(), MEMBERS_STEP)?;
-            next.extend(step.next.map(|last| (group, Some(last))));
+            pending.extend(step.next.map(|last| (group, Some(last))));
             for membership in step.members {
                 match membership.kind {
                     ObjectKind::User => drop(users.insert(membership.member)),
-                    ObjectKind::Group if groups.insert(membership.member) => {
-                        next.push((membership.member, None))
+                    ObjectKind::Group if seen_groups.insert(membership.member) => {
+                        pending.push((membership.member, None))
                     }
                     ObjectKind::Group | ObjectKind::Service => {}
                 }
@@ -379,7 +381,8 @@ impl TargetView {
         Ok(object.is_some_and(|object| object.kind == ObjectKind::User))
     }
 
-    /// Up to `limit` items that are due for a retry, each with its retry time, the earliest first.
+    /// Up to `limit` items that are scheduled for a retry, each with its retry time, the earliest
+    /// first. The time may be in the future.
     pub fn due(&self, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
         self.view.due_copies(self.target.added_revision, limit)
     }

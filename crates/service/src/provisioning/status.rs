@@ -46,7 +46,7 @@ pub struct Status {
     pub state: State,
     /// Age of the oldest pending change, or how long requests have been failing, in ms.
     pub lag_ms: u64,
-    /// Cursor, threshold and last error.
+    /// Cursor, counts of changes that await approval, and last error.
     pub progress: Progress,
     /// Number of active accounts there.
     pub accounts: u64,
@@ -166,7 +166,8 @@ impl Deliveries<'_> {
             if app.is_some_and(|app| app != target_view.app.id) {
                 continue;
             }
-            let mut status = target_view.status(app.map_or(0, |_| FAILED_MAX))?;
+            let failed_max = if app.is_some() { FAILED_MAX } else { 0 };
+            let mut status = target_view.status(failed_max)?;
             if let Ok(target) = self.decrypt_target(&target_view)? {
                 if let Some((secret, _)) = target.secrets.first() {
                     status.secret_fingerprint = secret_fingerprint(secret.as_bytes());

@@ -91,6 +91,8 @@ fn password_only_tokens(view: &ReadView, now: Time) -> Result<Vec<String>, Fault
             token.purpose == TokenPurpose::Program && !token.is_expired(now)
         })?;
         for token in tokens {
+            // `upgraded` is the token as it would be after the upgrade. Only those that were
+            // created with a password alone are affected.
             let upgraded = token.upgraded(view, now)?;
             if !upgraded.is_some_and(|token| token.is_password_only()) {
                 continue;

@@ -376,6 +376,7 @@ impl ReadView {
             .map_or_else(Vec::new, |group| vec![group.id]);
         while let Some(group) = groups.pop() {
             let GroupMembersStep { members, next } =
+                // `members_step` needs a limit above 0. The check below rejects the extra member.
                 self.members_step(&group, None, limit.max(1))?;
             if next.is_some() || members.len() > limit {
                 return Ok(None);
@@ -420,6 +421,7 @@ impl ReadView {
     /// returns the first revision after that range.
     pub fn first_after_skipped(&self, revision: Revision) -> Result<Option<Revision>, Fault> {
         let skipped = single_values::skipped_revisions(&*self.rows)?;
+        // Each range excludes both of its bounds.
         let contains_revision =
             |(after, before): &&(Revision, Revision)| (*after < revision) && (revision < *before);
         Ok(skipped

@@ -54,6 +54,7 @@ pub struct StateWriteBatch<'b, 't> {
     /// Fingerprint of the cluster secret, if this write batch has configured single sign-on.
     current_secret: Option<[u8; 16]>,
     clock: Time,
+    /// The next POSIX number to assign.
     next_number: u64,
     /// True if this write batch has changed the next POSIX number. Few batches do.
     next_number_changed: bool,
@@ -69,12 +70,16 @@ pub struct StateWriteBatch<'b, 't> {
     /// Number of outcomes that the next prefetch reads. The first one is small, because many
     /// batches have one command.
     outcomes_to_prefetch: usize,
+    /// Number of stored outcomes. The outcome of a command is kept so that a retry gets the same
+    /// answer.
     outcome_count: u64,
     history: HistoryExtent,
     /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read,
     /// `Some(None)` if there is none.
     next_expiry: Option<Option<Expiry>>,
+    /// The groups' membership rules, read on first use and updated by each event.
     rules: LazyRules,
+    /// Keeps `rules` between batches, under the checksum of the state that they belong to.
     rule_cache: RuleCache,
     /// The objects that this write batch has stored or removed, for the search index.
     changed: Vec<ObjectId>,
@@ -512,6 +517,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
 
     /// Fills the caches of the oldest outcomes and changes, so that deleting them needs no search.
     fn prefetch(&mut self) -> Result<(), Fault> {
+        // A cache that has all `outcome_count` request ids is complete, however short it is.
         if self.oldest_requests.len() < CACHED_OUTCOMES_MIN
             && self.oldest_requests.len() as u64 != self.outcome_count
         {

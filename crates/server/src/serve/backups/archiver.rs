@@ -34,7 +34,7 @@ use crate::backup::{
 /// Interval between uploads. With a failover, a change is archived within 15 s.
 const UPLOAD_EVERY: Duration = Duration::from_secs(8);
 /// With this many pending entries, upload immediately, before the log is truncated.
-const WAITING_ENTRIES_MAX: u64 = 50_000;
+const PENDING_ENTRIES_MAX: u64 = 50_000;
 /// Pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// Interval between scans of a directory, and of a bucket while a gap is open. Scans detect lost
@@ -59,13 +59,16 @@ struct Archiver {
     backups_at_scan: u64,
     next_scan: Instant,
     next_upload: Instant,
+    /// Whether the last step failed.
     has_failed: bool,
     /// Whether a full backup was requested, because there is none for the segments to continue.
     awaits_backup: bool,
     /// A stopping server may have no majority, so it skips the read barrier that confirms that its
     /// log is complete.
     is_stopping: bool,
+    /// The reason why archiving is interrupted; empty if it is not.
     error: String,
+    /// The segments of `timeline`; `None` until the first scan.
     store: Option<SegmentStore>,
 }
 
@@ -87,6 +90,8 @@ impl ScheduledBackupTask {
                     .fetch_max(self.node.written().0, Ordering::Relaxed);
             }
             known_epoch = epoch;
+            // Discard the progress if this server no longer archives, or if the place or the keys
+            // have changed.
             archiver.take_if(|archiver| {
                 current_job
                     .as_ref()
@@ -199,7 +204,7 @@ impl Archiver {
             }
             return Ok(false);
         }
-        if self.next_upload > Instant::now() && pending_entries < WAITING_ENTRIES_MAX {
+        if self.next_upload > Instant::now() && pending_entries < PENDING_ENTRIES_MAX {
             return Ok(false);
         }
         let started = Instant::now();
@@ -263,6 +268,7 @@ impl Archiver {
         let Some((base, earlier)) = backups else {
             // The full backup task detects an empty place by itself.
             let must_wake = !survey.backups.is_empty();
+            // Wake it only once, not at every scan.
             if must_wake && !std::mem::replace(&mut self.awaits_backup, true) {
                 place.state.wakeups.fetch_add(1, Ordering::Relaxed);
             }
@@ -273,6 +279,8 @@ impl Archiver {
         };
         self.awaits_backup = false;
         let mut reached = reach(base.point(), &survey.segments);
+        // A file may be dated in the future by a wrong clock. Then report the time of the backup
+        // instead, or no time if that is in the future too.
         let plausible = [reached.time, base.time]
             .into_iter()
             .find(|time| place.is_plausible(*time));
@@ -338,6 +346,7 @@ impl Archiver {
             .fetch_max(revision, Ordering::Relaxed);
     }
 
+    /// Encrypts and stores a segment, and moves `end` past it.
     async fn upload(
         &mut self,
         place: &Place<'_>,
@@ -359,6 +368,8 @@ impl Archiver {
         Ok(())
     }
 
+    /// Moves `end` forward. `recoverable` follows unless a gap is open, or the segments have not
+    /// caught up with it yet.
     fn advance(&mut self, revision: u64, time: Time) {
         let point = Point { revision, time };
         self.end = Some(point);
@@ -371,7 +382,8 @@ impl Archiver {
         self.store.as_ref().expect("the first scan opens the store")
     }
 
-    /// Logs a change of the error. Returns the pause before the next step.
+    /// Records the result of a `step`, and logs when archiving is interrupted or resumes. Returns
+    /// the pause before the next step.
     fn record(&mut self, result: Result<bool>, place: &Place<'_>) -> Duration {
         // The place works again, but archiving needs a full backup. Wake the task that makes them,
         // which may be waiting to retry.

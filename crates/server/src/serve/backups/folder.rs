@@ -48,6 +48,8 @@ pub(super) struct Folder {
 /// A backup that is about to be written.
 pub(super) struct NewBackup {
     pub(super) recipients: Vec<BackupPublicKey>,
+    /// Checksum by which a server recognizes the file as part of its own history. It is stored only
+    /// in the header of an encrypted file.
     pub(super) history: Option<HistoryChecksum>,
     pub(super) parts: BoxStream<'static, std::result::Result<BackupPart, Fault>>,
 }
@@ -196,6 +198,8 @@ impl Folder {
         let (mut file, keys) = self.run(STEP_TIMEOUT, begin).await?;
         let free_bytes_min = self.free_bytes_min;
         while let Some(part) = backup.parts.next().await.transpose()? {
+            // `file` moves into the pool for each part, and comes back. After an error, the writer
+            // is dropped there, which removes the partial file.
             let append = move |path: &Path| {
                 let mut writer = file.take();
                 check_space(path, free_bytes_min)?;
@@ -207,11 +211,11 @@ impl Folder {
         }
         // The file gets its final name only after it was read back and verified.
         let finish = move || {
-            let mut file = file.take().finish()?;
-            let content = file.read_back()?;
+            let mut written = file.take().finish()?;
+            let content = written.read_back()?;
             let bytes = content.metadata()?.len();
             check(content, &keys)?;
-            file.put_in_place()?;
+            written.put_in_place()?;
             Ok(bytes)
         };
         self.run(CHECK_TIMEOUT, finish).await

@@ -41,7 +41,7 @@ impl Row for Entry {
             .decision
             .iter()
             .flat_map(|admission| admission.roles.iter().chain(&admission.scopes));
-        let refusal_bytes = self.decision.as_ref().map_or(100, |_| 0);
+        let refusal_bytes = if self.decision.is_ok() { 0 } else { 100 };
         let texts = self.paths.iter().flatten().chain(permissions);
         let texts = texts.chain(&self.clients).chain([&self.resource.name]);
         refusal_bytes + row_bytes(&self.holder, texts)
@@ -126,12 +126,14 @@ pub(super) fn read<T: Row>(
         PRESENT_BYTES_MAX
     };
     let started = Instant::now();
+    // The estimate begins with the ids of the purged objects, at about 40 bytes each.
     let mut size = 40 * page.purged.len();
     while let Some(&account) = accounts.next() {
         let account_rows = rows(&report, &account)?;
         size += account_rows.iter().map(Row::bytes).sum::<usize>();
         page.rows.extend(account_rows);
         if page.rows.len() >= request.rows || size >= bytes_max || started.elapsed() > TIME_LIMIT {
+            // The page is full. It gets a cursor only if another account follows.
             page.next = accounts.next().map(|_| Cursor {
                 point: end,
                 after: account,
@@ -157,6 +159,7 @@ fn end_point(view: &ReadView, request: &Request, now: Time) -> Result<Point, Err
             Err(Error::Invalid(format!("{time} is in the future")))
         }
         (None, Some(time), Some(revision)) => Ok(Point { revision, time }),
+        // `time.after(1)` is 1 ms later, so that changes made at `time` itself count.
         (None, Some(time), None) => match last_change_before(view, time.after(1))? {
             Some(revision) => Ok(Point {
                 revision,

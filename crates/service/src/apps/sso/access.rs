@@ -47,6 +47,7 @@ pub(super) struct Access {
     pub(super) until: Time,
     /// The account's roles at the app. Those at the API are in `api`.
     pub(super) roles: Vec<String>,
+    /// Id of the user's browser session; `None` for an M2M application.
     pub(super) session: Option<String>,
     /// The claims about the login, for a new token.
     pub(super) authentication: Option<Authentication>,
@@ -201,6 +202,7 @@ impl Access {
                 self.profile.applicant.earliest_membership_expiry(),
             );
         }
+        // A token for the userinfo endpoint needs no claims if there are no roles or mapped claims.
         if self.api.is_none() && self.roles.is_empty() && self.app.values(MAPPED_CLAIM).is_empty() {
             return (Map::new(), Time::NEVER);
         }
@@ -358,6 +360,7 @@ impl Sso<'_> {
                     Some(_) | None => return Ok(None),
                 };
                 let access = Access::from_machine(self.profile(view, machine)?, id.clone());
+                // A token for an API is decided by the checks of its hops, in `current_access`.
                 if claims.api.is_some() {
                     return Ok(Some(access));
                 }

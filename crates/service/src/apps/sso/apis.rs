@@ -132,13 +132,16 @@ impl Sso<'_> {
         let is_named = matches!(&request.targets, Ok(targets) if !targets.is_empty());
         Ok(Some(ChosenApi {
             id: chosen.api.id.to_string(),
+            // If the API was chosen only because it is the app's only one, a user without access to
+            // it can still log in.
             is_optional: has_identity && !is_named && chosen.scopes.is_empty(),
             scopes: chosen.scopes,
         }))
     }
 
     /// Like [`choose_login_api`](Self::choose_login_api) for a login in a browser, whose request
-    /// may name several.
+    /// may name several APIs. Reads the parameters in `sent`, and stores the chosen scopes and APIs
+    /// in `request`.
     pub(super) fn choose_login_apis(
         self,
         app: &SsoApp,
@@ -177,6 +180,7 @@ impl Sso<'_> {
                 .collect(),
             is_optional: false,
         });
+        // The first API is stored apart from the additional ones.
         request.api = chosen.next();
         request.further_apis = chosen.collect();
         Ok(())
@@ -310,6 +314,7 @@ fn named_apis(
     };
     let mut apis: Vec<DirectoryObject> = Vec::new();
     for target in targets {
+        // A target is the URL of an API, or else the username of its service account.
         let api = match view.holder_of(API_ADDRESS, target)? {
             None if !calls_apis => continue,
             None => match Username::parse(target) {

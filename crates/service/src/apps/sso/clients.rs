@@ -52,13 +52,13 @@ impl Sso<'_> {
 
     /// Finds an enabled client.
     pub(super) fn client(self, view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
-        let memo = &self.service.sso.clients;
+        let cache = &self.service.sso.clients;
         let revision = view.revision()?;
-        let mut client = memo.get(revision, client_id);
+        let mut client = cache.get(revision, client_id);
         if client.is_none() {
             client = find_client(view, client_id)?;
             if let Some(client) = &client {
-                memo.put(revision, client_id.to_owned(), client.clone());
+                cache.put(revision, client_id.to_owned(), client.clone());
             }
         }
         Ok(client.filter(|client| self.service.passwords().may_log_in(&client.account)))
@@ -105,7 +105,7 @@ impl Sso<'_> {
         })
     }
 
-    /// Returns the record of a client's secret.
+    /// Verifies a client secret, and returns its token record.
     async fn check_secret(
         self,
         caller: &Caller,
@@ -167,6 +167,8 @@ impl Sso<'_> {
         let (signed, credential) = match assertion.signed_with(&keys) {
             Ok((signed, key)) => (signed, key.id().to_owned()),
             Err(error) => {
+                // No stored key has signed it. Try the keys that the client publishes at a URL, if
+                // it has one.
                 let id = published_keys_id(&app.account).ok_or(error)?;
                 let signed = providers.verify_by_published_keys(&app.account, assertion);
                 (signed.await?, id)
@@ -229,8 +231,10 @@ impl Sso<'_> {
 /// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so a
 /// username does not match if it is another client's alias.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
+    // The result has `client_id` as its client id. SAML apps are not OAuth clients.
     let to_client = |account, client_id: &str| {
-        let mut app = to_sso_app(Some(account).filter(is_oauth_client)?);
+        let account = Some(account).filter(is_oauth_client)?;
+        let mut app = to_sso_app(account);
         client_id.clone_into(&mut app.registration.client_id);
         Some(app).filter(|app| app.saml_entity().is_none())
     };

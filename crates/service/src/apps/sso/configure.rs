@@ -175,14 +175,16 @@ impl Sso<'_> {
             self.service
                 .submit(caller, principal.clone(), operation)
                 .await?;
-            // The update has no effect if a concurrent change came first, so read the result.
+            // The update has no effect if a concurrent change came first, so read the result and
+            // compare everything except its version.
             let current = self.service.node.read()?.sso_configuration()?;
-            if current.is_some_and(|current| {
+            let is_applied = current.is_some_and(|current| {
                 new == SsoConfiguration {
                     version: new.version,
                     ..current
                 }
-            }) {
+            });
+            if is_applied {
                 info!(
                     event = "sso_configured",
                     issuer = new.issuer,
@@ -234,6 +236,7 @@ impl Sso<'_> {
         let uses_saml = stored
             .as_ref()
             .is_some_and(|stored| !stored.saml_keys.is_empty());
+        // If SAML is in use, at least one key must exist afterwards, even after `renews_keys`.
         let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
         // Usually the secret and the signing keys stay, and at most the SAML keys change.
         if !change.renews_keys
@@ -285,6 +288,8 @@ impl Sso<'_> {
         Ok(new)
     }
 
+    /// Returns the site settings after a change. A new cluster secret makes a backup due, and an
+    /// issuer on a new host retires the old host.
     fn changed_site(
         self,
         stored: Option<&SsoConfiguration>,
@@ -343,6 +348,7 @@ impl Sso<'_> {
             return Ok(Vec::new());
         };
         let all = issuer.earlier_secrets.iter().chain([&*issuer.secret]);
+        // Keep the newest `EARLIER_SECRETS_MAX`. The `+ 1` is the present secret.
         let drop_count = (issuer.earlier_secrets.len() + 1)
             .saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
         let encrypt = |secret: &ClusterSecret| {
@@ -391,6 +397,7 @@ impl Sso<'_> {
             let private = secret
                 .unwrap_bytes(PRIVATE_KEY, &key.private)
                 .unwrap_or_default();
+            // A SAML key stores its certificate in place of the bare public key.
             let Certificate(public) = Certificate::issue(&private, key.published.0)
                 .or_fault("creating a SAML certificate")?;
             configuration

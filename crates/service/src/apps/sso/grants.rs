@@ -45,6 +45,7 @@ pub struct ActiveGrant {
     pub token: AccountToken,
     /// Details of the user's login that created the OAuth grant.
     pub grant: OauthAppGrant,
+    /// Result of the validity check: the user's session, and their current access to the app.
     pub(super) valid: ValidGrant,
     pub(super) app: Arc<DirectoryObject>,
     pub(super) profile: Arc<Profile>,
@@ -81,6 +82,8 @@ impl Sso<'_> {
                     self.verify_code(issuer, app, code.expose(), redirect_uri, verifier.as_ref())?;
                 client.check_binding(code.proof_key.as_ref())?;
                 if app.registration.is_public {
+                    // A public app has no secret, so its grant is bound to its DPoP key, if it has
+                    // sent one.
                     code.bind(client.proof_key.clone());
                 }
                 let apis = code.api.iter().chain(&code.further_apis);
@@ -201,6 +204,7 @@ impl Sso<'_> {
         for access in api.iter().chain(&grant.additional_apis) {
             apis.extend(view.object(&access.api)?);
         }
+        // The lifetime depends on the settings of the app and of all APIs of the grant.
         let services: Vec<_> = apis.iter().chain([&*app.account]).collect();
         let lifetime_ms = lifetime::refresh_token_ms(&view, &services, grant.outlives_session())?;
         Ok(NewTokenSpec {
@@ -268,8 +272,7 @@ impl Sso<'_> {
             Err(why @ Refusal::NoScope) if is_narrowed => Err(why.into()),
             // The login also works without this API.
             Err(_) if allowed.is_optional && !is_narrowed => Ok(None),
-            // Likewise, deny only this API, because the grant may still be valid for its other
-            // APIs.
+            // Deny only this API, because the grant may still be valid for its other APIs.
             Err(_) if !active.grant.additional_apis.is_empty() => Err(GrantError::OtherTarget),
             Err(why) => Err(refused(GrantRefusal::Api(why))),
         }
@@ -384,10 +387,10 @@ impl Sso<'_> {
         view: &ReadView,
         id: &TokenId,
     ) -> Result<Result<Arc<ActiveGrant>, InvalidGrant>, Fault> {
-        let memo = &self.service.sso.grants;
+        let cache = &self.service.sso.grants;
         let revision = view.revision()?;
         let now = self.service.clock.now();
-        if let Some(active) = memo.get(revision, id)
+        if let Some(active) = cache.get(revision, id)
             && now < active.valid.certain_until
         {
             return Ok(Ok(active));
@@ -412,7 +415,7 @@ impl Sso<'_> {
             grant,
             valid,
         });
-        memo.put(revision, *id, Arc::clone(&active));
+        cache.put(revision, *id, Arc::clone(&active));
         Ok(Ok(active))
     }
 }

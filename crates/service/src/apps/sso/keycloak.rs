@@ -29,7 +29,7 @@ pub(super) struct ScopeRequest {
     /// The OpenID Connect scopes, including the client's defaults. In Keycloak's format, a client
     /// gets only the scopes assigned to it.
     pub(super) identity: OauthScopeSet,
-    /// The requested scopes that are in the client's `optional_scope`.
+    /// The requested custom scopes that are in the client's `optional_scope`.
     pub(super) optional: Vec<String>,
     /// The request without the client's assigned custom scopes, which name no API.
     pub(super) api_request: ApiRequest,
@@ -55,14 +55,14 @@ impl ScopeRequest {
                 .chain(scope_names(OPTIONAL_SCOPE))
                 .any(|assigned| assigned == name)
         };
-        // Assigned custom scopes belong to the client, so they must not select an API.
-        let mut api_request = request.clone();
-        let mut optional = api_request.scopes.clone();
+        let mut optional = request.scopes.clone();
         optional.retain(|scope| {
             is_custom(scope) && scope_names(OPTIONAL_SCOPE).any(|assigned| assigned == scope)
         });
         optional.sort();
         optional.dedup();
+        // Assigned custom scopes belong to the client, so they must not select an API.
+        let mut api_request = request.clone();
         api_request
             .scopes
             .retain(|scope| !(is_custom(scope) && is_assigned(scope)));
@@ -204,7 +204,8 @@ pub(super) fn split_scopes(scopes: &str) -> Vec<String> {
 /// Whether a client may introspect a token in Keycloak's format that has these audiences. Before
 /// Keycloak 26.6.2, every client with a secret could.
 pub(super) fn may_introspect(client: &AuthenticatedClient, audiences: &[String]) -> bool {
-    let (account, client_id) = (&client.app.account, &client.app.registration.client_id);
+    let account = &client.app.account;
+    let client_id = &client.app.registration.client_id;
     client.credential.is_some()
         && has_keycloak_format(account)
         && (!account.is_set(INTROSPECTS_OWN_AUDIENCE) || audiences.contains(client_id))

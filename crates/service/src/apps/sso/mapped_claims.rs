@@ -36,10 +36,11 @@ pub(super) fn add(
         if let Some(source) = Source::parse(name) {
             // As with the `groups` claim, the token must expire with the memberships that the
             // template uses.
-            user.maps_groups |= !matches!(
+            let depends_on_groups = !matches!(
                 source,
                 Source::Machine | Source::First(_) | Source::All(_) | Source::Json(_)
             );
+            user.maps_groups |= depends_on_groups;
             let value = read_source(source, profile, &entitlements);
             user.sources
                 .extend(value.map(|value| (name.to_owned(), value)));
@@ -123,6 +124,7 @@ fn evaluate(template: &str, sources: &Map<String, Value>) -> Value {
         None => Value::Null,
         // A template that is only a placeholder keeps the type of its claim.
         Some(source) if template.len() == claim.len() + 2 => source.clone(),
+        // Text around the placeholder gives a list of texts for a list, and otherwise one text.
         Some(list @ Value::Array(_)) => fill_template(template, |_| texts(list)).into(),
         Some(single) => fill_template(template, |_| texts(single)).concat().into(),
     }
@@ -152,6 +154,7 @@ fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
     }
 }
 
+/// The elements of a list, nothing for `null`, or else the value itself.
 fn items(value: Value) -> Vec<Value> {
     match value {
         Value::Array(items) => items,

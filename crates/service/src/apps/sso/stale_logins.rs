@@ -1,5 +1,8 @@
 //! The leader's search for logins that became invalid without a command for their account.
 //!
+//! A *login* is a browser session or an OAuth grant. It is *stale* if it is still stored as valid,
+//! although it has timed out or lost its access.
+//!
 //! New keys, or a change of a group or an app, can invalidate any number of logins, too many for
 //! one command. Servers deny them immediately anyway. This sweep revokes them permanently, account
 //! by account, so that their apps are notified.
@@ -54,9 +57,9 @@ impl DirectoryService {
 }
 
 impl Sso<'_> {
-    /// Runs one step of the sweep, and returns the pause before the next. Unless this server leads
-    /// and the step succeeds, `running` is left empty, so that the sweep resumes at the stored
-    /// cursor.
+    /// Runs one step of the sweep, and returns the pause before the next. `running` carries the
+    /// progress from step to step. On an error or on a follower, it is cleared, so that the next
+    /// step reloads the stored cursor.
     async fn sweep_step(
         self,
         running: &mut Option<Sweep>,
@@ -98,18 +101,24 @@ impl Sso<'_> {
         Ok(pause)
     }
 
-    /// Revokes a grant that a request has found to be without access. If no leader answers, the
-    /// sweep revokes it later.
+    /// Revokes all stale logins of the account that owns the grant `id`, which a request has found
+    /// to be without access. If no leader answers, the sweep revokes them later.
     pub(super) async fn end_lost_grant(self, id: &TokenId) -> Result<(), Fault> {
         let node = &self.service.node;
         let token = node.read()?.token(id)?;
-        if let Some(token) = token.filter(|token| !token.is_ended_grant())
-            && node.knows_leader(IfNotLeader::Forward)
-            && has_stale_logins(&node.read()?, self.service.clock.now(), &token.account)?
-            && let Err(error) = self
-                .end_stale_logins(token.account, IfNotLeader::Forward)
-                .await
-        {
+        let Some(token) = token.filter(|token| !token.is_ended_grant()) else {
+            return Ok(());
+        };
+        if !node.knows_leader(IfNotLeader::Forward) {
+            return Ok(());
+        }
+        if !has_stale_logins(&node.read()?, self.service.clock.now(), &token.account)? {
+            return Ok(());
+        }
+        let result = self
+            .end_stale_logins(token.account, IfNotLeader::Forward)
+            .await;
+        if let Err(error) = result {
             debug!("a lost grant is ended by the next pass: {error}");
         }
         Ok(())

@@ -113,6 +113,7 @@ impl Sso<'_> {
         {
             refresh_token = refresh_text::bind(issuer, &refresh_token, key);
         }
+        // Give the refresh token the form that Keycloak's clients expect.
         if has_keycloak_format(&app.account) {
             refresh_token = refresh_text::wrap(issuer, &refresh_token, &claims.client_id, &active);
         }
@@ -155,14 +156,11 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let lifetime_ms = lifetime::access_token_ms(&view, &services)?;
         let (mut payload, claimed_until) = access.embedded_account_claims();
+        let Time(access_until_ms) = access.earliest_expiry().min(claimed_until);
         let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
-            expires_at_ms: access
-                .earliest_expiry()
-                .min(claimed_until)
-                .0
-                .min(now_ms + lifetime_ms),
+            expires_at_ms: access_until_ms.min(now_ms + lifetime_ms),
             ..access.protocol_claims(&view, client)?
         };
         drop(view);
@@ -213,6 +211,8 @@ impl Sso<'_> {
             }
             LoginMethod::ProviderAnd(SecondFactorKind::Passkey) => vec!["fed", "hwk"],
         };
+        // `is_trusted` means MFA at an identity provider, by a method that an admin trusts. For its
+        // own factors, Quorid asks whether they count as MFA at this app.
         if login.is_trusted()
             || (login.is_multi_factor()
                 && matches!(self.service.factors().count_as_mfa(app, account), Ok(true)))

@@ -131,9 +131,14 @@ impl Factors<'_> {
             .authenticator()
             .verify_login(caller, ReadConsistency::Linearizable)
             .await?;
-        let found = self.service.node.read()?.object(&account)?;
-        let has_factor = found.as_ref().is_some_and(has_second_factor);
-        if has_factor && let Principal::Account { password, .. } = &principal {
+        let user = self.service.node.read()?.object(&account)?;
+        let has_factor = user.as_ref().is_some_and(has_second_factor);
+        if has_factor
+            && let Principal::Account {
+                password: password_version,
+                ..
+            } = &principal
+        {
             // The read barrier of `find_login` also ensures that the revision of a passkey
             // challenge is not older than the user's last login.
             let device = self.service.find_login(
@@ -142,7 +147,7 @@ impl Factors<'_> {
             );
             let Some(proof) = device.await? else {
                 let step = SecondFactorStep::PasswordVerified;
-                let sealed = self.seal_step(step, Some(account), *password, &[])?;
+                let sealed = self.seal_step(step, Some(account), *password_version, &[])?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
             let method = LoginWay::RememberedDevice;
@@ -296,14 +301,17 @@ impl Factors<'_> {
         }
         let state = self.open_step(SecondFactorStep::PasswordVerified, verified)?;
         let id = state.account.ok_or(SecondFactorError::Expired)?;
-        let password = state.revision;
+        let password_version = state.revision;
         let account = self.service.node.read()?.object(&id)?.filter(|account| {
-            account.password_version == Some(password)
+            account.password_version == Some(password_version)
                 && self.service.passwords().may_log_in(account)
                 && has_second_factor(account)
         });
         let account = account.ok_or(SecondFactorError::Expired)?;
-        let principal = Principal::Account { id, password };
+        let principal = Principal::Account {
+            id,
+            password: password_version,
+        };
         Ok((account, FirstStep::without_link(id, principal)))
     }
 
@@ -505,6 +513,8 @@ impl Factors<'_> {
             session,
             device,
             link: first_step.link,
+            // A stolen password alone gives no password link. So a login from the browser that has
+            // used one confirms the user's unconfirmed factors.
             confirms: self.is_receipt_of(&browser.receipt, &account)?,
         }));
         let principal = first_step.principal;

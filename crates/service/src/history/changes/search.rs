@@ -83,6 +83,7 @@ impl History<'_> {
         restores.retain(|restore| {
             restore.revision > floor && search.before.is_none_or(|time| restore.time < time)
         });
+        // The latest revision up to `until` that has a change or a restore.
         let latest_revision_up_to = |until| {
             let revisions = restores.iter().map(|restore| restore.revision);
             let restore = revisions.filter(|revision| *revision <= until).max();

@@ -92,6 +92,8 @@ impl Reader {
         skip: usize,
         limit: usize,
     ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
+        // Start at the nearest remembered position. Changes since then may have moved it past
+        // `skip`, which makes it unusable.
         let cached = match list.and_then(|list| self.positions.nearest(list, skip, self.revision)) {
             Some(cached) => cached
                 .advance_to(&self.view)?

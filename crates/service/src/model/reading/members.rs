@@ -143,8 +143,8 @@ impl Reader {
             return Ok(false);
         }
         let groups = self.view.groups_of(account)?;
-        let mut group_indexes = groups.iter().filter_map(|group| group_indexes.get(group));
-        Ok(group_indexes.any(|index| *index < members.group_index))
+        let mut own_indexes = groups.iter().filter_map(|group| group_indexes.get(group));
+        Ok(own_indexes.any(|index| *index < members.group_index))
     }
 }
 

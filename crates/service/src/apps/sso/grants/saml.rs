@@ -125,8 +125,9 @@ impl Sso<'_> {
             .cloned()
             .ok_or(SamlError::NoKey)?;
         let account = user.account.id;
+        // Store a grant first. That also checks that the user has access to the app.
         let seed = self.service.random_bytes::<16>();
-        let id = issuer.derive_id("grant id", &seed);
+        let grant_id = issuer.derive_id("grant id", &seed);
         let scopes = request.scopes.to_string();
         let mut grant = OauthAppGrant::new(app.id, user.session, scopes, user.logged_in);
         grant.is_transient = saml.is_transient;
@@ -135,11 +136,11 @@ impl Sso<'_> {
         grant.indexes_session =
             directory_level.map_err(ServiceError::from)? >= FeatureLevel::SAFE_DEFAULTS;
         let indexed_session = grant.indexes_session.then_some(user.session);
-        let session_index = logout::session_index(issuer, app.id, id, indexed_session);
+        let session_index = logout::session_index(issuer, app.id, grant_id, indexed_session);
         // Nobody gets the secret, so the grant gives no tokens.
         let token = grant_token(
             app,
-            id,
+            grant_id,
             &issuer.derive_secret("refresh token", &seed),
             grant,
         );
@@ -147,6 +148,7 @@ impl Sso<'_> {
             .store_grant(caller, (user.session, account), None, token)
             .await?;
 
+        // Build the assertion from the stored grant, and sign it.
         let app_account = &*active.app;
         let now_ms = self.service.clock.now().0;
         let attributes = Attributes::new(app_account, &active.user, &account);
@@ -161,12 +163,12 @@ impl Sso<'_> {
             session_end = session_end.min(Time(now_ms + app.id_token_lifetime_ms));
         }
         let (format, name) = if saml.is_transient {
-            (NameFormat::Transient, transient_name(issuer, id))
+            (NameFormat::Transient, transient_name(issuer, grant_id))
         } else {
             (app.saml().format, active.user.sub.clone())
         };
         let assertion = Assertion {
-            id: &format!("{}{}", self.new_token_id(), id),
+            id: &format!("{}{}", self.new_token_id(), grant_id),
             issuer: &issuer.url.url(METADATA_PATH),
             audience: app.saml_entity().unwrap_or_default(),
             consumer: &request.target.redirect_uri,

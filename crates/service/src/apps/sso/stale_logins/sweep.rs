@@ -3,6 +3,9 @@
 //! There are three kinds of work: reading the history to learn whom each change affects, a *walk*
 //! over the members of an affected group, and a *pass* over all accounts. Each step does a part of
 //! each kind. So a large group delays no single account, and a pass delays no group.
+//!
+//! A *stale login* is a session or a grant that has timed out or lost its access, but is not
+//! revoked yet. `cursor.passes` is the number of passes still to do, including the running one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,6 +52,7 @@ struct Walk {
     next_cause: Option<Revision>,
 }
 
+/// The result of one step of the sweep.
 pub(super) struct Step {
     /// The accounts that have stale logins.
     pub(super) stale: Vec<ObjectId>,
@@ -60,8 +64,11 @@ pub(super) struct Step {
 /// The kind of work that is left.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Pace {
+    /// There is none.
     Idle,
+    /// Only the daily pass is running.
     Routine,
+    /// A change has caused work that is not finished.
     Urgent,
 }
 
@@ -84,6 +91,7 @@ impl Sweep {
         })
     }
 
+    /// Does a bounded part of each kind of work, and checks the accounts that it comes across.
     pub(super) fn step(&mut self, view: &ReadView, now: Time) -> Result<Step, Fault> {
         if self.cursor.passes == 0
             && now.0.abs_diff(self.cursor.last_pass_end.0) >= ROUTINE_INTERVAL_MS
@@ -187,6 +195,7 @@ impl Sweep {
             let step = view.members_step(&group, walk.after.as_ref(), STEP_ROWS - rows)?;
             rows += 1 + step.members.len();
             for membership in step.members {
+                // An account is checked in this step, and a nested group gets a walk of its own.
                 let member = AffectedAccounts::member(membership.kind, membership.member);
                 self.schedule(member, walk.cause, accounts);
             }

@@ -167,6 +167,7 @@ impl Sso<'_> {
         session: &AccountToken,
         logout: &mut SamlLogout,
     ) -> Result<(), ServiceError> {
+        // Add the apps only to learn whether there are any, and then remove them again.
         let len_before = logout.apps.len();
         self.add_participants(session, logout)?;
         logout.is_partial |= logout.apps.len() > len_before;
@@ -231,7 +232,7 @@ impl Sso<'_> {
         logout: &mut SamlLogout,
     ) -> Result<Option<SignedMessage>, ServiceError> {
         while let Some(participant) = logout.apps.pop() {
-            let (Some(app), Ok(id), Ok(session)) = (
+            let (Some(app), Ok(grant_id), Ok(session_id)) = (
                 self.saml_app_by_id(&participant.app)?,
                 participant.grant.parse(),
                 participant.session.map(|id| id.parse()).transpose(),
@@ -241,9 +242,9 @@ impl Sso<'_> {
             };
             let name = match participant.name {
                 Some(name) => (app.saml().format, name),
-                None => (NameFormat::Transient, transient_name(issuer, id)),
+                None => (NameFormat::Transient, transient_name(issuer, grant_id)),
             };
-            let session = session_index(issuer, app.id, id, session);
+            let session = session_index(issuer, app.id, grant_id, session_id);
             let content = Content::Request { name, session };
             if let Some(signed) = self.sign_logout(caller, issuer, &app, content).await? {
                 return Ok(Some(signed));
@@ -292,7 +293,8 @@ impl Sso<'_> {
         id.map_or(Ok(None), |id| self.saml_app_named(&id))
     }
 
-    /// Returns `None` if the app cannot get the message.
+    /// Signs a logout request or response for an app. Returns `None` if the app has no logout URL,
+    /// there is no SAML key, or the message cannot be signed.
     async fn sign_logout(
         self,
         caller: &Caller,
@@ -366,14 +368,14 @@ fn named_sessions(
     for index in &request.sessions {
         // The format is `_GRANT` or `_GRANT_SESSION`; see `session_index`.
         let mut ids = index.split('_').skip(1).map_while(|id| id.parse().ok());
-        let Some(id) = ids.next() else {
+        let Some(grant_id) = ids.next() else {
             continue;
         };
-        if let Some(grant) = view.token(&id)?.and_then(|token| token.grant) {
+        if let Some(grant) = view.token(&grant_id)?.and_then(|token| token.grant) {
             let session = view.token(&grant.session)?;
             sessions.extend(session.map(|session| (grant.app, session)));
         } else if let Some(masked) = ids.next()
-            && let Some(session) = view.token(&mask_session_id(issuer, app.id, id, masked))?
+            && let Some(session) = view.token(&mask_session_id(issuer, app.id, grant_id, masked))?
         {
             // The grant is gone, and anybody can forge a masked id. So accept the session only if
             // it has another grant of this app: a session keeps one for each of its apps.
