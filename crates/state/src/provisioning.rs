@@ -2,7 +2,8 @@
 //! records what is known about an item that was sent to a SCIM target. An *item* is a user, a group
 //! or a membership.
 //!
-//! The key of a copy names its target by the revision `ProvisioningTarget::added_revision`.
+//! The key of a copy names its target by `ProvisioningTarget::added_revision`, the revision at
+//! which the target was added. The stored format calls a target a `Receiver`.
 
 pub(crate) mod checklist;
 pub(crate) mod touched;
@@ -42,7 +43,7 @@ pub(super) const TABLE: Table<TargetId, ProvisioningTarget> =
 /// An item is the id of the object, and the id of the group or zeros (16 bytes each). Value:
 /// `RemoteCopy`.
 pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value| {
-    decode_item(key, 8)?;
+    decode_item(key, COPY_ITEM_START)?;
     decode_copy(value).map(drop)
 });
 
@@ -52,6 +53,11 @@ pub(super) const DUE: StateTable = StateTable {
     check_whole,
     ..table(39, "remote_copies_due", check_due)
 };
+
+/// Offset of the item in a key of [`COPIES`], after `added_revision`.
+const COPY_ITEM_START: usize = 8;
+/// Offset of the item in a key of [`DUE`], after `added_revision` and `retry_at`.
+const DUE_ITEM_START: usize = 16;
 
 impl ReadView {
     /// All targets, in the order of their ids.
@@ -68,7 +74,7 @@ impl ReadView {
     ) -> Result<Vec<(Time, Item)>, Fault> {
         let prefix = added_revision.0.to_be_bytes();
         first_with_prefix(self.rows(), &DUE, &prefix, None, limit, |key, _| {
-            let item = decode_item(key, 16)?;
+            let item = decode_item(key, DUE_ITEM_START)?;
             let due = key[8..16].try_into().or_fault("reading a stored time")?;
             Ok((Time(u64::from_be_bytes(due)), item))
         })
@@ -103,6 +109,7 @@ impl ReadView {
             ids.retain(|id| end.is_none_or(|end| *id <= end));
             ids.sort_unstable();
         }
+        // An object occurs once for each of its items, and once more if it came from both lists.
         ids.dedup();
         Ok(ids)
     }
@@ -119,7 +126,7 @@ pub(super) fn copies_of(
 ) -> Result<BTreeMap<Item, RemoteCopy>, Fault> {
     let prefix = [&added_revision.0.to_be_bytes()[..], object.as_bytes()].concat();
     let copies = rows_with_prefix(rows, &COPIES, &prefix, |key, value| {
-        Ok((decode_item(key, 8)?, decode_copy(value)?))
+        Ok((decode_item(key, COPY_ITEM_START)?, decode_copy(value)?))
     })?;
     Ok(copies.into_iter().collect())
 }
@@ -133,7 +140,7 @@ pub(super) fn items(
 ) -> Result<Vec<Item>, Fault> {
     let prefix = added_revision.0.to_be_bytes();
     let after = after.map(|item| copy_key(added_revision, None, &item));
-    let item = |key: &[u8], _: &[u8]| decode_item(key, 8);
+    let item = |key: &[u8], _: &[u8]| decode_item(key, COPY_ITEM_START);
     first_with_prefix(rows, &COPIES, &prefix, after.as_deref(), limit, item)
 }
 
@@ -167,8 +174,7 @@ fn copy_key(added_revision: Revision, due: Option<Time>, item: &Item) -> Vec<u8>
     key
 }
 
-/// Decodes the item with which a key ends, from the byte `start` on. That is 8 for a key of
-/// `COPIES`, and 16 for a key of `DUE`.
+/// Decodes the item with which a key ends. `start` is [`COPY_ITEM_START`] or [`DUE_ITEM_START`].
 fn decode_item(key: &[u8], start: usize) -> Result<Item, Fault> {
     let (object, group) = key
         .get(start..)
@@ -188,7 +194,7 @@ fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
 }
 
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    decode_item(key, 16)?;
+    decode_item(key, DUE_ITEM_START)?;
     // Without its time (bytes 8 to 15), a key of `DUE` is the key of its copy.
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
     let due = copy.and_then(|copy| copy.retry_at);

@@ -48,12 +48,14 @@ pub struct TableWriteBatch<'t> {
     deferred: deferred::Writer<'t>,
     /// Memory that deferred rows may take, in bytes.
     deferred_bytes_max: usize,
+    /// Whether [`allow_deferring`](Self::allow_deferring) was called.
     may_defer: bool,
     tails: Tails,
     pub(super) filters: KeyFilters,
     applied: Option<RaftLogPosition>,
     /// The checksum over all rows, with the changes of this batch so far.
     sum: StateRowHashSum,
+    /// The checksum before this batch. `finish` stores `sum` only if it differs.
     sum_before: StateRowHashSum,
     /// The checksum over all rows after each log entry that this batch applies, with the entry's
     /// index.
@@ -129,6 +131,7 @@ impl<'t> TableWriteBatch<'t> {
         self.filters.get(table_index(self.tables, table))?.as_ref()
     }
 
+    /// The tail of a table, which is created at its first use.
     fn tail_mut(&mut self, table: &StateTable) -> Result<&mut Tail, Fault> {
         let index = table_index(self.tables, table);
         if self.tail(table).is_none() {
@@ -217,6 +220,7 @@ impl<'t> TableWriteBatch<'t> {
         value: &[u8],
     ) -> Result<Option<Vec<u8>>, Fault> {
         let filter = self.filter_mut(table)?;
+        // Ask the filter before the key is added to it.
         let is_surely_new = filter.excludes(key);
         filter.insert(key);
         let deferred_value = if is_surely_new {
@@ -293,6 +297,8 @@ impl<'t> TableWriteBatch<'t> {
     /// Merges a small part of the deferred rows before a checkpoint. Unless the server is busy,
     /// this merges all of them, so on most servers the journal never reaches the disk.
     pub(super) fn prepare_checkpoint(&mut self) -> Result<(), Fault> {
+        // Each merge moves at most one leaf. A checkpoint merges its share of the leaves that fit
+        // the memory limit, and at least one.
         for _ in 0..=self.deferred_bytes_max / LEAF_BYTES / CHECKPOINTS_PER_SWEEP {
             self.merge_next()?;
         }
@@ -329,6 +335,7 @@ impl<'t> TableWriteBatch<'t> {
 
     /// Stores a single value of the state, such as a counter, under a name.
     pub fn set_value(&mut self, name: &str, value: &[u8]) -> Result<(), Fault> {
+        // The first table holds the named values.
         self.insert(self.tables[0], name.as_bytes(), value)
     }
 

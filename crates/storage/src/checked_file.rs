@@ -129,6 +129,8 @@ impl ChecksummedFile {
                     format!("it is truncated: it has {size} bytes, but should have {expected}");
                 return Err(damaged(&why));
             }
+            // The file may be longer than its first block states, because `set_size` extends it
+            // before it writes that block, and cuts it afterwards.
             head.blocks = blocks;
             sums.by_block = read_sums(&*file, blocks)?;
         }
@@ -313,6 +315,8 @@ impl RandomAccessStateFile for ChecksummedFile {
             // Remove the checksums of blocks beyond the new end of the file. Otherwise blocks that
             // are written there later would be compared with them.
             let last = group_of(blocks.saturating_sub(1).max(1));
+            // Later groups are cut off as a whole. The last remaining group is written again,
+            // unless only the first block is left, which belongs to no group.
             sums.changed.retain(|group| *group < last);
             sums.changed.extend((blocks > 1).then_some(last));
             drop(sums);
@@ -447,7 +451,7 @@ fn read_head(
         return Err(damaged("it is truncated within its first blocks"));
     }
     let mut newest: Option<FirstBlock> = None;
-    let mut is_version_valid = [false; PAIRS];
+    let mut is_pair_readable = [false; PAIRS];
     let mut read_error = None;
     for copy in 0..HEADS {
         let mut bytes = [0; BLOCK];
@@ -456,7 +460,8 @@ fn read_head(
             continue;
         }
         if let Some(head) = FirstBlock::decode(&bytes) {
-            is_version_valid[usize::from(head.version % 2 == 1)] = true;
+            // Even versions are stored in one pair of copies, and odd versions in the other.
+            is_pair_readable[usize::from(head.version % 2 == 1)] = true;
             if newest
                 .as_ref()
                 .is_none_or(|newest| newest.version < head.version)
@@ -466,7 +471,7 @@ fn read_head(
         }
     }
     match (newest, read_error) {
-        (Some(head), _) => Ok((head, is_version_valid.contains(&false))),
+        (Some(head), _) => Ok((head, is_pair_readable.contains(&false))),
         (None, Some(error)) => Err(error),
         (None, None) => Err(damaged("all copies of its first block are damaged")),
     }
@@ -511,6 +516,8 @@ fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = IoRange> {
         let block = at / BLOCK as u64;
         let skip = usize::try_from(at % BLOCK as u64).unwrap_or(0);
         let left = len - done;
+        // The first block and partial blocks each get a range of their own. Whole blocks are joined
+        // up to the end of their group, where a block of checksums interrupts them in the file.
         let take = if block == 0 || skip > 0 || left < BLOCK {
             left.min(BLOCK - skip)
         } else {
@@ -538,6 +545,7 @@ fn group_of(block: u64) -> u64 {
     (block - 1) / GROUP
 }
 
+/// Number of the first content block in a block group.
 fn first_of(group: u64) -> u64 {
     group * GROUP + 1
 }

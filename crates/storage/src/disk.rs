@@ -375,6 +375,7 @@ pub(super) fn create_directory(path: &Path) -> io::Result<()> {
         .recursive(true)
         .mode(0o700)
         .create(&path)?;
+    // The name of a directory is stored in its parent, so sync the parent of each new one.
     for parent in path.ancestors().skip(1).take(missing) {
         match sync(parent) {
             // A parent may be writable without being readable.
@@ -419,7 +420,7 @@ pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
 /// Locks an existing data directory. If an earlier process was interrupted while it replaced the
 /// directory's content, finishes the replacement.
 pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
-    // A copy of a data directory may lack the empty file.
+    // A copy of a data directory may be missing the empty lock file.
     if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
         let created = private().create(true).truncate(false).open(path.join(LOCK));
         created
@@ -572,6 +573,8 @@ impl Disk for DataDirectory {
             .truncate(empty)
             .open(self.path.join(name))?;
         self.sync()?;
+        // After a failed sync, the page cache can have data that is not on disk. Evict it, so that
+        // reads show what the disk has.
         if !empty {
             page_cache::sync_and_evict(&self.path.join(name))?;
         }

@@ -56,6 +56,8 @@ impl fmt::Display for StateRowHashSum {
 
 /// Hash of a table row, which is added to the checksum over all rows.
 pub(crate) fn hash_row(table: &StateTable, key: &[u8], value: &[u8]) -> u128 {
+    // Seeding makes the hash depend on the table, the key and the value, without joining them in a
+    // buffer.
     let seed = XxHash3_64::oneshot_with_seed(u64::from(table.number), key);
     XxHash3_128::oneshot_with_seed(seed, value)
 }
@@ -91,6 +93,7 @@ impl RecentSums {
         self.0.extend(at.map(|at| (at, sum)));
     }
 
+    /// The checksum after the log entry with this index, if it is still kept.
     pub(crate) fn at(&self, index: u64) -> Option<StateRowHashSum> {
         let found = self.0.binary_search_by_key(&index, |(index, _)| *index);
         found.ok().map(|position| self.0[position].1)

@@ -51,6 +51,7 @@ pub trait StateTableReader {
         name: &str,
         read: impl FnOnce(&[u8]) -> Result<T, Fault>,
     ) -> Result<Option<T>, Fault> {
+        // The first table holds the named values.
         self.get(self.tables()[0], name.as_bytes(), read)
     }
 
@@ -82,7 +83,8 @@ pub(crate) fn number_in(bytes: &[u8]) -> Result<u64, Fault> {
 }
 
 /// Implements `StateTableReader` for a type with open tables. This is a macro because the `redb`
-/// tables of a batch and of a view have different types.
+/// tables of a batch and of a view have different types. In it, `for_any!` evaluates an expression
+/// for an open table, whatever its key and value types.
 macro_rules! read_opened {
     ($($Type:ty),*) => {
         $(impl StateTableReader for $Type {
@@ -141,6 +143,8 @@ macro_rules! read_opened {
                 after: Option<&[u8]>,
                 row: &mut RowVisitor<'_>,
             ) -> Result<(), Fault> {
+                // Merge in two layers: the tail with the `redb` table, and then the deferred rows
+                // with the result.
                 let stored = |row: &mut RowVisitor<'_>| {
                     for_any!(self.opened(table)?, opened => table::scan(opened, table, after, row))
                 };
@@ -175,6 +179,7 @@ fn interleave<'a>(
         wants_more = wants_more && row(key, value)?;
         Ok(wants_more)
     })?;
+    // The remaining pending rows follow the last stored one.
     while wants_more && let Some((key, value)) = pending.next() {
         wants_more = row(key, value)?;
     }

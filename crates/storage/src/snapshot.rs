@@ -144,6 +144,8 @@ impl SnapshotReader {
     /// Reads the next snapshot chunk; `None` after the last one.
     pub fn next_chunk(&mut self) -> Result<Option<SnapshotChunk>, Fault> {
         while let [table, rest @ ..] = self.rest {
+            // A deliberate bug, which only the simulation switches on, omits the last table that
+            // has rows.
             let has_no_rows = |table: &&_| matches!(read_rows(&self.view, table, None), Ok(None));
             let is_skipped_by_planted_bug = is_planted(PlantedStorageBug::SnapshotForgetsATable)
                 && rest.iter().all(has_no_rows);
@@ -158,7 +160,10 @@ impl SnapshotReader {
                     self.totals.add(&rows);
                     return Ok(Some(rows));
                 }
-                None => (self.rest, self.after) = (rest, None),
+                None => {
+                    self.rest = rest;
+                    self.after = None;
+                }
             }
         }
         Ok(None)
@@ -284,6 +289,8 @@ impl SnapshotVerifier {
             self.bytes += (key.len() + value.len()) as u64;
             match table.digested {
                 TableDigestCoverage::Rows => self.digest.add(table, key, value),
+                // This is the table of named values. Keep those that `finish` reads: the counters
+                // that the digest covers, the row sum and the log position.
                 TableDigestCoverage::Numbers { always, once_set } => {
                     let needed = always.iter().chain(once_set).chain(&[SUM, APPLIED]);
                     if needed.into_iter().any(|name| name.as_bytes() == key) {
@@ -405,6 +412,8 @@ impl IncomingSnapshotWriter {
                 .set_durability(Durability::None)
                 .or_fault(STORING)?;
         } else {
+            // Also store the page allocator's state, so that opening the database after a crash
+            // need not read all tables.
             transaction.set_quick_repair(true);
         }
         let mut batch = TableWriteBatch::new(&transaction, self.tables, sum);

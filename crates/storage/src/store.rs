@@ -8,6 +8,9 @@
 //! So batches share one transaction until a reader needs the state. The reader commits the
 //! transaction first.
 //!
+//! *Deferred rows* are new rows that wait in memory until they are merged into their tables
+//! (`deferred.rs`). `is_planted` is true only if the simulation has switched on a deliberate bug.
+//!
 //! **Invariant:** a reader sees every batch that was applied before. Batches between two reads
 //! share one `redb` transaction; opening a view commits it first, and if that fails, the server
 //! reads nothing more.
@@ -237,6 +240,7 @@ impl StateStore {
     /// checkpoints and snapshots. If the blocks that wait for the disk take more memory than the
     /// cache, this also waits until they are written.
     pub async fn lock_writer(&self) -> OwnedMutexGuard<()> {
+        // Subscribe before checking the queue, so that a drain in between is not missed.
         let drained = self.queue_drained.notified();
         if self.database().file.queued_bytes() > self.options.cache_bytes {
             drained.await;
@@ -339,6 +343,8 @@ impl StateStore {
         if earlier_batches + 1 >= OPEN_BATCHES_MAX || bytes + batch_bytes >= OPEN_BYTES_MAX {
             commit(&mut status, database, self.tables)?;
         }
+        // `view` locks the shared view before `open_batches`, so release that first to avoid a
+        // deadlock.
         drop(status);
         drop(writing);
         self.forget_view();
@@ -351,6 +357,7 @@ impl StateStore {
         Ok(result)
     }
 
+    /// Begins a batch in `transaction`, with the rows that its earlier batches left in memory.
     fn batch<'t>(
         &self,
         transaction: &'t WriteTransaction,
@@ -534,6 +541,7 @@ impl StateStore {
 
     /// Replaces the state by a loaded snapshot. Existing read views still show the old state.
     pub fn install(&self, loaded: SnapshotReadyToInstall) -> Result<StatePosition, Fault> {
+        // Holding `writing` keeps batches out until the databases are swapped.
         let writing = self.writing.lock();
         let (new, durable) = loaded.put_in_place(STATE)?;
         let sum = row_sum::stored(&StateReadView::open(&new, self.tables)?)?;

@@ -49,6 +49,8 @@ pub(super) struct FileBackedRaftLog(Mutex<OpenLog>);
 
 /// The part of the log that is in memory. An offset counts all bytes since the log was created.
 struct OpenLog {
+    /// The state that all records so far add up to, such as the last, committed and purged
+    /// positions. A *summary record* stores it in the log.
     summary: RaftLogSummary,
     entries: LogEntryIndex,
     /// The files that are full, the oldest first, each with the last position of the log at its
@@ -165,6 +167,8 @@ impl OpenLog {
 
     /// Adds a record to the next flush. Begins a new file if the last one is full.
     fn add(&mut self, record: LogRecord) -> io::Result<()> {
+        // Apply the record to a copy, so that `self.summary` is unchanged if applying or encoding
+        // fails.
         let mut summary = self.summary;
         record.apply_to(&mut summary)?;
         let bytes = self.encode(&record)?;
@@ -195,6 +199,7 @@ impl OpenLog {
     /// entries.
     fn flush(&mut self, done: RaftLogFlushCallback) -> io::Result<()> {
         let purged = self.summary.purged;
+        // A full file is obsolete once the last position at its end has been purged.
         let is_obsolete = |(_, last): &mut (_, _)| purged.is_some() && *last <= purged;
         while let Some((file, _)) = self.full_files.pop_front_if(is_obsolete) {
             self.next_flush.obsolete_files.push(file);
@@ -293,6 +298,8 @@ impl DurableRaftLog for FileBackedRaftLog {
 
     fn begin_read(&self, from: u64, to: u64) -> io::Result<LogRead> {
         let log = self.0.lock();
+        // Entries before `first_cached` are read from the files, later and without the lock. The
+        // others are taken from the cache now.
         let first_cached = log.entries.first_cached();
         let extents = log.extents(from..to.min(first_cached));
         let cached: Vec<_> = log.entries.cached(from.max(first_cached)..to).collect();

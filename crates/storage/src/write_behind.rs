@@ -167,6 +167,8 @@ impl WriteBehindFile {
     ) -> io::Result<()> {
         let mut queue = self.0.queue.write();
         queue.check()?;
+        // While operations are queued, new ones must queue up behind them. Only a deliberate bug of
+        // the simulation lets them overtake.
         let may_overtake = is_planted(PlantedStorageBug::WriteOvertakesCheckpoint);
         if queue.is_deferring || (!queue.operations.is_empty() && !may_overtake) {
             return add(&mut queue);
@@ -177,6 +179,7 @@ impl WriteBehindFile {
 }
 
 impl OperationQueue {
+    /// Fails if a queued operation has failed earlier.
     fn check(&self) -> io::Result<()> {
         self.error
             .as_ref()
@@ -198,6 +201,8 @@ impl OperationQueue {
         let Some(FileOperation::Write(blocks)) = self.operations.front_mut() else {
             return;
         };
+        // `written` has clones of the queued blocks, which share their memory. So another pointer
+        // means that the block was replaced.
         for (offset, block) in written {
             if blocks
                 .get(offset)

@@ -278,7 +278,8 @@ fn code(status: StatusCode) -> Code {
     }
 }
 
-/// The path of a request below the console, and its route with the id, name or code in it.
+/// The path of a request below the console. If it matches a route, also that route and the path's
+/// variable part: an id, a name or a link's code.
 fn path_and_route(parts: &Parts) -> (&str, Option<(Path, &str)>) {
     let path = parts.uri.path().strip_prefix(CONSOLE);
     let path = path.unwrap_or_default().trim_matches('/');
@@ -350,6 +351,7 @@ fn starts_session(web: &Web, route: Path, query: &FormValues, has_form: bool) ->
     if route == Path::ConsoleLogin {
         return has_form || query.find(login::AGAIN).is_some();
     }
+    // The page for a forgotten password, and its form if this server sends reset emails.
     if route == Path::Forgotten {
         return !has_form || web.sends_reset_email();
     }
@@ -447,11 +449,13 @@ async fn respond_unauthenticated(
         (Some(Path::ConsoleLogout), Some(_)) => {
             self_service::own::log_out(web, &caller, &parts.headers, /* everywhere */ false).await
         }
+        // Any other page needs a session, so log in first and return to it afterwards.
         (_, None) => {
             let next = parts.uri.path_and_query();
             let next = next.map_or(CONSOLE, |next| next.as_str());
-            Ok(Reply::To(login::path(next, false)))
+            Ok(Reply::To(login::path(next, /* again */ false)))
         }
+        // Any other form is rejected, because its session has ended.
         (_, Some(_)) => {
             let page = LoginForms::for_console(web, language, CONSOLE).first_page("");
             Ok(page.forbidden("problem-session-ended").into())

@@ -117,7 +117,7 @@ impl<'a> LoginForms<'a> {
 
     /// Creates the page that asks for username and password, and offers passkeys and providers.
     pub(crate) fn first_page(&self, name: &str) -> Page {
-        self.password_page(name, false)
+        self.password_page(name, /* stays_logged_in */ false)
     }
 
     fn password_page(&self, name: &str, stays_logged_in: bool) -> Page {
@@ -201,6 +201,8 @@ impl<'a> LoginForms<'a> {
             form.fields.push(remember);
         }
         let page = self.page("login-confirm");
+        // The link back to the first page passes the hidden fields in its query, so that the login
+        // still continues at the same place.
         let mut query = form_urlencoded::Serializer::new(String::new());
         let first_page = self
             .to
@@ -389,10 +391,10 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, browser, session?).await)
     }
 
-    /// Revokes the browser's previous session, unless the login has continued it. Its cookie is
-    /// about to be replaced, so a later logout could not revoke that session or its app grants.
-    /// Errors are ignored so as not to lose the new session, which may have used up a recovery
-    /// code.
+    /// Completes a login with `session`, and revokes the browser's previous session, unless the
+    /// login has continued it. The previous cookie is about to be replaced, so a later logout could
+    /// not revoke that session or its app grants. Errors are ignored so as not to lose the new
+    /// session, which may have used up a recovery code.
     async fn logged_in(
         &self,
         caller: &Caller,
@@ -475,6 +477,7 @@ pub(crate) fn safe_next_path(next: &str) -> &str {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', '?']));
     let is_sso_page = next.starts_with(&Url::Device.with_query(""))
         || next.starts_with(&Url::Resume.with_query(""));
+    // Browsers read a backslash as a slash, and drop tabs and line breaks from a URL.
     let is_plain = next
         .bytes()
         .all(|byte| byte.is_ascii_graphic() && byte != b'\\');

@@ -49,7 +49,7 @@ pub(crate) const TABLE: Table<GroupMembership> = Table::of_keys(7, "members", ch
 
 /// Memberships by member. Key: id of the member (16 bytes) and group id (16 bytes). Value: empty.
 pub(crate) const GROUPS_OF: StateTable = StateTable {
-    check_whole: check_sides,
+    check_whole: check_both_directions,
     is_scattered: true,
     ..table(8, "groups_of", check_group_of)
 };
@@ -95,7 +95,7 @@ fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 
 /// Checks that every row of `members` has a matching row in `groups_of`. `check_group_of` has
 /// checked that every row of `groups_of` has one in `members`.
-fn check_sides(view: &StateReadView) -> Result<(), Fault> {
+fn check_both_directions(view: &StateReadView) -> Result<(), Fault> {
     let of_groups = view.count(&TABLE.raw)?;
     let of_members = view.count(&GROUPS_OF)?;
     if of_groups != of_members {
@@ -121,6 +121,7 @@ fn check_groups(view: &StateReadView) -> Result<(), Fault> {
     let mut previous_group = None;
     view.scan(&TABLE.raw, None, |key, _| {
         let group = membership(key)?.group;
+        // The rows are sorted by group, so each group is looked up only at its first row.
         let is_next_group = previous_group.replace(group) != Some(group);
         if is_next_group && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
             inconsistent(format!("the group {group} has members, but does not exist"))?;
@@ -166,6 +167,7 @@ pub(crate) fn groups_of(
         let suspended = suspended_groups(rows)?;
         groups.retain(|group| suspended.binary_search(group).is_err());
     }
+    // Apply the committed changes whose members are still staged, keeping `groups` sorted.
     for change in staged::committed(rows)? {
         // The key of a staged member includes its kind, which is unknown here, so each is tried.
         for &kind in ObjectKind::ACCOUNTS {
@@ -279,6 +281,7 @@ fn group_of_key(membership: &GroupMembership) -> Vec<u8> {
     [*membership.member.as_bytes(), *membership.group.as_bytes()].concat()
 }
 
+/// Decodes a key of [`TABLE`]. A key that is too short leaves empty parts, which are rejected.
 pub(crate) fn membership(key: &[u8]) -> Result<GroupMembership, Fault> {
     let (group, rest) = key.split_at_checked(16).unwrap_or_default();
     let (kind, member) = rest.split_first().unwrap_or((&0, &[]));
@@ -289,6 +292,7 @@ pub(crate) fn membership(key: &[u8]) -> Result<GroupMembership, Fault> {
     })
 }
 
+/// Decodes a key of [`GROUPS_OF`] into the ids of the member and the group.
 fn member_and_group(key: &[u8]) -> Result<(ObjectId, ObjectId), Fault> {
     let (member, group) = key.split_at_checked(16).unwrap_or_default();
     Ok((

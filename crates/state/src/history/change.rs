@@ -1,5 +1,8 @@
 //! Stored history: records of changes by revision, and an index that finds the changes of other
-//! objects that concern an object.
+//! objects that concern an object. Such a change is a *mention* of that object.
+//!
+//! The history keeps only the records after its *floor* (`CHANGES_FLOOR`), the revision up to which
+//! all records were deleted. To *redact* a record is to remove an object's names and values.
 
 use std::collections::BTreeMap;
 
@@ -80,6 +83,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
             "the changes have {bytes} bytes, but the stored total is {counted}"
         ));
     }
+    // The last change of each object, existing or deleted (a tombstone), must have its record.
     let mut unrecorded = None;
     // Sets `unrecorded` if the record is missing, and returns whether the scan should continue.
     let mut check_recorded = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
@@ -155,6 +159,7 @@ pub(crate) fn last_missing_in(
 ) -> Result<Option<Revision>, Fault> {
     let applied = |view: &StateReadView| Ok::<_, Fault>(view.applied()?.map_or(0, |at| at.index));
     let last = last_until(local, Revision(applied(local)?))?.map_or(0, |until| until.0);
+    // `other` proves nothing about a revision that it has already deleted, or not yet applied.
     if last <= other.number(CHANGES_FLOOR)? || last > applied(other)? {
         return Ok(None);
     }
@@ -277,6 +282,7 @@ pub(crate) fn encode(recorded: &HistoryRecord) -> Vec<u8> {
     .encode_to_vec()
 }
 
+/// Converts the record of an object's change to its stored protobuf message.
 fn message(record: &ChangeRecord) -> proto::ChangeRecord {
     let origin = record.origin.as_deref();
     let attributes = record.attributes.iter();

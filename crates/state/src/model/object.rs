@@ -57,6 +57,7 @@ pub(crate) fn find(
 /// The ids of all accounts, in ascending order. Skips the ids in the index of group names, so that
 /// no object has to be decoded.
 pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
+    // Every group has a row in the index of group names, so all other objects are accounts.
     let mut groups = BTreeSet::new();
     unique::scan(rows, GROUP_NAME, None, |id| {
         groups.insert(id);
@@ -182,6 +183,7 @@ pub(crate) fn list(
     let mut page = SearchPageBuilder::new(after, limits);
     let read = |value: &[u8]| Ok((decode(value)?, value.len()));
     match source {
+        // This function does not use the search index, so `Prefiltered` means a full scan here.
         SearchCandidateSource::All | SearchCandidateSource::Prefiltered(_) => {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
             rows.scan(&TABLE.raw, after, |_, value| {
@@ -221,6 +223,7 @@ struct SearchPageBuilder {
     bytes: usize,
     objects_read: usize,
     bytes_read: usize,
+    /// The last object that was added to the page or ruled out. The next page begins after it.
     last_read: Option<ObjectId>,
     has_more: bool,
 }

@@ -113,11 +113,16 @@ impl SearchIndex {
             return;
         }
         let mut content = self.content.write();
-        // With that many changes, building the index again is no more work.
+        // If more changes are pending than the index has rows, rebuilding it is no more work than
+        // applying them.
         let is_outdated = content.pending.len() > content.blocks.len() * ROWS_MAX + RECENT_MAX;
+        // A batch that recorded no log position has the revision `NEVER`. No reader can tell
+        // whether its view has that batch, so the index is disabled.
         if is_outdated || revision == NEVER {
             *content = Content::empty(revision);
         }
+        // An unused index does not record changes, so it can never serve readers from before this
+        // batch.
         if content.extent == Extent::Unused {
             content.floor = content.floor.max(revision);
             return;
@@ -322,6 +327,8 @@ impl Content {
     fn set(&mut self, id: &ObjectId, row: Option<Row>) {
         self.variants
             .set(*id, row.as_ref().map_or(&[], |row| &row.variants));
+        // A row is replaced by removing the old one, if any, and inserting the new one. `at` is the
+        // position of the block in the index, and `position` that of the row in the block.
         let mut at = self.blocks.partition_point(|block| block.last_id() < *id);
         if let Some(block) = self.blocks.get_mut(at)
             && let Ok(position) = block.ids().binary_search(id)
@@ -369,6 +376,7 @@ impl Content {
         }
     }
 
+    /// The objects that have changed after `revision`. Complete only if that is at least `floor`.
     fn changed_since(&self, revision: Revision) -> impl Iterator<Item = ObjectId> {
         let newer = self.recent.iter().rev();
         newer.map_while(move |(changed, id)| (*changed > revision).then_some(*id))
@@ -376,6 +384,7 @@ impl Content {
 
     /// Computes one step: the ids after `after` that may match for a reader at `revision`.
     fn candidates(&self, prefilter: &Prefilter, after: ObjectId, revision: Revision) -> Step {
+        // The step ends at the last indexed id, or earlier if it reaches one of its limits.
         let mut until = match self.extent {
             Extent::Until(end) => Some(end),
             Extent::Unused | Extent::All => None,
@@ -395,6 +404,8 @@ impl Content {
             for (at, rows) in (first..).zip(&selected[..span.blocks.len()]) {
                 let block = &self.blocks[at];
                 ids.extend(block::positions(*rows).map(|row| block.ids()[row]));
+                // The work for a span is done at once, so `WORK_MAX` ends a step only between
+                // spans.
                 let is_last_of_span = at + 1 == first + SPAN_BLOCKS;
                 let is_enough =
                     ids.len() >= CANDIDATES_MAX || (is_last_of_span && work >= WORK_MAX);

@@ -4,7 +4,8 @@
 //! and memberships. The *search index* is in memory, and finds parts of names and recent changes.
 //! Both only propose *candidates*, on which the caller evaluates the filter. A `budget` is the
 //! number of ids that a search may still collect, and a *holder* is an object that has a certain
-//! value.
+//! value. A *variant* is a spelling that LDAP considers equal to a searched text, but that has
+//! another key in the stored indexes.
 
 use quorid_directory::{
     AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, Schema, SearchFilter,
@@ -65,7 +66,9 @@ impl ReadView {
         if let SearchCandidateSource::Ids(ids) = &source
             && ids.len() > FEW_MEMBERS
         {
-            self.inline_members(filter, &mut LISTED_MAX.min(ids.len() * 2))?;
+            // Listing the members pays only if they are not many more than the candidates.
+            let mut member_budget = LISTED_MAX.min(ids.len() * 2);
+            self.inline_members(filter, &mut member_budget)?;
         }
         Ok(source)
     }
@@ -203,6 +206,8 @@ impl ReadView {
         is_visible: &dyn Fn(AttributeNumber) -> bool,
         budget: &mut usize,
     ) -> Result<SearchCandidateSource, Fault> {
+        // First try the indexes that answer the filter as a whole: a unique value, a list of ids,
+        // an indexed value, any value of an indexed attribute, and a prefix.
         if let Some(key) = visible_unique_key(filter, self.schema(), is_visible) {
             let owner = self.unique_value_owner(&key)?;
             return Ok(SearchCandidateSource::Ids(owner.into_iter().collect()));
@@ -225,12 +230,15 @@ impl ReadView {
             && is_visible(attribute)
         {
             let limit = HOLDERS_MAX.min(*budget);
+            // Reading one more than `limit` shows whether the list is complete.
             let holders = self.holders_with_prefix(attribute, prefix, limit + 1)?;
             let ids = charge_budget(holders, budget);
             if ids.len() <= limit {
                 return Ok(SearchCandidateSource::Ids(sorted_set(ids)));
             }
         }
+        // Otherwise it depends on the kind of filter. For `And`, the candidates of any one part
+        // suffice. For `Or`, those of all parts are needed.
         Ok(match filter {
             SearchFilter::And(filters) => {
                 for filter in filters {
@@ -311,7 +319,8 @@ fn required_lookup<'f>(
     let lookup_in = |filter| required_lookup(filter, schema, is_visible);
     let is_unique = || visible_unique_key(filter, schema, is_visible).is_some();
     if let SearchFilter::And(filters) = filter {
-        // A unique value names one object, but a set of ids may be large.
+        // Prefer a unique value to the lookups in the parts: it names one object, but a set of ids
+        // may be large.
         if is_unique() {
             return Some(filter);
         }

@@ -55,6 +55,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// assigned earlier.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let schema = &schema::read(view)?;
+    // Each row must be counted exactly once. Values that are never reused are left out here,
+    // because `permanent` counts their rows.
     let mut values = 0;
     view.scan(&object::TABLE.raw, None, |_, object| {
         let object = object::decode(object)?;
@@ -108,6 +110,8 @@ pub(crate) fn holders_with_prefix(
     prefix: &UniqueValueKey,
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
+    // A scan by prefix begins after the prefix itself, so the row with exactly that key is read
+    // separately.
     let exact = TABLE.get(rows, prefix)?;
     let limit = limit.saturating_sub(usize::from(exact.is_some()));
     let holder = |_: &[u8], id: &[u8]| object_id(id);

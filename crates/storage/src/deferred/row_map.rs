@@ -27,6 +27,7 @@ pub(crate) struct RowMap {
     leaves: Arc<Vec<Entry>>,
 }
 
+/// A leaf in the map's sorted list of leaves.
 #[derive(Clone)]
 struct Entry {
     /// The [`prefix`] of the leaf's first key. A search that read each leaf would spend its time on
@@ -81,9 +82,10 @@ impl RowMap {
         let mut leaves = self.leaves[self.leaf_for(start)..]
             .iter()
             .map(|entry| &entry.leaf);
+        // Only the first leaf can begin before `start`. A row whose key equals `after` is skipped.
         let first = leaves.next().map(|leaf| match leaf.find(start) {
-            Ok(at) => leaf.rows(at + usize::from(after.is_some())),
-            Err(at) => leaf.rows(at),
+            Ok(at) if after.is_some() => leaf.rows(at + 1),
+            Ok(at) | Err(at) => leaf.rows(at),
         });
         let rows = first.into_iter().chain(leaves.map(|leaf| leaf.rows(0)));
         rows.flatten().take_while(move |(key, _)| key.0 == table)
@@ -127,6 +129,7 @@ impl RowMap {
     pub(crate) fn take_after(&mut self, key: RowKey<'_>) -> Self {
         let mut taken = Self::default();
         let mut leaves = self.leaves.iter().enumerate().skip(self.leaf_for(key));
+        // Find the first leaf with a row after `key`. `kept` is the number of its rows up to `key`.
         let next = leaves.find_map(|(index, Entry { leaf, .. })| {
             let kept = leaf.slots.partition_point(|slot| leaf.row(*slot).0 <= key);
             (kept < leaf.slots.len()).then(|| (index, kept, Leaf::from_sorted(leaf.rows(kept))))
@@ -225,6 +228,8 @@ impl Leaf {
     /// all.
     fn split(&self) -> [Self; 2] {
         let mut bytes = 0;
+        // Split by size: the first leaf takes rows until it is half full, and keeps a slot free.
+        // Copying the rows also drops the bytes of removed ones.
         let in_first = self.slots.iter().take(LEAF_ROWS - 1).take_while(|slot| {
             let is_in_first_half = bytes < CONTENT_BYTES / 2;
             bytes += usize::from(slot.end - slot.key);

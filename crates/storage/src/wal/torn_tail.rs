@@ -27,6 +27,8 @@ const SECTOR_BYTES: usize = 512;
 /// Cuts the log in `folder` off at the offset `end`. Bytes other than zeros are kept in a file of
 /// their own first.
 pub(super) fn cut(folder: &Path, end: u64) -> io::Result<()> {
+    // From the newest file on, remove those that begin at or after `end`, and shorten the one that
+    // has the last valid byte.
     for (start, path) in files::list(folder)?.into_iter().rev() {
         let file = LogFileContent::read(start, &path)?;
         let valid_bytes = end.saturating_sub(start) as usize;
@@ -41,8 +43,10 @@ pub(super) fn cut(folder: &Path, end: u64) -> io::Result<()> {
 }
 
 impl LogFileContent {
-    /// Returns an error if a power cut does not explain the damage of the record at the offset
-    /// `at`, or if the record had been synced. `synced` is the offset of the log's sync mark.
+    /// Checks that the unreadable record at the offset `at` of this file is *torn*, that is, half
+    /// written by a power cut. Fails if a power cut does not explain the damage, or if the record
+    /// had been synced. `synced` is the offset in the whole log up to which it is known to be on
+    /// disk.
     pub(super) fn check_is_torn(
         &self,
         at: usize,
@@ -69,6 +73,7 @@ impl LogFileContent {
             || *read_to > written_end
             || *read_to >= self.zeros_from + size_of::<u32>();
         let is_cut_off = reads_past_end && self.records_after(at).next().is_none();
+        // The sectors that the decoder has read, without those that follow the written data.
         let sectors = at / SECTOR_BYTES..written_end.min(*read_to).div_ceil(SECTOR_BYTES);
         let looks_torn = is_cut_off || self.has_unwritten_sector(at, sectors);
         if looks_torn && !self.has_flipped_bit(at) {
@@ -94,6 +99,7 @@ impl LogFileContent {
                 let sector = (at + bit / 8) / SECTOR_BYTES;
                 return !self.has_unwritten_sector(at, sector..sector + 1);
             }
+            // Flip the bit back before trying the next one.
             bytes = flip(bytes, bit);
         }
         false

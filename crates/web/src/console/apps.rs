@@ -75,6 +75,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         let open_to = reader.open_to(&service).await?;
         let names = open_to.groups().iter().map(|group| group.name().to_owned());
         let mut groups: Vec<_> = names.collect();
+        // Without group names, say in words who has access. Nobody is assigned to an M2M
+        // application.
         if groups.is_empty() && kinds != [Kind::Machine] {
             let open = match open_to {
                 OpenTo::Groups(_) => "nobody",
@@ -271,6 +273,7 @@ pub(super) async fn page(
     let mut page = Page::new(display_name(&app));
     page.avatar = Some(avatar(visit, &app));
     if visit.query.get("done") == "created" {
+        // This page is the last of the three steps of adding an application.
         page.badges.push(catalog::step(3));
     }
     if !reader.may_log_in(&app) {
@@ -295,12 +298,14 @@ pub(super) async fn page(
     } else {
         settings.folded()
     };
+    // `tried::section` offers URLs that the app has sent, for an admin to accept.
     let mut setup: Vec<_> = tried::section(&app).into_iter().chain(presets).collect();
     setup.push(settings);
     setup.extend(endpoints.map(PageSection::folded));
     page.add_tab("setup", "Setup", setup);
 
     let parsed = App::parse(&app);
+    // The tab Access: the APIs that an M2M application calls, or else who has access.
     let mut assignments = Vec::new();
     if parsed.kinds() == [Kind::Machine] {
         assignments.push(apis(&reader, &app)?);
@@ -312,6 +317,7 @@ pub(super) async fn page(
         assignments.extend(scopes.into_iter().chain(roles).chain(allow_all));
     }
     page.add_tab("access", "Access", assignments);
+    // The remaining tabs. Only a confidential OAuth client has client secrets.
     let is_oauth = parsed.protocol == Protocol::Oauth;
     if !parsed.is_public && is_oauth {
         let secrets = secrets(visit, selector, &app).await?;
@@ -379,6 +385,7 @@ pub(super) async fn change_secrets(
     visit: &Visit,
     selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
+    // `revoke` returns false if the form names no secret to revoke.
     if tokens::revoke(visit).await? {
         let back = subject::path_here(visit, selector);
         Ok(Reply::To(back.done(SECRET_REVOKED)))

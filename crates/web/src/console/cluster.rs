@@ -159,8 +159,8 @@ fn card(overview: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> C
     };
     let is_leader = overview.cluster.leader == Some(server.member.id);
     let tone = if is_leader { Tone::Good } else { Tone::Plain };
-    let is_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
-    let soon = if is_soon { " soon" } else { "" };
+    let expires_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
+    let soon = if expires_soon { " soon" } else { "" };
     let mut lines = vec![
         match overview.committed().saturating_sub(status.applied_index) {
             0 => "In sync".to_owned(),
@@ -248,6 +248,8 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
         lines.push("The servers have different versions.".to_owned());
     }
     let levels = reports().map(|(_, report)| (report.status.level, report.status.supported_level));
+    // The feature level can rise once every server responds and supports a higher one. If no server
+    // has responded, there is nothing to advise.
     let level = levels.clone().map(|(level, _)| level).max()?;
     let supported_by_all = levels.map(|(_, supported)| supported).min()?;
     if supported_by_all > level && reports().count() == overview.members.len() {
@@ -320,7 +322,7 @@ fn status_facts(
     member: &ClusterMemberStatusReport,
     status: &ServerStatus,
 ) -> PageSection {
-    let yes = |flag| if flag { "yes" } else { "no" };
+    let yes_or_no = |flag| if flag { "yes" } else { "no" };
     let hours = status.uptime_seconds / 3600;
     let up = match hours {
         0 => format!("{} minutes", status.uptime_seconds / 60),
@@ -334,12 +336,12 @@ fn status_facts(
         .fact("Term", status.term)
         .fact("Revision", status.applied_index)
         .fact("Changes behind", behind)
-        .fact("Holds a read lease", yes(status.holds_read_lease))
+        .fact("Holds a read lease", yes_or_no(status.holds_read_lease))
         .fact("Last checkpoint", status.checkpoint_index)
         .fact("Free disk space", free_space_lines(status).join(", "))
         .fact("Log and state", format_size(status.disk_bytes))
         .fact("Clock ahead of the other servers by", format!("{ahead} ms"))
-        .fact("Clock is wrong", yes(status.clock_is_wrong))
+        .fact("Clock is wrong", yes_or_no(status.clock_is_wrong))
         .fact(
             "Certificate expires",
             time(Time(status.certificate_expires_ms)),
@@ -364,6 +366,7 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     // The periods are newest first, so the one before each is the next in the list.
     let before = periods.iter().skip(1).map(Some).chain([None]);
     let rows = periods.iter().zip(before).map(|(period, before)| {
+        // If the previous period had no leader, also say how long that lasted.
         let leaderless = before.filter(|previous| previous.leader.is_none());
         let mut events = vec![match &period.leader {
             Some(leader) => format!("{leader} is the leader"),

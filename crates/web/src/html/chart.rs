@@ -73,6 +73,7 @@ fn scale(top: f64) -> [String; 3] {
 fn bars(values: &[f64], slots: usize, top: f64) -> String {
     let mut bars = String::new();
     let total_width = (MINUTES + 1) * STEP;
+    // A fifth of each slot stays empty on either side of its bar.
     let margin = total_width / slots / 5;
     for (slot, value) in (slots.saturating_sub(values.len())..).zip(values) {
         if *value > 0.0 {
@@ -80,6 +81,7 @@ fn bars(values: &[f64], slots: usize, top: f64) -> String {
             let height = (HEIGHT * value / top).max(0.5);
             let left = slot * total_width / slots + margin;
             let width = total_width / slots - 2 * margin;
+            // Draw a rectangle from its bottom left corner: up, right, down, and close it.
             let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
             drawn.expect("writing to memory");
         }
@@ -87,8 +89,8 @@ fn bars(values: &[f64], slots: usize, top: f64) -> String {
     bars
 }
 
-/// Creates the chart of today's logins and those of the six days before, on one scale with the
-/// failed ones.
+/// Creates the chart of today's logins and those of the six days before. Each bar counts all
+/// attempts, and the failed ones are drawn as a part of it.
 pub(crate) fn login_chart(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarChart {
     let weekday = |hour: &LoginCounts| zone.weekday(hour.start);
     let days: Vec<_> = hours
@@ -140,7 +142,8 @@ pub(crate) fn last_hour_charts(minutes: &[OneMinuteServerStatistics]) -> Vec<Bar
     ]
 }
 
-/// Rounds a chart value to two or three significant digits.
+/// Formats a chart value with two decimals below 1, and one below 10. Larger values and whole
+/// numbers get none.
 fn rounded(value: f64) -> String {
     let digits = match value {
         value if value >= 10.0 || value.fract() == 0.0 => 0,

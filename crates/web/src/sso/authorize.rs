@@ -54,6 +54,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         let cause = NonRedirectableError::UnknownClient { client_id };
         return Ok(invalid_request_reply(request, &cause));
     };
+    // With a `request_uri`, the app has sent the actual request in advance (RFC 9126).
     if let Some(uri) = parsed.pushed_uri() {
         return Box::pin(begin_pushed(request, &app, uri)).await;
     }
@@ -123,6 +124,7 @@ async fn begin_pushed(
             };
             let path = resume_path(request, &pending);
             Ok(if request.is_post {
+                // A redirect after a form could not end at the app, so a page forwards instead.
                 BrowserReply::Next(path)
             } else {
                 BrowserReply::To(path)
@@ -132,7 +134,8 @@ async fn begin_pushed(
     }
 }
 
-/// Sends the app the error for a request that matches its registration.
+/// Sends the app the OAuth error for a request whose redirect URI has been validated. A failure of
+/// the service is returned as an error instead.
 fn reject(
     request: &SsoHttpRequest,
     authorization: &AuthorizationRequest,
@@ -302,6 +305,7 @@ pub(super) async fn accepted_visitor(
     // With `prompt=none`, the app gets an error wherever the user would get a page.
     let is_passive = pending.request.prompt.contains(&OidcPromptParameter::None);
     Ok(match visitor {
+        // For the expected user, `unmet` can now only be a missing second factor.
         Some(visitor) if is_expected_user(request.keys().await?, pending, app, &visitor) => {
             match unmet {
                 None => Ok(visitor),
@@ -376,9 +380,12 @@ fn needs_fresh_login(
 ) -> Result<bool, ServiceError> {
     let service = request.service();
     let user = &visitor.user;
+    // A step-up request does not accept a login that skipped MFA on a remembered device.
     if pending.request.wants_fresh_second_factor() && user.login.is_remembered() {
         return Ok(true);
     }
+    // `max_age` and `prompt=login` do not accept a silent login, for which an identity provider may
+    // only have remembered the user.
     if pending.request.wants_recent_login() && user.login.is_silent() {
         return Ok(true);
     }
@@ -406,6 +413,7 @@ fn satisfies_mfa(
     visitor: &Visitor,
 ) -> Result<bool, ServiceError> {
     let user = &visitor.user;
+    // The user has passed MFA at an identity provider whose methods this directory trusts.
     if user.login.is_trusted() {
         return Ok(true);
     }
@@ -514,6 +522,8 @@ async fn proceed(
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
     };
+    // Check that the user has access to the app. `apis` are the requested APIs that the user has
+    // access to.
     let apis = match service
         .sso()
         .admit_request(app, authorization, &visitor.user.account)?
@@ -616,7 +626,7 @@ fn with_exit_links(
     let language = page.language;
     let mut page = page.link(
         language.text("login-other-account"),
-        login::path(request, pending, true),
+        login::path(request, pending, /* again */ true),
     );
     let back = pending.request.target.failure(&request.sso.url, error);
     if let AuthorizationResponse::Redirect { location } = back {

@@ -37,6 +37,7 @@ const WIDE: u8 = 0x80;
 pub(super) fn positions(mut rows: Rows) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
         let position = (rows != 0).then(|| rows.trailing_zeros() as usize);
+        // Clear the lowest set bit.
         rows &= rows.wrapping_sub(1);
         position
     })
@@ -123,7 +124,7 @@ fn pack(values: &[(u8, String)]) -> Option<Vec<u8>> {
 pub(super) struct Block {
     ids: Vec<ObjectId>,
     stamps: Vec<Stamp>,
-    /// No row has a later time or version.
+    /// An upper bound: no row has a later time or version. Removing a row does not lower it.
     newest: Stamp,
     /// The end of each row in `packed`.
     ends: Vec<u32>,
@@ -175,6 +176,8 @@ impl Block {
                 .iter()
                 .rfold(0, |all, byte| all << 8 | usize::from(*byte))
         };
+        // Each entry has one byte for the attribute's position, then `width` bytes each for the
+        // start and the length of its text.
         let (entries, texts) = rest.split_at(usize::from(count & !WIDE) * (1 + 2 * width));
         entries.chunks_exact(1 + 2 * width).any(|entry| {
             let start = little_endian(&entry[1..=width]);
@@ -242,6 +245,7 @@ fn offset(bytes: usize) -> u32 {
     u32::try_from(bytes).expect("a block has a few MiB at most")
 }
 
+/// The set of rows whose field in `column` passes. Row 0 is the lowest bit.
 fn rows_where<T>(column: &[T], passes: impl Fn(&T) -> bool) -> Rows {
     let rows = column.iter().rev();
     rows.fold(0, |all, field| all << 1 | Rows::from(passes(field)))

@@ -2,7 +2,7 @@
 //!
 //! The index has a *row* for each object, in blocks of up to 64. A set of rows is a bit mask, from
 //! which each condition removes the rows that fail it. A *signature* is a Bloom filter of the texts
-//! of a row.
+//! of a row. A *column* is the position of an attribute in [`ATTRIBUTES`].
 
 use std::{array, cmp::Reverse};
 
@@ -58,7 +58,7 @@ enum Condition {
 }
 
 /// A text to find in any of several attributes. `contained_in`, `prefix_of` and `equal_to` are sets
-/// of attributes, with one bit for each position in [`ATTRIBUTES`].
+/// of attributes, with one bit for each column.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Text {
     needle: Vec<u8>,
@@ -73,8 +73,9 @@ struct Text {
 type Lookup<'a> = dyn FnMut(&SearchFilter) -> Result<Option<Vec<ObjectId>>, Fault> + 'a;
 
 impl Prefilter {
-    /// Returns `None` if the search index cannot narrow this filter down. It ignores attributes
-    /// that are not visible, and calls `lookup` for the alternatives that it cannot check itself.
+    /// Returns `None` if the search index cannot narrow this filter down. Conditions on attributes
+    /// that are not visible are not checked. `lookup` is called for each alternative of an `Or`
+    /// that the search index cannot check.
     pub(crate) fn new(
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
@@ -162,6 +163,9 @@ impl Condition {
             SearchFilter::Equal { .. } | SearchFilter::Like { .. } => {
                 Self::from_text_filter(filter, is_visible)
             }
+            // The index can check only a lower bound, and a bound of 0 excludes nothing. It has
+            // only the time of the last change, but an object that was created since a time has
+            // also changed since then.
             SearchFilter::Created(times) | SearchFilter::Changed(times) => {
                 (times.start().0 > 0).then(|| Self::ChangedSince(*times.start()))
             }
@@ -169,12 +173,13 @@ impl Condition {
                 (versions.start().0 > 0).then(|| Self::VersionFrom(*versions.start()))
             }
             SearchFilter::Kinds(kinds) if *kinds == ObjectKind::SERVICES => {
-                let (position, text) = SERVICE_MARK;
+                // The index gives each service account a synthetic text, which is searched here.
+                let (column, text) = SERVICE_MARK;
                 let term = Term {
                     text,
                     position: TermPosition::Whole,
                 };
-                Some(Self::from_term(term, position, is_visible))
+                Some(Self::from_term(term, column, is_visible))
             }
             SearchFilter::Not(_)
             | SearchFilter::Between { .. }
@@ -197,19 +202,20 @@ impl Condition {
         let (attribute, terms) = filter
             .terms()
             .filter(|(attribute, _)| is_visible(*attribute))?;
-        let (position, _) = (0..)
+        let (column, _) = (0..)
             .zip(ATTRIBUTES)
             .find(|(_, indexed)| *indexed == attribute)?;
         let conditions = terms
             .into_iter()
-            .map(|term| Self::from_term(term, position, is_visible));
+            .map(|term| Self::from_term(term, column, is_visible));
         Self::all(conditions.collect())
     }
 
-    /// `attribute` is the position of the term's attribute in the index.
+    /// The condition that a value in `column` has the term's `text`. `position` says where in the
+    /// value: anywhere, at its start, or as the whole value.
     fn from_term(
         Term { text, position }: Term<'_>,
-        attribute: u8,
+        column: u8,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Self {
         // A signature mixes all attributes. If one of them is hidden from the caller, no signature
@@ -221,11 +227,7 @@ impl Condition {
             0
         };
         let bit_if = |expected| {
-            if position == expected {
-                1 << attribute
-            } else {
-                0
-            }
+            if position == expected { 1 << column } else { 0 }
         };
         Self::Text(Text {
             needle: text.into(),
@@ -239,13 +241,16 @@ impl Condition {
     /// The conjunction of the conditions, without those that are not worth checking. `None` if
     /// there are no conditions.
     fn all(mut conditions: Vec<Self>) -> Option<Self> {
-        // Long texts exclude the most rows. A single byte excludes too few to be worth checking.
+        // Long texts exclude the most rows, so they are checked first. A condition that is not a
+        // text counts as the longest, so it comes before them and is never dropped.
         let length = |condition: &Self| {
             condition
                 .text()
                 .map_or(usize::MAX, |text| text.needle.len())
         };
         conditions.sort_by_key(|condition| Reverse(length(condition)));
+        // A single byte excludes too few rows to be worth checking. But one condition is always
+        // kept, so that there is still a prefilter.
         let useful = conditions.iter().filter(|condition| length(condition) > 1);
         conditions.truncate(useful.count().max(1));
         match conditions.len() {
@@ -316,6 +321,7 @@ impl Condition {
                 }
             }
             Self::Any(conditions) => {
+                // Each alternative checks only the rows that no earlier one has matched.
                 let mut matched = [0; SPAN_BLOCKS];
                 for condition in conditions {
                     let mut remaining = array::from_fn(|at| rows[at] & !matched[at]);
@@ -328,8 +334,9 @@ impl Condition {
                 span.signatures.narrow(&text.bits, span.first, rows);
                 span.narrow(rows, |block, rows| {
                     *work += rows.count_ones() as usize;
-                    let matched = block::positions(rows & block.all_rows())
-                        .filter(|row| block.any_value(*row, |at, value| text.is_in(at, value)));
+                    let matched = block::positions(rows & block.all_rows()).filter(|row| {
+                        block.any_value(*row, |column, value| text.is_in(column, value))
+                    });
                     matched.fold(0, |all, row| all | 1 << row)
                 });
             }
@@ -341,23 +348,28 @@ impl Condition {
             Self::VersionFrom(version) => span.narrow(rows, |block, _| {
                 block.rows_by_stamp(|stamp| stamp.version >= *version)
             }),
-            Self::Ids(ids) => {
-                let mut ids = &ids[ids.partition_point(|id| *id < span.blocks[0].ids()[0])..];
-                span.narrow(rows, |block, _| {
-                    let end = ids.partition_point(|id| *id <= block.last_id());
-                    let within;
-                    (within, ids) = ids.split_at(end);
-                    let matched = within
-                        .iter()
-                        .filter_map(|id| block.ids().binary_search(id).ok());
-                    matched.fold(0, |all, row| all | 1 << row)
-                });
-            }
+            Self::Ids(ids) => span.narrow_to_ids(rows, ids),
         }
     }
 }
 
 impl Span<'_> {
+    /// Keeps the rows whose id is in `ids`, which are sorted.
+    fn narrow_to_ids(&self, rows: &mut SpanRows, ids: &[ObjectId]) {
+        // The blocks are sorted by id too, so each takes its ids from the front of `remaining`.
+        let first_id = self.blocks[0].ids()[0];
+        let mut remaining = &ids[ids.partition_point(|id| *id < first_id)..];
+        self.narrow(rows, |block, _| {
+            let end = remaining.partition_point(|id| *id <= block.last_id());
+            let (up_to_block, later) = remaining.split_at(end);
+            remaining = later;
+            let matched = up_to_block
+                .iter()
+                .filter_map(|id| block.ids().binary_search(id).ok());
+            matched.fold(0, |all, row| all | 1 << row)
+        });
+    }
+
     /// Keeps the rows that `select` returns. It gets each block that has rows left.
     fn narrow(&self, rows: &mut SpanRows, mut select: impl FnMut(&Block, Rows) -> Rows) {
         for (block, rows) in self.blocks.iter().zip(rows) {
@@ -369,8 +381,8 @@ impl Span<'_> {
 }
 
 impl Text {
-    fn is_in(&self, attribute: u8, value: &[u8]) -> bool {
-        let bit = 1 << attribute;
+    fn is_in(&self, column: u8, value: &[u8]) -> bool {
+        let bit = 1 << column;
         (self.equal_to & bit != 0 && value == self.needle)
             || (self.prefix_of & bit != 0 && value.starts_with(&self.needle))
             || (self.contained_in & bit != 0 && memmem::find(value, &self.needle).is_some())

@@ -200,40 +200,13 @@ async fn form_page(
     let form = Form::for_kind(visit, kind);
     let preset = preset_for(visit, kind);
     let saml_preset = saml_preset_for(visit, kind);
-    // The suggested names. A preset for a web server has no title and suggests none, because it
-    // protects some other app.
-    let (name, title) = preset
-        .map(|preset| (preset.name, preset.title))
-        .or(saml_preset.map(|preset| (preset.name, preset.title)))
-        .filter(|(_, title)| !title.is_empty())
-        .unwrap_or_default();
-    let attribute_field = |attribute: &&str| {
-        let row = reader.schema().by_builtin_name(attribute)?;
-        let mut input = fields::as_app_option(row, fields::field(row));
-        let suggested = match *attribute {
-            "app_name" => title,
-            "login_name" => name,
-            _ => "",
-        };
-        input.value = visit.form.find(&input.name).unwrap_or(suggested).to_owned();
-        if row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url) {
-            input.is_required = true;
-            "Application URL".clone_into(&mut input.label);
-            input.help = Some("The app's URL, such as https://app.example.org.".to_owned());
-        }
-        input.error = errors.get(&row.number).cloned();
-        let (required, _) = form.required;
-        input.is_required |= row.number == required;
-        Some(input)
-    };
-    let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
     let mut form_fields = Vec::new();
     if let Some(preset) = saml_preset {
         let tenant = HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT));
         let help = format!("Enter {}.", preset.tenant);
         form_fields.push(tenant.with_help(help).required());
     }
-    form_fields.extend(attributes.iter().filter_map(attribute_field));
+    form_fields.extend(attribute_fields(visit, &reader, kind, errors));
     let takes_metadata = needs_metadata(visit, kind);
     form_fields.extend(takes_metadata.then(|| saml::metadata_field(visit)));
     let some_users = if kind == Kind::Api {
@@ -265,6 +238,7 @@ async fn form_page(
     }
     form_fields.extend(confirmation::field(visit));
     let chosen = preset_names(visit, kind);
+    // Hidden fields carry the choice from the catalog: a preset, or else the protocol SAML.
     let page_form = PageForm {
         id: Some("new-app"),
         hidden: chosen
@@ -284,6 +258,47 @@ async fn form_page(
         .lead(form.lead)
         .link("Back to the catalog", Url::NewApp)
         .form(page_form))
+}
+
+/// The fields for the attributes of this kind of app, with the entered values or those that the
+/// preset suggests.
+fn attribute_fields(
+    visit: &Visit,
+    reader: &Reader,
+    kind: Kind,
+    errors: &FormFieldErrors,
+) -> Vec<HtmlFormField> {
+    let form = Form::for_kind(visit, kind);
+    let preset = preset_for(visit, kind);
+    let saml_preset = saml_preset_for(visit, kind);
+    // The suggested names. A preset for a web server has no title and suggests none, because it
+    // protects some other app.
+    let (name, title) = preset
+        .map(|preset| (preset.name, preset.title))
+        .or(saml_preset.map(|preset| (preset.name, preset.title)))
+        .filter(|(_, title)| !title.is_empty())
+        .unwrap_or_default();
+    let attribute_field = |attribute: &&str| {
+        let row = reader.schema().by_builtin_name(attribute)?;
+        let mut input = fields::as_app_option(row, fields::field(row));
+        let suggested = match *attribute {
+            "app_name" => title,
+            "login_name" => name,
+            _ => "",
+        };
+        input.value = visit.form.find(&input.name).unwrap_or(suggested).to_owned();
+        if row.number == APP_ADDRESS && preset.is_some_and(SsoAppPreset::needs_url) {
+            input.is_required = true;
+            "Application URL".clone_into(&mut input.label);
+            input.help = Some("The app's URL, such as https://app.example.org.".to_owned());
+        }
+        input.error = errors.get(&row.number).cloned();
+        let (required, _) = form.required;
+        input.is_required |= row.number == required;
+        Some(input)
+    };
+    let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
+    attributes.iter().filter_map(attribute_field).collect()
 }
 
 /// The checkboxes for the flows, unless this kind of app has none.
@@ -405,6 +420,7 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
             ));
         }
     }
+    // A client secret or a warning must be in this response, because a redirect would lose it.
     let mut page = match app.secret {
         Some(secret) => secret_page(visit, &find(&visit.reader().await?, &selector)?, &secret)?,
         None if warnings.is_empty() => {
@@ -434,6 +450,7 @@ fn spec(
     let form = Form::for_kind(visit, kind);
     let edits = fields::edits(reader, None, ObjectKind::Service, &visit.form)?;
     let edits = edits.map_err(CreateError::Fields)?;
+    // `values`, `value` and `flag` read what the form has for an attribute; `None` if it is empty.
     let values = |attribute| {
         let edit = edits.iter().find(|edit| edit.attribute == attribute);
         edit.map(plan::texts)
@@ -443,6 +460,7 @@ fn spec(
     let preset = preset_names(visit, kind);
     let takes_metadata = needs_metadata(visit, kind);
     let (required, if_missing) = form.required;
+    // A preset or SAML metadata supplies the required attribute itself.
     if preset.is_none() && !takes_metadata && values(required).is_none() {
         return Err(CreateError::Fields(
             [(required, if_missing.to_owned())].into(),

@@ -35,7 +35,8 @@ const OFFSET: &str = "offset";
 /// the command line.
 const DOWNLOADED_MAX: usize = 50_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// The query parameters of the report's form.
+/// The query parameters of the report's form. `since` is the start of a period, `at` the time that
+/// the report describes, and `show` one of [`SHOW_CHOICES`].
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
 /// Value and label of each choice of the field `show`. A number is a count of days without use.
 const SHOW_CHOICES: [(&str, &str); 7] = [
@@ -64,6 +65,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
             .section(summary::section(visit).await?)
             .into());
     }
+    // A page size of 0 asks for as many rows as fit one API response.
     let page_size = if is_download { 0 } else { BATCH };
     let query = match parse_query(visit, page_size) {
         Ok(query) => query,
@@ -92,6 +94,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
 /// Turns the URL's parameters into an API request: for the changes of access if `since` is given,
 /// and otherwise for the access at one time. The error is a message for the visitor.
 fn parse_query(visit: &Visit, page_size: u32) -> Result<Query, &'static str> {
+    // `field` and `time` return `None` for a parameter that is missing or empty.
     let field = |name| Some(visit.query.get(name).trim()).filter(|text| !text.is_empty());
     let timestamp = |time: Time| (UNIX_EPOCH + Duration::from_millis(time.0)).into();
     let time = |name| {
@@ -207,6 +210,7 @@ fn section(visit: &Visit, batch: &Table) -> PageSection {
         PageLink::new(name, url_with(visit, &position))
     };
     table.first = (skipped + start > 0).then(|| link("First page", "", 0, 0));
+    // The next page is in the same batch, or else at the start of the next batch.
     table.more = if end < rows.len() {
         Some(link("Next page", visit.query.get("from"), skipped, end))
     } else {

@@ -1,6 +1,9 @@
 //! Web console pages on which users add and remove their own second factors and remembered devices.
 //!
 //! A *second factor* is an MFA method: a passkey, an authenticator app (TOTP) or a recovery code.
+//! It is *confirmed* if it counts at every app. An unconfirmed one, which anyone with the
+//! password could have added, counts only at apps that themselves require MFA. `visit.receipt` is a
+//! cookie which proves that this browser has used a password reset link.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -71,7 +74,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
         } else {
             Url::Factors.done("confirmed")
         };
-        return Ok(Reply::To(login::path(&back, true)));
+        return Ok(Reply::To(login::path(&back, /* again */ true)));
     }
     let token = visit.form.get("id").parse::<TokenId>();
     let result = match (route, token) {
@@ -102,6 +105,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
             service.sessions().revoke(caller, device).await?;
             Ok(Reply::To(Url::Factors.done("forgotten")))
         }
+        // A form to remove a factor or a device without a valid id only shows the overview.
         (FactorPage::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
     };
     match result {
@@ -170,7 +174,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         .with_action(
             language.text("factors-add-passkey"),
             with_next(Url::AddPasskey, next),
-            has_factor,
+            /* is_quiet */ has_factor,
         );
     let add_totp = match of_kind(&mfa, SecondFactorKind::Totp).next() {
         Some(_) => "factors-replace-app",
@@ -193,14 +197,27 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             &here,
         ));
     }
-    let unused_codes = of_kind(&mfa, SecondFactorKind::RecoveryCode).count();
-    let codes = PageSection::new(language.text("factors-codes"))
+    Ok(page
+        .section(recovery_codes_section(visit, &mfa))
+        .section(devices_section(visit, &mfa)))
+}
+
+/// Creates the section that counts the unused recovery codes, with the button that renews them.
+fn recovery_codes_section(visit: &Visit, mfa: &AccountSecondFactors) -> PageSection {
+    let language = visit.language;
+    let unused_codes = of_kind(mfa, SecondFactorKind::RecoveryCode).count();
+    PageSection::new(language.text("factors-codes"))
         .lead(language.text("factors-codes-lead"))
         .fact(language.text("factors-unused"), unused_codes)
         .form(PageForm {
             is_quiet: unused_codes > 0,
             ..PageForm::new(Url::RecoveryCodes, language.text("factors-renew-codes"))
-        });
+        })
+}
+
+/// Creates the section with the browsers in which the visitor may skip the second factor.
+fn devices_section(visit: &Visit, mfa: &AccountSecondFactors) -> PageSection {
+    let language = visit.language;
     let head = [
         "sessions-browser",
         "sessions-since",
@@ -212,10 +229,9 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
     let rows = mfa.devices.iter();
     let rows = rows.map(|device| row(visit, device, forget, Url::ForgetDevice));
     let table = HtmlTable::new(head, language.text("factors-no-devices"), rows);
-    let devices = PageSection::new(language.text("factors-devices"))
+    PageSection::new(language.text("factors-devices"))
         .lead(language.text("factors-devices-lead"))
-        .table(table);
-    Ok(page.section(codes).section(devices))
+        .table(table)
 }
 
 fn of_kind(

@@ -133,7 +133,7 @@ pub(crate) async fn create(
 }
 
 /// Sends a password link to the email address of the account. Returns the page that confirms the
-/// sending.
+/// sending. After the inner `Err`, the link is still valid, and the caller shows it instead.
 async fn send(
     visit: &Visit,
     email: &EmailClient,
@@ -189,7 +189,12 @@ pub(crate) async fn follow(
         // The link is invalid. An earlier submission of the same password form may have used it up,
         // so try to log in with that password.
         return match form.as_ref().filter(|form| !has_passkey(form)) {
-            Some(form) => log_in_after_link(web, language, caller, headers, form, false).await,
+            Some(form) => {
+                log_in_after_link(
+                    web, language, caller, headers, form, /* was_set_now */ false,
+                )
+                .await
+            }
             None => Ok(Reply::Page(invalid_link_page(language))),
         };
     };
@@ -229,7 +234,9 @@ fn has_passkey(form: &FormValues) -> bool {
 struct OpenLink<'a> {
     web: &'a Web,
     language: Language,
+    /// The account that the link belongs to, and what the link allows.
     holder: PasswordResetLinkAccount,
+    /// The link's token, as the browser sent it.
     code: &'a str,
     /// Whether the form also asks for the owner's full name and, if they may change it, username.
     asks_for_names: bool,
@@ -307,13 +314,18 @@ impl OpenLink<'_> {
                     .service
                     .factors()
                     .link_receipt(&self.holder, changed.revision);
-                let response =
-                    log_in_after_link(web, language, caller, headers, form, true).await?;
+                let response = log_in_after_link(
+                    web, language, caller, headers, form, /* was_set_now */ true,
+                )
+                .await?;
                 Ok(response.with_cookies(receipt.as_deref().map(session::receipt_cookie)))
             }
             // The password link is no longer valid, because an earlier form has already used it.
             Err(error) if problem::is_session_ended(&error) => {
-                log_in_after_link(web, language, caller, headers, form, false).await
+                log_in_after_link(
+                    web, language, caller, headers, form, /* was_set_now */ false,
+                )
+                .await
             }
             Err(ServiceError::Unavailable(_)) => {
                 let text = language.text("link-timed-out");
@@ -334,7 +346,12 @@ impl OpenLink<'_> {
             Ok(edits) => edits,
             Err(InvalidInput(why)) => return Ok(self.page(form)?.invalid_input(why).into()),
         };
-        let forms = login_forms(self.web, self.language, headers, true);
+        let forms = login_forms(
+            self.web,
+            self.language,
+            headers,
+            /* is_first_password */ true,
+        );
         let login_result = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
         match login_result.await {
             Ok(outcome) => Ok(login_reply(outcome, &forms, headers)),
@@ -351,7 +368,13 @@ impl OpenLink<'_> {
     /// Redirects to the identity provider `name`, which the new user has chosen as their sign-in
     /// method.
     async fn go_to_provider(&self, caller: &Caller, headers: &HeaderMap, name: &str) -> Reply {
-        let next = login_forms(self.web, self.language, headers, true).next;
+        let next = login_forms(
+            self.web,
+            self.language,
+            headers,
+            /* is_first_password */ true,
+        )
+        .next;
         let intent = Intent::Accept(&self.holder);
         match providers::depart(self.web, caller, headers, name, intent, &next).await {
             Ok((url, cookies)) => Reply::To(url).with_cookies(cookies),

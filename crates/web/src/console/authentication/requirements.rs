@@ -200,6 +200,7 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
         .value;
     let mut rows = Vec::new();
     for requirement in LoginRequirement::ALL {
+        // First the requirements that are directory settings, where 0 means off.
         for scope in [Scope::Everybody, Scope::Roles] {
             let setting = scope.setting(requirement);
             if settings
@@ -209,6 +210,7 @@ async fn list(visit: &Visit, reader: &Reader) -> Result<Page, ServiceError> {
                 rows.push(row(&scope, requirement));
             }
         }
+        // Then the groups and apps that have the requirement's flag.
         let is_set = SearchFilter::equal(requirement.attribute(), true_value());
         for object in reader.all(is_set, OBJECTS_MAX).await? {
             let is_group = object.kind == ObjectKind::Group;
@@ -300,6 +302,7 @@ async fn preview(
         }
     };
     let mut users = found.objects;
+    // `false` sorts first, so users without MFA are at the top.
     users.sort_by_key(has_second_factor);
     let without_mfa = users.iter().filter(|user| !has_second_factor(user)).count();
     let affected = users.iter().map(|user| AffectedUser {
@@ -360,6 +363,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_required = visit.form.find("waive").is_none();
     let reader = visit.reader().await?;
     let scope = match Scope::parse(&reader, &visit.form)? {
+        // Users could not meet a new requirement without single sign-on. Removing one always works.
         Ok(_) if is_required && !visit.has_sso()? => Err(ScopeError::WithoutSso),
         parsed => parsed,
     };

@@ -44,6 +44,7 @@ pub(crate) fn groups(
     let language = visit.language;
     let to = Url::GroupsOf(object.id).to_string();
     let may_manage = object.kind.is_account() && visit.has(Role::UserManager);
+    // The object's own roles, if it is a group. The loop adds those that its groups grant.
     let mut roles = role_labels(language, object);
     let mut rows = Vec::new();
     let mut groups = reader.memberships(&object.id)?;
@@ -224,6 +225,8 @@ async fn all_members(
     allowed: &AllowedObjectActions,
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
+    // Members are ordered by kind and id, so the parameters `kind` and `after` together give the
+    // membership after which this page begins.
     let kind_byte = visit.query.get("kind").parse().ok();
     let kind = kind_byte.and_then(ObjectKind::from_byte);
     let after = kind.zip(visit.query.get("after").parse().ok());
@@ -409,6 +412,7 @@ async fn save(
     if term.is_empty() {
         edit_members(visit, group, members).await?;
     } else {
+        // `None` is valid only for the term `permanent`, which is checked below.
         let hours = term.parse::<u32>().ok().filter(|hours| *hours > 0);
         let invalid = |why: String| reject((StatusCode::UNPROCESSABLE_ENTITY, why));
         let reason = match parse_reason(visit.form.get("reason")) {
@@ -487,6 +491,7 @@ pub(crate) fn find_member(
     input: &str,
 ) -> Result<Result<ObjectSelector, (StatusCode, String)>, ServiceError> {
     let input = input.trim();
+    // `kind` is empty without a prefix, and then both an account and a group are looked up.
     let (kind, name) = match input.split_once(':') {
         Some((kind @ ("account" | "group"), name)) => (kind, name),
         Some(_) | None => ("", input),

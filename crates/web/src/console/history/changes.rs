@@ -106,11 +106,16 @@ pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_unfinished = found.next.is_some() && found.changes.len() < PAGE.changes;
     let mut table = table(visit, found.changes).await?;
     table.empty = "No changes found.";
-    let older = found.next.map(|next| filter::url(visit, Some(next), false));
+    let older = found
+        .next
+        .map(|next| filter::url(visit, Some(next), /* is_complete */ false));
     table.more = older.map(|url| PageLink::new("Older changes", url));
     table.unfinished = is_unfinished.then(|| UnfinishedSearchNotice {
         text: "The search is not finished: only recent changes were searched.",
-        link: PageLink::new("Search all changes", filter::url(visit, search.until, true)),
+        link: PageLink::new(
+            "Search all changes",
+            filter::url(visit, search.until, /* is_complete */ true),
+        ),
     });
     let section = PageSection::default()
         .form(filter::form(visit))
@@ -146,6 +151,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
     let reader = visit.reader().await?;
     let rows = changes.into_iter().map(|change| {
         let stamp = change.record.stamp();
+        // `change.actor` is the name of the author. If it is empty, the stamp's own text is shown.
         let author = match (&stamp.actor, change.actor.as_str()) {
             _ if stamp.is_by_server() => ChangeMetadata::SERVER_LABEL.to_owned(),
             (ChangeAuthor::Admin(name), _) => format!("admin certificate \"{name}\""),
@@ -153,6 +159,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
             (_, name) => name.to_owned(),
         };
         let mut time_and_address = vec![visit.time(stamp.time)];
+        // `address` tells whether the change has a client address that the visitor may see.
         if change.address {
             time_and_address.push(stamp.client.without_port());
         }
@@ -200,6 +207,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
     Ok(HtmlTable::new(head, "Nothing was changed.", rows))
 }
 
+/// Describes a change of an object, with a line for each part. `record` is the one in `change`.
 fn describe_object_change(
     visit: &Visit,
     reader: &Reader,
@@ -240,6 +248,43 @@ fn describe_object_change(
         PasswordEffect::Set { .. } => lines.push("Password: set".to_owned()),
         PasswordEffect::Removed { .. } => lines.push("Password: removed".to_owned()),
     }
+    lines.extend(describe_memberships(visit, reader, change, record)?);
+    for token in &record.tokens {
+        let done = if token.created { "created" } else { "revoked" };
+        lines.push(match token.purpose {
+            TokenPurpose::PasswordLink => format!("Password reset link {done}"),
+            TokenPurpose::ClientSecret => format!("Client secret {} {done}", token.id),
+            TokenPurpose::SecondFactor(SecondFactorKind::Passkey) => {
+                format!("Passkey {done}: {}", token.label.as_str())
+            }
+            TokenPurpose::SecondFactor(SecondFactorKind::Totp) => {
+                format!("Authenticator app {done}")
+            }
+            TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => {
+                format!("Recovery codes {done}")
+            }
+            TokenPurpose::ProviderSecret => format!("Identity provider secret {done}"),
+            TokenPurpose::Program
+            | TokenPurpose::RememberedDevice
+            | TokenPurpose::Session
+            | TokenPurpose::Grant
+            | TokenPurpose::DeviceLogin => {
+                format!("Token {} {done}: {}", token.id, token.label.as_str())
+            }
+        });
+    }
+    Ok(lines)
+}
+
+/// Describes the memberships that a change has added or removed, their expiries, and the reason.
+fn describe_memberships(
+    visit: &Visit,
+    reader: &Reader,
+    change: &VisibleChange,
+    record: &ChangeRecord,
+) -> Result<Vec<String>, ServiceError> {
+    let mut lines = Vec::new();
+    // `change.members` and `change.ends` have the names for the record's lists, in the same order.
     for (member, name) in record.members.iter().zip(&change.members) {
         let name = match name.as_str() {
             "" => member.member.to_string(),
@@ -251,7 +296,7 @@ fn describe_object_change(
             format!("Removed member: {name}")
         });
     }
-    if !is_deleted {
+    if record.change_kind != ObjectChangeKind::Deleted {
         for (group, joined) in record.own_memberships() {
             let name = reader
                 .object(&group)?
@@ -283,30 +328,6 @@ fn describe_object_change(
     let unnamed = record.members.len() - change.members.len();
     if unnamed > 0 {
         lines.push(format!("More membership changes: {unnamed}"));
-    }
-    for token in &record.tokens {
-        let done = if token.created { "created" } else { "revoked" };
-        lines.push(match token.purpose {
-            TokenPurpose::PasswordLink => format!("Password reset link {done}"),
-            TokenPurpose::ClientSecret => format!("Client secret {} {done}", token.id),
-            TokenPurpose::SecondFactor(SecondFactorKind::Passkey) => {
-                format!("Passkey {done}: {}", token.label.as_str())
-            }
-            TokenPurpose::SecondFactor(SecondFactorKind::Totp) => {
-                format!("Authenticator app {done}")
-            }
-            TokenPurpose::SecondFactor(SecondFactorKind::RecoveryCode) => {
-                format!("Recovery codes {done}")
-            }
-            TokenPurpose::ProviderSecret => format!("Identity provider secret {done}"),
-            TokenPurpose::Program
-            | TokenPurpose::RememberedDevice
-            | TokenPurpose::Session
-            | TokenPurpose::Grant
-            | TokenPurpose::DeviceLogin => {
-                format!("Token {} {done}: {}", token.id, token.label.as_str())
-            }
-        });
     }
     Ok(lines)
 }

@@ -207,6 +207,7 @@ pub(crate) fn in_sections(
             field.input = FormInputType::Checkbox {
                 is_checked: is_true(&field.value),
             };
+            // This is what the browser sends if the box is selected, not the current value.
             "true".clone_into(&mut field.value);
         }
         positioned.push((position, field));
@@ -283,6 +284,7 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
 )]
 pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
     let is_multi_valued = row.values_max > 1;
+    // `row.field()` describes how forms present a built-in attribute. Its hint takes precedence.
     let declared = row.field().map_or("", |field| field.hint);
     let help = match row.syntax {
         _ if !declared.is_empty() => declared,
@@ -401,8 +403,8 @@ fn value_fingerprint(value: &str) -> String {
     fingerprint(b"quorid console field", value.trim())
 }
 
-/// Creates the edits for the form fields that the visitor changed, or error messages for invalid
-/// values. `object` is `None` for an object that the form creates.
+/// Creates the edits for the form fields that the visitor changed. The inner `Err` has the error
+/// messages for invalid values. `object` is `None` for an object that the form creates.
 pub(crate) fn edits(
     reader: &Reader,
     object: Option<&DirectoryObject>,
@@ -471,6 +473,7 @@ fn keys(text: &str) -> Vec<&str> {
     let mut in_block = false;
     for line in text.split_inclusive('\n') {
         end += line.len();
+        // A key ends with each line outside a PEM block, with a block's END line, or with the text.
         in_block = (in_block || line.contains("-----BEGIN")) && !line.contains("-----END");
         if !in_block || end == text.len() {
             keys.push(text[start..end].trim());

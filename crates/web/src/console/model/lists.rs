@@ -47,6 +47,7 @@ pub(crate) async fn search(visit: &Visit, kind: ListKind) -> Result<Reply, Servi
             let skipped = visit.query.get("skipped").parse::<u32>().unwrap_or(0) as usize;
             let after = after.as_ref();
             add_continuation(language, &mut table, &query, after, skipped, &found);
+            // `total` counts the whole list, so it says nothing about a filtered one.
             let total = if query.has_conditions() { None } else { total };
             table.range = range(language, skipped, &found, total);
             table
@@ -225,6 +226,7 @@ fn range(
     let last = skipped + found.objects.len();
     let range = format!("{}\u{2013}{last}", skipped + 1);
     let is_last_page = found.next.is_none() && !found.is_unfinished;
+    // On the last page, the total is known even if it was not counted.
     let text = match total.or(is_last_page.then_some(last as u64)) {
         Some(total) => language.plural("desk-range", total, &[("range", &range)]),
         None => range,
@@ -232,7 +234,8 @@ fn range(
     (!found.objects.is_empty()).then_some(text)
 }
 
-/// Adds the links to other pages, and the notice of an unfinished search.
+/// Adds the links to other pages, and the notice of a search that ran out of time. `after` is the
+/// position after which this page begins, and `skipped` the number of rows on earlier pages.
 fn add_continuation(
     language: Language,
     table: &mut HtmlTable,

@@ -56,8 +56,9 @@ fn success_message(language: Language, keyword: &str) -> &'static str {
     }
 }
 
-/// Creates the page of an object. With `submitted`, a rejected form, it is the page that has that
-/// form.
+/// Creates the page of an object: that of an app or the visitor's profile if the request's path
+/// says so, and otherwise that of an account or group. With `submitted`, a rejected form, it is the
+/// page that has that form.
 pub(crate) async fn page(
     visit: &Visit,
     selector: &ObjectSelector,
@@ -188,7 +189,8 @@ pub(crate) async fn form_page(
     Ok(page)
 }
 
-/// Version of the object from which the web console form was created.
+/// Version of the object from which the web console form was created. The form has it in
+/// hexadecimal.
 fn version(visit: &Visit) -> Option<Revision> {
     let digits = visit.form.get("version");
     u64::from_str_radix(digits, 16).ok().map(Revision)
@@ -250,6 +252,7 @@ pub(crate) async fn change(
             }
         }
     }
+    // Save the edits. `expected_version` detects a change since the check above.
     let change = ChangeRequest {
         expected_version: Some(object.version),
         ..ChangeRequest::new(selector.clone(), edits)
@@ -340,6 +343,7 @@ pub(crate) async fn deletion_page(
     let draft = Draft::counting_up_to(EFFECTS_MAX);
     let drafted = reports::draft_deletion(&client.drafting(&draft), &object).await;
     let mut button = delete_section(visit, Language::ENGLISH, to, &object);
+    // Remove the section's link to the effects of the deletion, which are on this page.
     button.action = None;
     let mut effects = reports::effects(&client, &draft, drafted).await;
     if object.kind == ObjectKind::User {

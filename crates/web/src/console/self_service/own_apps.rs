@@ -34,14 +34,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     // An app is connected if it has an active OAuth grant from the visitor.
     let connected = service.sso().connected_apps(caller).await?;
     let has_apps = !assigned_apps.is_empty() || !connected.is_empty();
-    let mut apps = tiles(visit, assigned_apps);
+    let mut tile_section = tiles(visit, assigned_apps);
     let done = visit.query.get("done");
     let mut page = Page::translated(language, "home-title");
     match done {
         "welcome" => {
             // The greeting becomes the page's title, and the usual title moves down to the tiles.
             let greeting = language.format("home-welcome", &[("name", first_name(account))]);
-            apps.title = Some(std::mem::replace(&mut page.title, greeting));
+            tile_section.title = Some(std::mem::replace(&mut page.title, greeting));
             page = page.lead(language.format("home-welcome-lead", &[("name", account.username())]));
         }
         "password" => page = page.with_success(language.text("password-changed")),
@@ -53,10 +53,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
             .link(language.text("home-all-apps"), Url::AllApps)
             .link(language.text("home-new-app"), Url::NewApp);
     }
-    page = requests::with_link(visit, page)?.section(apps);
+    page = requests::with_link(visit, page)?.section(tile_section);
     page.sections.extend(requests::apps_section(visit).await?);
     page.sections.extend(recovery::warning(visit)?);
     page.sections.extend(passkey_offer(visit)?);
+    // After the visitor has revoked the last app's access, still show the now empty table.
     if has_apps || done == "ended" {
         let head = [
             "home-app",
@@ -114,13 +115,12 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
 /// Offers a passkey to a visitor who has none that works.
 fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     let language = visit.language;
-    if visit.service().factors().passkey_login_prompt().is_none()
-        || visit
-            .web
-            .working_methods(&visit.visitor.account.id)?
-            .passkeys
-            > 0
-    {
+    let supports_passkeys = visit.service().factors().passkey_login_prompt().is_some();
+    if !supports_passkeys {
+        return Ok(None);
+    }
+    let methods = visit.web.working_methods(&visit.visitor.account.id)?;
+    if methods.passkeys > 0 {
         return Ok(None);
     }
     let section = PageSection::new(language.text("home-passkey"))

@@ -51,6 +51,7 @@ impl LastLogin {
         let within = |days: u64| {
             SearchFilter::LoggedInSince(Time(now.0.saturating_sub(days * DAY_MS)).day())
         };
+        // Every recorded login is after time 0, so this matches the accounts that have one.
         let recorded = SearchFilter::LoggedInSince(Time(0));
         match self {
             Self::WithinDays(days) => within(days),
@@ -109,8 +110,8 @@ impl ListQuery {
         self.state.is_some() || texts.iter().any(|text| !text.is_empty())
     }
 
-    /// The column by which the list is sorted. `None` for a text search, which lists the best
-    /// matches first.
+    /// The column by which the list is sorted: the chosen one, or else the name. `None` for a text
+    /// search without a chosen column, which lists the best matches first.
     pub(super) fn sorted_by(&self) -> Option<ListColumn> {
         let name = if self.lists_groups() {
             ListColumn::GroupName
@@ -164,7 +165,7 @@ impl ListQuery {
                 .iter()
                 .filter_map(|name| reader.schema().by_name(name).ok());
             let rows = rows.filter(|row| row.kinds.iter().any(|kind| kinds.contains(kind)));
-            let like = rows.map(|row| {
+            let alternatives = rows.map(|row| {
                 let like = SearchFilter::Like {
                     attribute: row.number,
                     like: word.clone(),
@@ -177,7 +178,7 @@ impl ListQuery {
                 let own = SearchFilter::Ids(reader.own_id().into_iter().collect());
                 SearchFilter::And(vec![own, like])
             });
-            filter.push(SearchFilter::Or(like.collect()));
+            filter.push(SearchFilter::Or(alternatives.collect()));
         }
         if !self.group.is_empty() {
             let Some(group) = find_group(reader, &self.group)? else {

@@ -109,6 +109,7 @@ pub(super) async fn find(
     }
 }
 
+/// The search for one page of a list, with a method for each order of the list.
 struct ListScan<'a> {
     reader: &'a Reader,
     query: &'a ListQuery,
@@ -118,6 +119,8 @@ struct ListScan<'a> {
 }
 
 impl ListScan<'_> {
+    /// Whether objects are left to examine, and the search may go on: until its deadline, but at
+    /// least for [`EXAMINED_MIN`] objects.
     fn should_continue(&self) -> bool {
         let has_time = self
             .deadline
@@ -207,6 +210,8 @@ impl ListScan<'_> {
         }
         let is_full = objects.len() > self.limit;
         objects.truncate(self.limit);
+        // After a full page, continue at its last row. Otherwise all matches up to `last_examined`
+        // are on this page, so continue there.
         let key = match objects.last() {
             Some(last) if is_full => last.username().to_owned(),
             Some(_) | None => last_examined,

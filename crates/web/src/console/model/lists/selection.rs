@@ -113,6 +113,7 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
 /// has not seen, are confirmed first.
 pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let form = &visit.form;
+    // The hidden field `list` has the query string of the list on which the form was.
     let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
     let page = Page::new("Selected users").link("Back to the list", query.url(&[]));
     let reject = |page: Page, why: &str| {
@@ -232,10 +233,13 @@ fn selected(
     kind: ListKind,
     form: &FormValues,
 ) -> Result<Vec<DirectoryObject>, ServiceError> {
+    // A list sends one field `id` for each checkbox. A confirmation sends one with all ids,
+    // separated by spaces.
     let ids = form
         .all("id")
         .flat_map(|ids| ids.split(' '))
         .filter_map(|id| id.parse().ok());
+    // One more than the maximum lets `act` tell that there are too many.
     let found = ids
         .take(ACCOUNTS_MAX + 1)
         .map(|id| reader.find(&ObjectSelector::AccountId(id)));
@@ -307,7 +311,8 @@ fn confirmation(
     })
 }
 
-/// Adds the changes of an action to the draft of a client.
+/// Adds the changes of an action to a draft. `drafting` is a client that only collects changes,
+/// without making them. `group` is `Some` only for `AddToGroup`.
 async fn draft_action(
     drafting: &Client,
     action: SelectionAction,
