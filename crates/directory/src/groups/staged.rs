@@ -13,6 +13,7 @@ use crate::{
         command::{GroupMemberEdits, HashChange, ObjectSelector, Operation},
         event::StateChangeEvent,
         execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+        level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
     },
@@ -221,7 +222,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         // Readers already see the members that are still staged, so the group needs a new version
         // for them too.
         let needs_new_version = has_more || !settled.changes.is_empty();
-        Ok(self.with_settled(executed, settled, needs_new_version))
+        self.with_settled(executed, settled, needs_new_version)
     }
 
     /// Processes the next members of a staged change. If it is committed, they move into the stored
@@ -244,7 +245,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             ..change.stamp
         };
         let needs_new_version = !settled.changes.is_empty();
-        Ok(self.with_settled(Execution::unchanged(group), settled, needs_new_version))
+        self.with_settled(Execution::unchanged(group), settled, needs_new_version)
     }
 
     /// Takes the next batch of members out of a staged change, and settles them if the change is
@@ -286,7 +287,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         mut executed: Execution,
         settled: GroupMemberChanges,
         needs_new_version: bool,
-    ) -> Execution {
+    ) -> RuleResult<V> {
         if needs_new_version
             && executed.record.is_none()
             && let Some((_, before)) = &executed.object
@@ -294,7 +295,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             let mut after = before.clone();
             after.set_version(self.revision, self.stamp);
             let record = ChangeRecord::between(Some(before), &after);
-            let events = vec![StateChangeEvent::ObjectStored(after.clone())];
+            let mut events = vec![StateChangeEvent::ObjectStored(after.clone())];
+            // An operation without a history record can still change the origins of subgroups.
+            if self.view.level()? >= FeatureLevel::COMMIT_KEEPS_ORIGINS {
+                events.append(&mut executed.events);
+            }
             executed = Execution::object(after, record, events);
         }
         if let Some(record) = executed.record_mut() {
@@ -302,7 +307,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             record.ends.extend(settled.ends);
         }
         executed.events.extend(settled.events);
-        executed
+        Ok(executed)
     }
 }
 

@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use quorid_directory::{
-    GroupMemberEdits, ObjectChangeKind, ObjectId, ObjectSelector, ObjectView as _, Operation,
-    Principal, Rejection, Retention, Revision, StagedChangeCommit, StagedChangeId,
-    StagedChangeStep, StateView as _,
+    FeatureLevel, GroupMemberEdits, ObjectChangeKind, ObjectId, ObjectSelector, ObjectView as _,
+    Operation, Origin, Principal, Rejection, Retention, Revision, SourceMembers,
+    StagedChangeCommit, StagedChangeId, StagedChangeStep, StateView as _,
 };
 
-use crate::support::{
-    CommandExecutingTestDirectory, account_id, admin, by_group_name, command, create, create_group,
-    delete, members, request_at, restore, set,
+use crate::{
+    levels::log_at,
+    support::{
+        CommandExecutingTestDirectory, account_id, admin, by_group_name, command, create,
+        create_group, delete, members, request_at, restore, set,
+    },
 };
 
 /// Id of the group `staff`. Accounts have lower ids.
@@ -143,6 +146,46 @@ impl CommandExecutingTestDirectory {
             }
         }
         members
+    }
+}
+
+#[test]
+fn a_commit_adds_an_origin_to_a_subgroup_from_level_16() {
+    const TEAM: u8 = 251;
+    let source = Origin::Source("import:hr".to_owned());
+    for (level, expected) in [
+        (FeatureLevel(15), vec![source.clone()]),
+        (FeatureLevel(16), vec![source, Origin::Manual]),
+    ] {
+        let mut log = log_at(level);
+        log.run(create(1, "ana")).expect("created");
+        log.run(create_group(STAFF, "staff")).expect("created");
+        log.run(create_group(TEAM, "team")).expect("created");
+        let subgroups = GroupMemberEdits {
+            add: vec![by_group_name("team")],
+            remove: Vec::new(),
+        };
+        log.step(Operation::ChangeSourceMembers(SourceMembers {
+            group: by_group_name("staff"),
+            expected_version: None,
+            source: "import:hr".to_owned(),
+            members: subgroups.clone(),
+        }))
+        .expect("synced");
+
+        log.step(stage(1, STAFF, 0, edits([1], [])))
+            .expect("staged");
+        log.step(Operation::CommitStaged(StagedChangeCommit {
+            subgroups,
+            ..commit(1, STAFF, 1)
+        }))
+        .expect("committed");
+
+        assert_eq!(log.accounts_in(STAFF), [1]);
+        let Ok(origins) = log
+            .directory
+            .stored_origins(&account_id(STAFF), &account_id(TEAM));
+        assert_eq!(origins, expected, "level {level}");
     }
 }
 
