@@ -533,9 +533,9 @@ fn entries_in_scope(
     };
     // A `container` of `None` is the base entry.
     let is_in_scope = |container: Option<OrgUnit>| match (target, scope) {
-        (DnTarget::Base, Base) => container.is_none(),
-        (DnTarget::Root | DnTarget::Base, OneLevel | Children) => container.is_some(),
-        (DnTarget::Root | DnTarget::Base, Subtree) => true,
+        (DnTarget::Root, OneLevel) | (DnTarget::Base, Base) => container.is_none(),
+        (DnTarget::Base, OneLevel | Children) => container.is_some(),
+        (DnTarget::Root, Subtree | Children) | (DnTarget::Base, Subtree) => true,
         (DnTarget::Unit(unit), Base | Subtree) => container == Some(*unit),
         (DnTarget::Root, Base)
         | (DnTarget::Unit(_), OneLevel | Children)

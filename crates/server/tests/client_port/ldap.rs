@@ -414,6 +414,20 @@ async fn pages_have_every_entry_once_and_size_limits_are_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_base_entry_is_the_only_child_of_the_root() {
+    let server = TestServer::start(AccessMode::Closed).await;
+    let mut admin = filled(&server).await;
+    let mut find = async |base: &str, scope: LdapSearchScope| -> Vec<String> {
+        let request = LdapOp::SearchRequest(search(base, scope, "(objectClass=*)", &[]));
+        let answer = admin.ask_with(request, Vec::new()).await;
+        answer.entries.into_iter().map(|entry| entry.dn).collect()
+    };
+    assert_eq!(find("", LdapSearchScope::OneLevel).await, [LDAP_BASE]);
+    let descendants = find("", LdapSearchScope::Children).await;
+    assert_eq!(descendants, find(LDAP_BASE, LdapSearchScope::Subtree).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn passwords_need_tls_and_start_tls_gives_it() {
     let server = TestServer::start(AccessMode::Closed).await;
     filled(&server).await;
