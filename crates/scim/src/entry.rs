@@ -72,7 +72,7 @@ impl ListEntry<'_> {
         }
     }
 
-    pub(super) fn to_json(&self) -> Json {
+    pub(super) fn to_json(self) -> Json {
         let mut entry = json!({VALUE: self.value, "type": self.kind()});
         if self.is_first {
             entry["primary"] = true.into();
