@@ -1,7 +1,7 @@
 //! LDAP requests that change entries: add, modify, modify DN, delete and password modify.
 //!
-//! An account's *primary group* is the group that its `gidNumber` names. Setting that attribute
-//! makes the account a member of the group.
+//! An account's *primary group* is the group that its `gidNumber` names in the request that gives
+//! the account its POSIX number. The account then joins that group.
 
 use ldap3_proto::{
     control::LdapControl,

@@ -195,7 +195,7 @@ impl<'a> ScimResourceDraft<'a> {
             }
             SelectedAttribute::ExternalId(row) => self.apply_external_id(action, row, value),
             SelectedAttribute::Row(row) => self.apply_to_row(action, row, path, value),
-            // A fallback path, such as `locale`, never overrides a value of its main attribute.
+            // A fallback path, such as `locale`, never overrides a value that a client has chosen.
             SelectedAttribute::AlternativeOf(row) if self.is_unset_or_derived(row) => {
                 self.apply_to_row(action, row, &AttributePath::plain(row.scim), value)
             }

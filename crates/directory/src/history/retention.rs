@@ -45,7 +45,8 @@ pub struct Retention {
     /// it.
     pub history_bytes: u64,
     /// Maximum number of accounts whose memberships end with the deletion of their group. Those of
-    /// a larger group are *suspended*: hidden at once, and removed by later commands.
+    /// a larger group are *suspended*: hidden at once, and removed when the group can no longer be
+    /// restored.
     pub ended_memberships_max: usize,
     /// Size of the history records after which a purge leaves the rest of an object's history to
     /// later commands, in bytes.

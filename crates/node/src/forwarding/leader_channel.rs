@@ -332,7 +332,8 @@ impl LeaderChannel {
         let name = &leader.server.name;
         let why = status_text(&status);
         debug!("a request to the leader {name} for a client of this server failed: {why}");
-        // The other server sends `FailedPrecondition` if it does not lead or has no majority.
+        // The other server sends `FailedPrecondition` if it does not lead, has no majority, is
+        // starting or has stopped.
         Err(if status.code() == Code::FailedPrecondition {
             ForwardedRequestError::Retry(node.not_leader(Some(leader.id)))
         } else {

@@ -20,7 +20,7 @@ use crate::{
 
 impl DirectoryService {
     /// Proposes a command that changes an object. Returns the changed object, with the attributes
-    /// that the client may see. The caller must have run
+    /// that the client may see. It does not run
     /// [`check_before_proposal`](Self::check_before_proposal).
     pub(crate) async fn propose(
         &self,

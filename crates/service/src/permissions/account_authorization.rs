@@ -130,7 +130,7 @@ impl Permissions<'_> {
 
     /// Tries the ways to authorize a change, in this order: an admin certificate, the permissions
     /// of the client's login, the password of the account itself, and anonymous writes. The last
-    /// applies only to an account without a password.
+    /// applies only to an account without a password, or to a missing one if the request has an id.
     async fn check_account_change(
         self,
         caller: &Caller,

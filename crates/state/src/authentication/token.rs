@@ -23,7 +23,7 @@ use crate::{
     typed_table::{Table, row_bytes},
 };
 
-/// tokens. Key: token id (8 bytes). Value: `Token`.
+/// Tokens. Key: token id (8 bytes). Value: `Token`.
 pub(crate) const TABLE: Table<TokenId, AccountToken> = Table::new(17, "tokens", decode, check_row);
 
 /// Index of tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.

@@ -77,7 +77,7 @@ pub struct StateWriteBatch<'b, 't> {
     /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read,
     /// `Some(None)` if there is none.
     next_expiry: Option<Option<Expiry>>,
-    /// The groups' membership rules, read on first use and updated by each event.
+    /// The groups' membership rules, read on first use and again after an event outdates them.
     rules: LazyRules,
     /// Keeps `rules` between batches, under the checksum of the state that they belong to.
     rule_cache: RuleCache,

@@ -171,7 +171,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account: account.id,
             });
         }
-        // Only recovery codes can be left in `kept`, and they do not count as MFA by themselves.
+        // If only recovery codes are left, remove them too: they are no MFA by themselves.
         if reusable_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }

@@ -30,7 +30,7 @@ pub(super) struct Snapshot {
     /// By the immutable key that the source identifies a user with, such as the employee number.
     pub(super) by_key: HashMap<Box<str>, usize>,
     pub(super) by_name: HashMap<Box<str>, usize>,
-    /// By `former_subject`, which is the user's ID in Keycloak.
+    /// By `former_subject`, which is the user's ID at the previous identity server.
     pub(super) by_subject: HashMap<Box<str>, usize>,
     /// Keys of the deleted accounts that can be restored.
     pub(super) deleted_keys: HashSet<String>,

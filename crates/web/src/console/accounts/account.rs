@@ -188,8 +188,8 @@ fn state_buttons(
     if may_change("disabled") && account.is_set(DISABLED) {
         buttons.push(button(language.text("desk-enable"), "a-disabled", ""));
     }
-    // A hold is one reason why a user is disabled. If all holds come from automatic writers, such
-    // as a SCIM client, the user is enabled as soon as these lift them. So offer to add a manual
+    // A hold is one reason why a user is disabled. If a SCIM client or a synced source keeps all
+    // holds up to date, the user is enabled as soon as these lift them. So offer to add a manual
     // one.
     let holds = account.holds();
     let has_field = may_change("holds") && reader.schema().name(HOLDS).name == "holds";
