@@ -1,4 +1,4 @@
-//! Fields of messages in the JSON of the command line. `build.rs` lists the messages.
+//! Fields of messages in the JSON of the command line. `build/main.rs` lists the messages.
 
 use prost_types::Timestamp;
 use serde::Serializer;

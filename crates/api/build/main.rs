@@ -1,6 +1,5 @@
 //! Generates Rust types and services from the protobuf files in `proto/`. Needs no `protoc`.
 
-#[path = "build/methods.rs"]
 mod methods;
 
 use std::{env, error::Error, fs, path::PathBuf};
