@@ -231,14 +231,10 @@ async fn old_data_takes_no_new_command_and_needs_only_a_majority_to_be_raised() 
 
     cluster.start(&[0, 2]).await;
 
+    // Propose first: until the election, the servers may still name their former leader.
+    let result = cluster.propose(create(9)).await.result;
     let (_, leader) = cluster.leader().await;
     assert!(leader.may_have_old_data());
-    let result = leader
-        .propose(create(9))
-        .await
-        .expect("applied")
-        .outcome
-        .result;
     assert!(
         matches!(result, Err(Rejection::FeatureLevel { .. })),
         "{result:?}"
