@@ -19,13 +19,15 @@ use serde_json::{Value, json};
 use super::{Facts, commands::wait_for_wiki, log_in, run, sources, start};
 
 /// Source files that send requests by HTTP, each with the snapshot that has their samples.
-const SENDERS: [(&str, Option<&str>); 13] = [
+const SENDERS: [(&str, Option<&str>); 14] = [
     // Kubernetes defines these requests, and `make kubernetes-test` sends them to a real cluster.
     ("cli/src/commands/platform/kubernetes/api.rs", None),
     // Asks Quorid's own servers.
     ("cli/src/commands/platform/probe.rs", None),
     // Fetches a public document.
     ("cli/src/shared/files.rs", None),
+    // Asks Quorid's own servers.
+    ("frontend/src/doctor.rs", None),
     // RFC 8555 defines these requests, and `make acme-test` sends them to a real CA.
     ("outbound/src/acme/transport.rs", None),
     // S3 defines these requests, and `make bucket-test` sends them to a real server.

@@ -2,7 +2,7 @@
 //! directory owns.
 //!
 //! A parameter `unowned` is a `RemoteCopy::unmanaged_bits`: it has a bit for each [`Attribute`]
-//! whose value at the target Quorid does not manage. "Address" means email address.
+//! whose value at the target Quorid does not manage. An address is an email address.
 
 use std::collections::BTreeSet;
 
