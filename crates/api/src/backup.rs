@@ -47,36 +47,25 @@ impl Client {
             Read::AtLeast(revision) => revision,
             Read::Stale => 0,
         };
-        // List the servers to ask, each only once: the followers, the leader, and then any other
-        // known server. Invalid addresses are skipped.
-        let view = self.cluster().await?;
-        let mut servers: Vec<_> = view.servers.iter().collect();
-        servers.sort_by_key(|server| server.id == view.leader_id);
-        let members = servers.iter().map(|server| server.client_address.as_str());
-        let known_servers = self.known_servers();
-        let addresses = members.chain(known_servers.iter().map(String::as_str));
-        let mut endpoints: Vec<Endpoint> = Vec::new();
-        for endpoint in addresses.flat_map(str::parse) {
-            if !endpoints.contains(&endpoint) {
-                endpoints.push(endpoint);
-            }
-        }
+        let endpoints = self.backup_servers().await?;
 
+        // Ask the servers in turn, in rounds. `trail` records the last failure at each of them.
         let begun = Instant::now();
         let mut trail = FailedCallTries::default();
         let mut secret_missing = None;
         let mut timeout = self.inner.attempt_timeout.min(self.deadline);
         for (turn, endpoint) in endpoints.iter().cycle().enumerate() {
-            if turn >= endpoints.len() {
-                // The first round over all servers is complete. A second round follows if the
-                // deadline allows it. More rounds follow only while a server is reachable but too
-                // slow, and each round then doubles the time limit.
+            let round = turn / endpoints.len();
+            if round > 0 {
+                // A second round follows the first if the deadline allows it. More rounds follow
+                // only while a server is reachable but too slow. A round that begins with such a
+                // server on record doubles the time limit.
                 let has_slow_server = secret_missing.is_none() && trail.has_silent_server();
                 if has_slow_server && turn.is_multiple_of(endpoints.len()) {
                     timeout = timeout.saturating_mul(2);
                 }
                 timeout = timeout.min(self.deadline.saturating_sub(begun.elapsed()));
-                if timeout.is_zero() || (!has_slow_server && turn >= 2 * endpoints.len()) {
+                if timeout.is_zero() || (!has_slow_server && round >= 2) {
                     break;
                 }
             }
@@ -99,6 +88,7 @@ impl Client {
                         part_timeout,
                     });
                 }
+                // Ask the next server.
                 Err(Error::Unavailable(_) | Error::Tls(_)) => {}
                 // This server may be cut off from one that has the secret, so ask the others before
                 // reporting the error.
@@ -111,6 +101,24 @@ impl Client {
             }
         }
         Err(secret_missing.unwrap_or_else(|| trail.error(begun, &self.inner.caller.finder)))
+    }
+
+    /// Lists the servers to ask for a backup, each only once: the followers, the leader, and then
+    /// any other known server. Invalid addresses are skipped.
+    async fn backup_servers(&self) -> Result<Vec<Endpoint>, Error> {
+        let view = self.cluster().await?;
+        let mut servers: Vec<_> = view.servers.iter().collect();
+        servers.sort_by_key(|server| server.id == view.leader_id);
+        let members = servers.iter().map(|server| server.client_address.as_str());
+        let known_servers = self.known_servers();
+        let addresses = members.chain(known_servers.iter().map(String::as_str));
+        let mut endpoints: Vec<Endpoint> = Vec::new();
+        for endpoint in addresses.flat_map(str::parse) {
+            if !endpoints.contains(&endpoint) {
+                endpoints.push(endpoint);
+            }
+        }
+        Ok(endpoints)
     }
 }
 
@@ -128,6 +136,7 @@ impl Backup {
         let failure = match time::timeout(self.part_timeout, self.parts.message()).await {
             Ok(Ok(part)) => return Ok(part),
             Ok(Err(status)) => CallTryFailure::from(status),
+            // `true`: the request was sent, so the server counts as silent, not as unreachable.
             Err(_) => CallTryFailure::timed_out(true),
         };
         Err(match failure {

@@ -1,7 +1,8 @@
 //! The client of a cluster, and its calls about accounts.
 //!
 //! A call's `plan` has its routing and time limits, and its `trail` records its failed tries. A
-//! client's *session* is not a login: it tracks the revisions that the client has seen.
+//! client's *session* is not a login: it tracks the revisions that the client has seen. The last
+//! argument of `Client::plan` says whether the call is a write.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -47,9 +48,10 @@ pub struct Client {
     pub(crate) inner: Arc<ApiClientInner>,
     pub(crate) deadline: Duration,
     session: Arc<RevisionsSeenByClient>,
-    /// Whether the client only validates changes.
-    dry_run: bool,
-    /// If set, changes are added to this draft instead of being made.
+    /// Whether a server validates each change instead of making it.
+    validates_only: bool,
+    /// If set, changes are added to this draft instead of being made. Independent of
+    /// `validates_only`: with either or both, the client [changes nothing](Self::is_dry_run).
     draft: Option<Draft>,
 }
 
@@ -99,7 +101,7 @@ impl Client {
             }),
             deadline: config.deadline,
             session: Arc::default(),
-            dry_run: false,
+            validates_only: false,
             draft: None,
         })
     }
@@ -147,7 +149,7 @@ impl Client {
     /// [`Unimplemented`](crate::Code::Unimplemented).
     pub fn dry_run(&self) -> Self {
         Self {
-            dry_run: true,
+            validates_only: true,
             ..self.clone()
         }
     }
@@ -171,7 +173,7 @@ impl Client {
     /// depends on an earlier one.
     pub fn unvalidated(&self) -> Self {
         Self {
-            dry_run: false,
+            validates_only: false,
             draft: Some(self.draft.clone().unwrap_or_default()),
             ..self.clone()
         }
@@ -180,7 +182,7 @@ impl Client {
     /// Whether this client changes nothing, because [`dry_run`](Self::dry_run) or
     /// [`drafting`](Self::drafting) returned it.
     pub fn is_dry_run(&self) -> bool {
-        self.dry_run || self.draft.is_some()
+        self.validates_only || self.draft.is_some()
     }
 
     /// Returns an account without its groups and its last login. Attributes that the client may not
@@ -432,15 +434,7 @@ impl Client {
         if self.is_dry_run()
             && let Some(change) = request.validation()
         {
-            let answer = if self.dry_run {
-                self.validate::<R>(change.clone()).await?
-            } else {
-                R::Answer::default()
-            };
-            if let Some(draft) = &self.draft {
-                draft.add(change);
-            }
-            return Ok(answer);
+            return self.simulate::<R>(change).await;
         }
 
         // A dry run of a change that cannot be validated continues here, and `send` rejects it.
@@ -469,6 +463,19 @@ impl Client {
         self.call(&plan, request, &mut trail).await
     }
 
+    /// Takes the place of a write in a dry run: validates the change, drafts it, or both.
+    async fn simulate<R: WriteRequest>(&self, change: Change) -> Result<R::Answer, Error> {
+        let answer = if self.validates_only {
+            self.validate::<R>(change.clone()).await?
+        } else {
+            R::Answer::default()
+        };
+        if let Some(draft) = &self.draft {
+            draft.add(change);
+        }
+        Ok(answer)
+    }
+
     /// Asks a server to validate a change without making it (a dry run).
     async fn validate<R: WriteRequest>(&self, change: Change) -> Result<R::Answer, Error> {
         let request = ValidateRequest {
@@ -493,7 +500,8 @@ impl Client {
     }
 
     /// Returns the default routing and time limits of a call. `write` says whether the call changes
-    /// data, so that a lost response leaves its outcome unknown.
+    /// data, so that a lost response leaves its outcome unknown. With
+    /// [`ClientConfig::any_server`], a call for the leader goes to any server, which forwards it.
     pub(crate) fn plan(&self, target: CallTargetServers, write: bool) -> CallRoutingAndRetryPolicy {
         CallRoutingAndRetryPolicy {
             target: if self.inner.any_server && matches!(target, CallTargetServers::Leader) {
@@ -532,6 +540,7 @@ impl Client {
                 "this change cannot be validated without making it",
             ));
         }
+        // The first call starts the task that watches for elections.
         self.inner.watch();
         let answer = self.inner.caller.call(plan, request, trail).await?;
         Ok(*answer.downcast().expect("the answer to this request"))

@@ -40,8 +40,8 @@ impl Client {
         let plan = self.plan(CallTargetServers::Any, false);
         let mut trail = FailedCallTries::default();
         let first_view = self.call(&plan, GetClusterRequest {}, &mut trail).await?;
-        // `accept` is false for a view of another cluster. A server that has not joined a cluster
-        // yet lists no servers.
+        // `accept` updates the known members and leader, or returns false for a view of another
+        // cluster. A server that has not joined a cluster yet lists no servers.
         let is_member = finder.accept(first_view.clone()) && !first_view.servers.is_empty();
         if is_member && is_from_leader(&first_view) {
             return Ok(first_view);
@@ -51,48 +51,48 @@ impl Client {
         let mut asked: Vec<Arc<ServerConnectionPool>> = Vec::new();
         let mut pending_views = FuturesUnordered::new();
         let mut views = Vec::new();
-        let mut tries = Vec::new();
+        let mut failures = Vec::new();
         loop {
             if pending_views.is_empty() {
-                // Ask the known leader first, then all other servers at once.
-                let unasked = |server: &Arc<ServerConnectionPool>| !server.is_among(&asked);
-                let leader = finder.leadership().borrow().leader.clone();
-                let next: Vec<_> = match leader.filter(unasked) {
-                    Some(leader) => vec![leader],
-                    None => {
-                        let servers = finder.servers();
-                        servers
-                            .iter()
-                            .filter(|server| unasked(server))
-                            .cloned()
-                            .collect()
-                    }
-                };
+                let next = self.next_to_ask(&asked);
                 asked.extend(next.iter().cloned());
                 pending_views.extend(next.into_iter().map(|server| self.view_of(server)));
             }
             match pending_views.next().await {
                 Some(Ok(view)) if is_from_leader(&view) => return Ok(view),
                 Some(Ok(view)) => views.push(view),
-                Some(Err(failed)) => tries.push(failed),
+                Some(Err(failed)) => failures.push(failed),
                 None => break,
             }
         }
 
         // No leader responded. Take the view with the highest term, preferably one that names a
-        // leader (`leader_id` is 0 if it names none).
+        // leader.
         let newest = views
             .into_iter()
-            .max_by_key(|view| (view.term, view.leader_id != 0));
+            .max_by_key(|view| (view.term, names_leader(view)));
         // Fall back to `first_view`, because slow servers may all miss the shorter time limit.
         newest.or(is_member.then_some(first_view)).ok_or_else(|| {
             Error::Unavailable(Unavailable {
                 obstacle: Obstacle::Silent,
-                tries,
+                tries: failures,
                 waited: begun.elapsed(),
                 outcome_unknown: false,
             })
         })
+    }
+
+    /// Selects the servers to ask for a view at the same time: only the known leader, unless it was
+    /// already asked; otherwise all that were not asked.
+    fn next_to_ask(&self, asked: &[Arc<ServerConnectionPool>]) -> Vec<Arc<ServerConnectionPool>> {
+        let finder = &self.inner.caller.finder;
+        let leader = finder.leadership().borrow().leader.clone();
+        if let Some(leader) = leader.filter(|leader| !leader.is_among(asked)) {
+            return vec![leader];
+        }
+        let servers = finder.servers();
+        let unasked = servers.iter().filter(|server| !server.is_among(asked));
+        unasked.cloned().collect()
     }
 
     /// Asks one server for the leader and the members of the cluster. Gives up after the time limit
@@ -193,8 +193,9 @@ impl Client {
         let expected = request.clone();
         self.change_membership(request, |_, current| {
             member(current, &expected.server_name).is_some_and(|member| {
+                let has_requested_role = member.voter != expected.learner;
                 has_addresses(member, &expected.client_address, &expected.peer_address)
-                    && member.voter != expected.learner
+                    && has_requested_role
             })
         })
         .await
@@ -271,7 +272,7 @@ impl Client {
         let transferred = views.wait_for(|view| {
             view.as_ref().is_some_and(|view| match to {
                 Some(name) => member(view, name).is_some_and(|to| to.id == view.leader_id),
-                None => view.leader_id != 0 && view.leader_id != before.leader_id,
+                None => names_leader(view) && view.leader_id != before.leader_id,
             })
         });
         match time::timeout(self.inner.attempt_timeout, transferred).await {
@@ -333,10 +334,12 @@ impl Client {
         Ok(answer.level)
     }
 
-    /// Changes the cluster membership. If the response to one try was lost and the retry is
-    /// refused, the first try may have succeeded. It has succeeded if the membership is now as
-    /// requested and was not before. `is_done` decides this from the views of the cluster before
-    /// the call and now.
+    /// Changes the cluster membership, and returns the view after the change.
+    ///
+    /// If the response to one try was lost and the retry is rejected, the first try may have
+    /// succeeded. It has if the membership is now as requested and was not before.
+    /// `is_done(before, current)` says whether the view `current` is as requested; `before` is the
+    /// view before the call.
     async fn change_membership<R: RpcRequest<Answer = ClusterView>>(
         &self,
         request: R,
@@ -389,8 +392,13 @@ fn has_addresses(server: &Server, client_address: &str, peer_address: &str) -> b
     matches(client_address, &server.client_address) && matches(peer_address, &server.peer_address)
 }
 
+/// Whether the server that sent this view knows a leader.
+fn names_leader(view: &ClusterView) -> bool {
+    view.leader_id != 0
+}
+
 /// Whether the leader itself sent this view of the cluster. A leader names itself as leader only
 /// while a majority responds to it.
 fn is_from_leader(view: &ClusterView) -> bool {
-    view.leader_id != 0 && view.leader_id == view.answered_by
+    names_leader(view) && view.leader_id == view.answered_by
 }

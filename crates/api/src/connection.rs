@@ -112,10 +112,11 @@ pub(crate) struct RequestSendError {
 #[derive(Clone)]
 pub(crate) struct Http2Connection {
     requests: SendRequest<Body>,
-    shared: Arc<Http2ConnectionSettings>,
+    shared: Arc<ConnectionState>,
 }
 
-struct Http2ConnectionSettings {
+/// What all clones of a connection share.
+struct ConnectionState {
     server: Endpoint,
     pings: PingTimer,
     scheme: Scheme,
@@ -127,7 +128,7 @@ struct Http2ConnectionSettings {
     tls: Option<(Arc<ServerDialer>, Arc<ObservedTlsDataAndAlert>)>,
     /// The request stream that all calls on this connection share. Opened at its first use, and
     /// again after it has ended.
-    exchange: Mutex<Option<Arc<ClientRequestStream>>>,
+    request_stream: Mutex<Option<Arc<ClientRequestStream>>>,
 }
 
 /// Data and errors that the client received on a TLS connection. They show whether the server
@@ -152,32 +153,50 @@ impl Http2Connection {
 
     /// Returns the request stream of this connection, and opens it if necessary.
     pub(crate) fn request_stream(&self) -> Arc<ClientRequestStream> {
-        let exchange = self.shared.exchange.lock();
-        let mut exchange = exchange.unwrap_or_else(PoisonError::into_inner);
-        match &*exchange {
+        let slot = self.shared.request_stream.lock();
+        let mut slot = slot.unwrap_or_else(PoisonError::into_inner);
+        match &*slot {
             Some(open) if !open.has_ended() => Arc::clone(open),
             Some(_) | None => {
                 let open = Arc::new(ClientRequestStream::open(self.clone()));
-                Arc::clone(exchange.insert(open))
+                Arc::clone(slot.insert(open))
             }
         }
     }
 }
 
+impl ConnectionState {
+    /// Finds out whether a request failed with `error` because the server rejected this client's
+    /// TLS connection, and returns the reason if so.
+    async fn tls_refusal(&self, error: &hyper::Error) -> Option<TlsError> {
+        let (dialer, observed) = self.tls.as_ref()?;
+        if let Some(refusal) = observed.refusal.get() {
+            return Some(refusal.clone());
+        }
+        // A server that sent data has accepted the connection. One that is only slow has rejected
+        // nothing, and another handshake would slow it further.
+        if observed.any_data.load(Ordering::Relaxed) || error.is_timeout() {
+            return None;
+        }
+        // The server's alert may have been lost, so try to provoke it again.
+        dialer.diagnose(&self.server).await
+    }
+}
+
 impl ServerDialer {
-    /// Opens a connection to a server. This may take longer than `connect_timeout`. `closed` is
+    /// Opens a connection to a server. This may take longer than `connect_timeout`. `on_close` is
     /// called when the connection ends.
     pub(crate) async fn connect(
         self: &Arc<Self>,
         server: &Endpoint,
-        closed: impl FnOnce() + Send + 'static,
+        on_close: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
         let accepted = timeout(self.connect_timeout.max(DIAL_TIMEOUT), self.dial(server)).await;
         let raw = accepted
             .map_err(|_| self.timed_out())?
             .map_err(ServerConnectError::network)?;
         let handshake_timeout = self.connect_timeout.max(HANDSHAKE_TIMEOUT);
-        let opened = timeout(handshake_timeout, self.open(server, raw, closed)).await;
+        let opened = timeout(handshake_timeout, self.open(server, raw, on_close)).await;
         opened.map_err(|_| self.timed_out())?
     }
 
@@ -210,10 +229,10 @@ impl ServerDialer {
         self: &Arc<Self>,
         server: &Endpoint,
         raw: BoxedIo,
-        closed: impl FnOnce() + Send + 'static,
+        on_close: impl FnOnce() + Send + 'static,
     ) -> Result<Http2Connection, ServerConnectError> {
         // Report every read to the ping timer: while bytes arrive, a late ping response must not
-        // close the connection.
+        // close the connection. A read proves for the time `grace` that the connection works.
         let grace = self.keep_alive_timeout.min(self.keep_alive_interval);
         let pings = self.pings.for_connection(grace);
         let timer = pings.clone();
@@ -246,13 +265,13 @@ impl ServerDialer {
                 Ok(()) => tracing::debug!(server = %address, "connection closed"),
                 Err(error) => tracing::debug!(server = %address, %error, "connection broke"),
             }
-            closed();
+            on_close();
         });
         tracing::debug!(%server, "connected");
         let authority = server.as_str().parse();
         Ok(Http2Connection {
             requests,
-            shared: Arc::new(Http2ConnectionSettings {
+            shared: Arc::new(ConnectionState {
                 server: server.clone(),
                 pings,
                 scheme: match self.tls {
@@ -263,7 +282,7 @@ impl ServerDialer {
                 refuse_if_not_leader: self.refuse_if_not_leader,
                 authorization: self.authorization.clone(),
                 tls,
-                exchange: Mutex::default(),
+                request_stream: Mutex::default(),
             }),
         })
     }
@@ -339,20 +358,8 @@ impl tower::Service<Request<Body>> for Http2Connection {
                 Ok(answer) => return Ok(without_malformed_details(answer)),
                 Err(failed) => failed,
             };
-            // Find out whether the server rejected this client's TLS connection. It has not if it
-            // sent any data. Otherwise its alert may have been lost, and `diagnose` tries to
-            // provoke it again.
-            let tls = match &shared.tls {
-                Some((dialer, observed)) => match observed.refusal.get() {
-                    Some(refusal) => Some(refusal.clone()),
-                    None if observed.any_data.load(Ordering::Relaxed) => None,
-                    // A server that is only slow has refused nothing, and another handshake would
-                    // slow it further.
-                    None if failed.error().is_timeout() => None,
-                    None => dialer.diagnose(&shared.server).await,
-                },
-                None => None,
-            };
+            let error = failed.error();
+            let tls = shared.tls_refusal(error).await;
             Err(RequestSendError {
                 server: shared.server.clone(),
                 // `hyper` returns the request only if it never sent it. A server that rejected the

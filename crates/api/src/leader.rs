@@ -181,6 +181,7 @@ impl LeaderFinder {
         let others = servers.iter().filter(|server| untried(server));
         // Prefer a server that has not failed recently, then a connected one (`false` sorts first).
         let best = others.min_by_key(|server| (server.failed_recently(), !server.is_connected()));
+        // The leader may be missing from `servers`, if only a `NOT_LEADER` error has named it.
         best.or(leader).cloned()
     }
 
@@ -202,6 +203,7 @@ impl LeaderFinder {
         // connected yet, a connected server takes this call, so that the call need not wait.
         let preferred = untried.clone().find(|server| !server.failed_recently());
         match preferred {
+            // All untried servers have failed recently, or none is left.
             None => untried.next().cloned(),
             Some(preferred) if preferred.is_connected() => Some(preferred.clone()),
             Some(preferred) => match untried.find(|server| server.is_connected()) {
@@ -263,7 +265,7 @@ impl LeaderFinder {
 
     /// Updates the known members and leader from a view of this cluster.
     fn learn(&self, mut view: ClusterView) {
-        let newest = self.view.borrow().clone();
+        let previous = self.view.borrow().clone();
         let known_term = self.leadership.borrow().term;
         if view.term < known_term {
             tracing::debug!(view.term, known_term, "ignored an old view of the cluster");
@@ -271,18 +273,18 @@ impl LeaderFinder {
         }
         // A view of the same term that names no leader overrides the known leader only if it comes
         // from that leader.
-        if let Some(newest) = &newest
-            && newest.term == view.term
+        if let Some(previous) = &previous
+            && previous.term == view.term
             && view.leader_id == 0
         {
-            if view.answered_by == newest.leader_id {
+            if view.answered_by == previous.leader_id {
                 // The server known as leader now reports that there is no leader, so it has stepped
                 // down.
                 self.leadership.send_modify(|known| known.leader = None);
             } else {
                 // The server that sent this view does not know the leader yet, or has lost contact
                 // with it, while the client still knows the leader from another view.
-                view.leader_id = newest.leader_id;
+                view.leader_id = previous.leader_id;
             }
         }
         self.learn_members(&view);
@@ -293,21 +295,27 @@ impl LeaderFinder {
             .and_then(|server| server.client_address.parse().ok())
             .map(|endpoint| self.server_at(&endpoint));
         self.learn_leader(view.term, leader);
-        // Publish the view only if it differs, so that watchers are not woken without a reason.
-        let is_unchanged = newest.is_some_and(|newest| {
-            (newest.term, newest.leader_id) == (view.term, view.leader_id)
-                && newest.servers == view.servers
-                && newest.cluster_id == view.cluster_id
+        self.publish(view, previous.as_deref());
+    }
+
+    /// Publishes `view` only if it differs from `previous`, so that watchers are not woken without
+    /// a reason.
+    fn publish(&self, view: ClusterView, previous: Option<&ClusterView>) {
+        let is_unchanged = previous.is_some_and(|previous| {
+            (previous.term, previous.leader_id) == (view.term, view.leader_id)
+                && previous.servers == view.servers
+                && previous.cluster_id == view.cluster_id
         });
-        if !is_unchanged {
-            for server in &view.servers {
-                if let Err(error) = server.client_address.parse::<Endpoint>() {
-                    let server = &server.name;
-                    tracing::warn!(server, %error, "ignored a member with an invalid client address");
-                }
-            }
-            self.view.send_replace(Some(Arc::new(view)));
+        if is_unchanged {
+            return;
         }
+        for server in &view.servers {
+            if let Err(error) = server.client_address.parse::<Endpoint>() {
+                let server = &server.name;
+                tracing::warn!(server, %error, "ignored a member with an invalid client address");
+            }
+        }
+        self.view.send_replace(Some(Arc::new(view)));
     }
 
     /// Processes a `NOT_LEADER` error of the server `sender`, with the term and leader that the
@@ -324,8 +332,9 @@ impl LeaderFinder {
         if term > known.term {
             self.learn_leader(term, hint.cloned());
         } else if was_known_as_leader || known.leader.is_none() {
-            // The error brings no newer term. Forget `sender` as the leader, and use the hint only
-            // if it is from the current term and names another server.
+            // The error brings no newer term, so it can only replace `sender` as the leader, or
+            // fill in an unknown one. The hint counts only if it is from the current term and names
+            // another server. Without such a hint, `sender` is still forgotten as the leader.
             let hint = hint.filter(|hint| term == known.term && !hint.is(sender));
             if was_known_as_leader || hint.is_some() {
                 self.leadership
@@ -348,11 +357,11 @@ impl LeaderFinder {
         self.leadership.send_if_modified(|known| {
             // If the client has learned the leader of a later term in the meantime, keep that
             // leader.
-            let is_newer = known.term == known_at_send.term || known.leader.is_none();
-            if is_newer {
+            let may_replace = known.term == known_at_send.term || known.leader.is_none();
+            if may_replace {
                 known.leader = Some(server.clone());
             }
-            is_newer
+            may_replace
         });
     }
 
@@ -407,7 +416,7 @@ impl fmt::Debug for LeaderFinder {
     }
 }
 
-/// Valid client addresses of the cluster's members. [`LeaderFinder::learn`] logs invalid addresses.
+/// Valid client addresses of the cluster's members. [`LeaderFinder::publish`] logs invalid ones.
 fn client_addresses(view: &ClusterView) -> impl Iterator<Item = Endpoint> + '_ {
     view.servers
         .iter()

@@ -1,5 +1,8 @@
 //! The client's end of a request stream: many calls at once on one HTTP/2 stream, answered in any
-//! order.
+//! order. The stream is one call of the gRPC method `Exchange`.
+//!
+//! A caller queues its request and waits. `tonic` takes the queued messages through
+//! `OutgoingRequestStream`, and a task passes each response to the caller with the same request id.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -29,6 +32,9 @@ use crate::{
 /// Servers allow this number for clients without a certificate.
 const PENDING_MAX: usize = 256;
 
+/// What a waiting caller receives: the server's response, or why none will arrive.
+type Reply = Result<ExchangeResponse, CallTryFailure>;
+
 /// A request stream to one server. Dropping this value ends the stream.
 pub(crate) struct ClientRequestStream {
     shared: Arc<SharedRequestStreamState>,
@@ -47,9 +53,9 @@ struct ClientRequestStreamState {
     /// callers are notified of the stream's end in a fixed order.
     pending: BTreeMap<u64, PendingStreamRequest>,
     /// Waker of the task that sends the queued messages.
-    sender: Option<Waker>,
-    /// Set when the handle of the stream was dropped, so that no more requests follow.
-    closed: bool,
+    sender_waker: Option<Waker>,
+    /// Whether the `ClientRequestStream` was dropped, so that no more requests follow.
+    is_handle_dropped: bool,
     /// Why the stream has ended; `None` while it is open.
     ended: Option<Status>,
 }
@@ -65,7 +71,7 @@ struct QueuedStreamMessage {
 struct PendingStreamRequest {
     /// Whether the request has left the queue, so that the server may have received it.
     sent: bool,
-    responder: oneshot::Sender<Result<ExchangeResponse, CallTryFailure>>,
+    responder: oneshot::Sender<Reply>,
     permit: OwnedSemaphorePermit,
 }
 
@@ -117,6 +123,7 @@ impl ClientRequestStream {
         let (cancel_guard, response_rx) = self.shared.enqueue(content, until, permit)?;
         let received = response_rx.await;
         cancel_guard.disarm();
+        // A responder that was dropped unused counts as a timeout of a request that was sent.
         let response = received.unwrap_or_else(|_| Err(CallTryFailure::timed_out(true)))?;
         let answer = match response.answer {
             Some(StreamResponse::Error(error)) => Err(Status::with_details(
@@ -136,7 +143,7 @@ impl ClientRequestStream {
 impl Drop for ClientRequestStream {
     fn drop(&mut self) {
         let mut state = self.shared.lock();
-        state.closed = true;
+        state.is_handle_dropped = true;
         state.wake_sender();
     }
 }
@@ -162,18 +169,12 @@ impl SharedRequestStreamState {
         content: StreamRequest,
         until: Instant,
         permit: OwnedSemaphorePermit,
-    ) -> Result<
-        (
-            CancelRequestOnDrop,
-            oneshot::Receiver<Result<ExchangeResponse, CallTryFailure>>,
-        ),
-        CallTryFailure,
-    > {
+    ) -> Result<(CancelRequestOnDrop, oneshot::Receiver<Reply>), CallTryFailure> {
         let (responder, response_rx) = oneshot::channel();
         let remaining_ms = until.saturating_duration_since(Instant::now()).as_millis();
         let mut state = self.lock();
         if let Some(ended) = &state.ended {
-            return Err(failure(ended, false));
+            return Err(failure_after_end(ended, false));
         }
         state.last_id += 1;
         let id = state.last_id;
@@ -226,21 +227,23 @@ impl SharedRequestStreamState {
             std::mem::take(&mut state.pending)
         };
         for waiting in pending.into_values() {
-            let _ = waiting.responder.send(Err(failure(status, waiting.sent)));
+            let failure = failure_after_end(status, waiting.sent);
+            let _ = waiting.responder.send(Err(failure));
         }
     }
 }
 
 impl ClientRequestStreamState {
     fn wake_sender(&mut self) {
-        if let Some(sender) = self.sender.take() {
-            sender.wake();
+        if let Some(waker) = self.sender_waker.take() {
+            waker.wake();
         }
     }
 }
 
-/// The failure of a request whose stream has ended before the response arrived.
-fn failure(status: &Status, sent: bool) -> CallTryFailure {
+/// The failure of a request whose stream has ended before the response arrived. If the request
+/// was never `sent`, it cannot have been executed, whatever `status` suggests.
+fn failure_after_end(status: &Status, sent: bool) -> CallTryFailure {
     let mut failure = CallTryFailure::from(status.clone());
     if let CallTryFailure::Undecided(lost) = &mut failure {
         lost.maybe_executed &= sent;
@@ -248,7 +251,8 @@ fn failure(status: &Status, sent: bool) -> CallTryFailure {
     failure
 }
 
-/// Cancels a request on the stream if it is dropped before the response arrives.
+/// Cancels a request if it is dropped before the response arrives: it takes the request out of the
+/// queue, or queues a cancellation if the request was already sent.
 struct CancelRequestOnDrop {
     id: u64,
     /// The stream that carries this request and others; `None` once this request's response has
@@ -300,10 +304,10 @@ impl Stream for OutgoingRequestStream {
             }
             return Poll::Ready(Some(request));
         }
-        if state.closed {
+        if state.is_handle_dropped {
             return Poll::Ready(None);
         }
-        state.sender = Some(context.waker().clone());
+        state.sender_waker = Some(context.waker().clone());
         Poll::Pending
     }
 }

@@ -98,6 +98,15 @@ struct ServersTriedInRound {
     tried: Vec<Arc<ServerConnectionPool>>,
 }
 
+/// Where and when a call makes its next try.
+enum NextTry {
+    /// At a server that was not tried in this round, or after a pause if none is left.
+    Choose,
+    At(Arc<ServerConnectionPool>),
+    /// At this busy server after a pause, unless a new leader appears meanwhile.
+    AfterPause(Arc<ServerConnectionPool>),
+}
+
 /// Sends calls to servers, with retries and pauses between them.
 pub(crate) struct RetryingRpcSender {
     pub(crate) finder: Arc<LeaderFinder>,
@@ -118,18 +127,17 @@ impl RetryingRpcSender {
         let mut round = ServersTriedInRound::default();
         let mut backoff = RetryBackoff::default();
         let mut limits = AttemptLimits::new(plan.attempt_timeout);
-        // `hinted` is the server to try next; `busy` is a server to try again after a pause.
-        let mut hinted: Option<Arc<ServerConnectionPool>> = None;
-        let mut busy: Option<Arc<ServerConnectionPool>> = None;
+        let mut next_try = NextTry::Choose;
         let mut on_delay = self.on_delay.as_ref();
         loop {
             let known = leadership.borrow_and_update().clone();
             if known.term > round.term {
                 round.restart_for(&known, &limits);
             }
-            let chosen = match &busy {
-                Some(_) => None,
-                None => hinted.take().or_else(|| self.choose(plan, &known, &round)),
+            let (chosen, busy) = match next_try {
+                NextTry::Choose => (self.choose(plan, &known, &round), None),
+                NextTry::At(server) => (Some(server), None),
+                NextTry::AfterPause(server) => (None, Some(server)),
             };
             let Some(server) = chosen else {
                 // The round is over, or a server is busy. Pause, unless TLS has failed for good.
@@ -146,11 +154,10 @@ impl RetryingRpcSender {
                 if Instant::now() >= deadline {
                     return Err(trail.error(start, &self.finder));
                 }
-                // Start the next round at the busy server, unless there is a new leader.
-                hinted = busy.take();
-                if has_new_leader {
-                    hinted = None;
-                }
+                next_try = match busy {
+                    Some(server) if !has_new_leader => NextTry::At(server),
+                    Some(_) | None => NextTry::Choose,
+                };
                 round.restart(round.term);
                 continue;
             };
@@ -170,26 +177,29 @@ impl RetryingRpcSender {
                 trail.note(message.name(), &server, &failure);
             }
             round.tried.push(server.clone());
-            match failure {
+            next_try = match failure {
                 CallTryFailure::Final(rejected) => {
-                    // After a try with unknown outcome, "a membership change is in progress" is not
-                    // a final error: that try may have started the change.
-                    if !(trail.outcome_unknown && rejected.reason == Reason::ChangeInProgress) {
+                    // A rejection ends the call, except `ChangeInProgress` after a try with unknown
+                    // outcome: that try may have started the membership change in question.
+                    if !trail.outcome_unknown || rejected.reason != Reason::ChangeInProgress {
                         return Err(rejected.into());
                     }
-                    busy = Some(server);
+                    NextTry::AfterPause(server)
                 }
                 CallTryFailure::Busy(_, retry_after) => {
+                    // Lengthen the next pause as the server asks, and send no pings meanwhile.
                     server.pause_pings(backoff.wait_at_least(retry_after));
-                    busy = Some(server);
+                    NextTry::AfterPause(server)
                 }
                 CallTryFailure::NotLeader(rejected) => {
-                    hinted = self.leader_hint(plan, &server, &rejected, &round);
+                    let hint = self.leader_hint(plan, &server, &rejected, &round);
+                    hint.map_or(NextTry::Choose, NextTry::At)
                 }
                 CallTryFailure::Undecided(undecided) => {
                     trail.check_retry(plan, undecided, start, &self.finder)?;
+                    NextTry::Choose
                 }
-            }
+            };
             if Instant::now() >= deadline {
                 return Err(trail.error(start, &self.finder));
             }
@@ -211,7 +221,8 @@ impl RetryingRpcSender {
         }
     }
 
-    /// Makes one try of a call at one server.
+    /// Makes one try of a call at one server. It ends with the response, with the election of
+    /// another leader, or at `until`. `known` is the leader and term when the try begins.
     async fn try_server(
         &self,
         plan: &CallRoutingAndRetryPolicy,
@@ -240,8 +251,8 @@ impl RetryingRpcSender {
                     return Err(CallTryFailure::Undecided(undecided));
                 }
             }
-            // If an earlier try at this server lost its connection, suspend the keep-alive pings
-            // for as long as this guard lives.
+            // If the previous try at this server lost its connection, a keep-alive ping may have
+            // timed out behind a large request. So suspend the pings while this guard lives.
             let _suspension = disconnected_at.map(|at| connection.suspend_pings(at));
             sent.store(true, Ordering::Relaxed);
             let answered = message.send(connection, until).await;
@@ -378,14 +389,15 @@ impl FailedCallTries {
     /// Fails with the TLS error that decides the call, unless it is worth waiting for another
     /// server that may be restarting.
     fn check_tls(&self, start: Instant, finder: &LeaderFinder) -> Result<(), Error> {
-        if let Some(refusal) = self.decisive_tls_error(finder)
-            && (self.refused_by_all()
-                || refusal.is_client_fault()
-                || start.elapsed() >= RESTART_TIME)
-        {
-            return Err(refusal.clone().into());
+        let Some(refusal) = self.decisive_tls_error(finder) else {
+            return Ok(());
+        };
+        let is_worth_waiting =
+            !self.refused_by_all() && !refusal.is_client_fault() && start.elapsed() < RESTART_TIME;
+        if is_worth_waiting {
+            return Ok(());
         }
-        Ok(())
+        Err(refusal.clone().into())
     }
 
     /// Records whether an undecided try leaves the outcome unknown. Fails if the call must not be
@@ -478,7 +490,9 @@ impl FailedCallTries {
         let most_informative = self.failures.iter().map(|failure| failure.obstacle).max()?;
         let known = finder.leadership().borrow().clone();
         let decides = |failure: &&LastServerFailure| match most_informative {
+            // No server got further than a failed connection, which includes a TLS failure.
             Obstacle::Unreachable => true,
+            // Other servers responded, but only to name the leader.
             Obstacle::LeaderSilent => known.is_led_by(&failure.server),
             Obstacle::Silent
             | Obstacle::NoLeader
@@ -502,8 +516,8 @@ impl ServersTriedInRound {
         self.tried.clear();
     }
 
-    /// Starts a new round of tries for a newer term. Servers that stay in `tried` are skipped until
-    /// the next pause.
+    /// Starts a new round of tries for a newer term. Most servers get another try. Those for which
+    /// the closure returns true stay in `tried`, and so are skipped until the next pause.
     fn restart_for(&mut self, known: &LastKnownLeaderAndTerm, limits: &AttemptLimits) {
         self.tried.retain(|server| {
             if limits.is_extended(&server.endpoint) {

@@ -37,6 +37,7 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
     let mut left_leader = false;
     loop {
         let Some(server) = finder.for_watch(&tried) else {
+            // All servers were tried. Pause, and start another round.
             if std::mem::take(&mut has_timed_out) && timeout < TIMEOUT_MAX {
                 timeout = TIMEOUT_MAX.min(timeout * 2);
             }
@@ -51,44 +52,41 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
                 Err(OpenError::Timeout(timeout))
             }
         };
-        match opened {
+        let (first_view, views) = match opened {
+            Ok(opened) => opened,
             Err(error) => {
                 let error = error.to_string();
                 tracing::debug!(%server.endpoint, error, "cannot watch the cluster");
                 tried.push(server);
+                continue;
             }
-            Ok((first_view, views)) => {
-                if !finder.accept(first_view) {
-                    tried.push(server);
-                    continue;
-                }
-                tracing::debug!(%server.endpoint, "watching the cluster");
-                backoff = RetryBackoff::default();
-                timeout = initial_timeout;
-                has_timed_out = false;
-                // If the watch has just left the leader and is back at it, no follower was
-                // reachable. Wait longer before the next attempt to leave.
-                let leave_leader_after = if left_leader && finder.is_leader_of_several(&server) {
-                    LEAVE_LEADER_AGAIN_AFTER
-                } else {
-                    LEAVE_LEADER_AFTER
-                };
-                let end_reason = follow_views(&finder, &server, views, leave_leader_after).await;
-                left_leader = matches!(end_reason, LeaderWatchEndReason::Moving);
-                if let LeaderWatchEndReason::Lost(error) = end_reason {
-                    tracing::debug!(%server.endpoint, error, "watch of the cluster lost");
-                }
-                // Try all other servers before this one again.
-                tried.clear();
-                tried.push(server);
-            }
+        };
+        // Skip a server that belongs to another cluster.
+        if !finder.accept(first_view) {
+            tried.push(server);
+            continue;
         }
+        tracing::debug!(%server.endpoint, "watching the cluster");
+        backoff = RetryBackoff::default();
+        timeout = initial_timeout;
+        has_timed_out = false;
+
+        let is_back_at_leader = left_leader && finder.is_leader_of_several(&server);
+        let end = follow_views(&finder, &server, views, is_back_at_leader).await;
+        left_leader = matches!(end, WatchEnd::LeavingLeader);
+        if let WatchEnd::Lost(error) = end {
+            tracing::debug!(%server.endpoint, error, "watch of the cluster lost");
+        }
+        // Try all other servers before this one again.
+        tried.clear();
+        tried.push(server);
     }
 }
 
-enum LeaderWatchEndReason {
+/// Why the client stops watching at a server.
+enum WatchEnd {
     /// The client changes to a follower, because a failed leader reports no elections.
-    Moving,
+    LeavingLeader,
     Lost(String),
 }
 
@@ -122,36 +120,41 @@ async fn open(
 }
 
 /// Passes the views from `server` to `finder` until the stream is lost. If `server` is the leader
-/// of several servers, it also returns after `leave_leader_after`, or when a call finds the leader
-/// slow.
+/// of several servers, it also returns after a delay, or when a call finds the leader slow.
+///
+/// `is_back_at_leader` means that the watch has just left the leader and reached no follower. The
+/// delay is then longer, and a slow leader does not cut it short.
 async fn follow_views(
     finder: &LeaderFinder,
     server: &ServerConnectionPool,
     mut views: Streaming<ClusterView>,
-    leave_leader_after: Duration,
-) -> LeaderWatchEndReason {
+    is_back_at_leader: bool,
+) -> WatchEnd {
+    let leave_leader_after = if is_back_at_leader {
+        LEAVE_LEADER_AGAIN_AFTER
+    } else {
+        LEAVE_LEADER_AFTER
+    };
     let mut leaving = pin!(time::sleep(leave_leader_after));
     loop {
         tokio::select! {
             message = views.message() => match message {
                 Ok(Some(view)) => {
                     if !finder.accept(view) {
-                        return LeaderWatchEndReason::Lost("the server is a member of another cluster".to_owned());
+                        return WatchEnd::Lost("the server is a member of another cluster".to_owned());
                     }
                 }
-                Ok(None) => return LeaderWatchEndReason::Lost("the server ended the stream".to_owned()),
-                Err(status) => return LeaderWatchEndReason::Lost(status.message().to_owned()),
+                Ok(None) => return WatchEnd::Lost("the server ended the stream".to_owned()),
+                Err(status) => return WatchEnd::Lost(status.message().to_owned()),
             },
-            // If the client has just failed to move its election watch from the leader to a
-            // follower, a slow leader does not trigger another attempt.
-            () = finder.wait_for_suspicion(), if leave_leader_after < LEAVE_LEADER_AGAIN_AFTER => {
+            () = finder.wait_for_suspicion(), if !is_back_at_leader => {
                 if finder.is_leader_of_several(server) {
-                    return LeaderWatchEndReason::Moving;
+                    return WatchEnd::LeavingLeader;
                 }
             }
             () = &mut leaving => {
                 if finder.is_leader_of_several(server) {
-                    return LeaderWatchEndReason::Moving;
+                    return WatchEnd::LeavingLeader;
                 }
                 leaving.as_mut().reset(time::Instant::now() + leave_leader_after);
             }

@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 use clap::{Args, Subcommand};
 use quorid_api::{
     Client,
-    proto::{AcmeSettings, CertificateStatus, ChangeCertificatesRequest},
+    proto::{AcmeSettings, AcmeStatus, CertificateStatus, ChangeCertificatesRequest},
 };
 use quorid_outbound::acme::LETS_ENCRYPT;
 use serde_json::json;
@@ -195,7 +195,7 @@ fn ask_for_consent(directory: &str) -> CommandResult {
     Err(CommandFailure::usage(why).hint("--agree-tos"))
 }
 
-/// Changes the ACME settings, waits for the certificate if one is due, and prints the result.
+/// Sends the request, waits for the certificate if one is due, and prints the result.
 async fn change(request: ChangeCertificatesRequest, context: &Context) -> CommandResult {
     context.client.change_certificates(request).await?;
     show(&wait(&context.client, context.out).await?, context.out)
@@ -213,13 +213,7 @@ pub(crate) async fn wait(
         let Some(acme) = &status.acme else {
             return Ok(status);
         };
-        // The expiry identifies the certificate. A server that cannot open its port is not waited
-        // for; it only causes a warning.
-        let is_deployed = status.servers.iter().all(|server| {
-            let has_certificate = server.acme_expires_ms == acme.expires_ms;
-            has_certificate && (server.serves_https || !server.port_error.is_empty())
-        });
-        if !acme.is_pending && is_deployed {
+        if !acme.is_pending && is_deployed(acme, &status) {
             warn_of_ports(&status, out);
             return Ok(status);
         }
@@ -228,17 +222,7 @@ pub(crate) async fn wait(
             !acme.error.is_empty() && acme.next_attempt_ms > now_ms() + RETRY_WAIT_MAX_MS;
         if has_failed || Instant::now() >= deadline {
             warn_of_ports(&status, out);
-            let cause = if acme.error.is_empty() {
-                "the order is still running"
-            } else {
-                &acme.error
-            };
-            let next = time_of_ms(acme.next_attempt_ms);
-            let why = format!("no new certificate: {cause}");
-            return Err(CommandFailure::check_failed(Cause::Certificate, why).hint(format!(
-                "fix the problem, then run `quorid acme renew` or wait for the servers to retry at \
-                 {next}"
-            )));
+            return Err(no_certificate(acme));
         }
         if !acme.error.is_empty() && acme.error != last_reported_error {
             out.note(&format!("{}; retrying", acme.error));
@@ -246,6 +230,28 @@ pub(crate) async fn wait(
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Whether all responding servers serve the current certificate, which its expiry identifies. A
+/// server that cannot open its port only needs to have the certificate; it causes a warning.
+fn is_deployed(acme: &AcmeStatus, status: &CertificateStatus) -> bool {
+    status.servers.iter().all(|server| {
+        let has_certificate = server.acme_expires_ms == acme.expires_ms;
+        has_certificate && (server.serves_https || !server.port_error.is_empty())
+    })
+}
+
+/// The failure of a command that has stopped waiting for the certificate.
+fn no_certificate(acme: &AcmeStatus) -> CommandFailure {
+    let cause = match acme.error.as_str() {
+        "" => "the order is still running",
+        error => error,
+    };
+    let next = time_of_ms(acme.next_attempt_ms);
+    let why = format!("no new certificate: {cause}");
+    CommandFailure::check_failed(Cause::Certificate, why).hint(format!(
+        "fix the problem, then run `quorid acme renew` or wait for the servers to retry at {next}"
+    ))
 }
 
 fn warn_of_ports(status: &CertificateStatus, out: CliOutputWriter) {

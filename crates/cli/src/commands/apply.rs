@@ -93,26 +93,7 @@ pub(crate) async fn run_with(
     context: &Context,
     progress: &mut impl Progress<Error = CommandFailure>,
 ) -> CommandResult {
-    // Read and merge the files.
-    let mut document = Document::default();
-    let mut is_foreign = false;
-    for path in &args.file {
-        let name = format!("`{}`", path.display());
-        let mut part = document::read(path)?;
-        if part.is_foreign(&context.client).await? {
-            context.out.warn(&format!("{name} {FOREIGN_FILE_WARNING}"));
-            is_foreign = true;
-            // `--check` removes nothing, so it still compares what the file omits. It must find
-            // drift even after a restore, which gives the cluster a new ID.
-            if !args.check {
-                part.keep_omitted();
-            }
-            // Drop the app options that only the exporting cluster would accept.
-            part.drop_leftovers();
-        }
-        part.allow_plain_http(&context.client).await?;
-        document = document.merge(part, &name)?;
-    }
+    let (mut document, is_foreign) = read_files(&args, context).await?;
     if args.prune && document.managed_by.is_none() {
         return Err(CommandFailure::usage(
             "--prune deletes only objects that the file owns, but this file has no managed_by \
@@ -121,7 +102,7 @@ pub(crate) async fn run_with(
         .hint("add managed_by = \"git\" as the file's first line"));
     }
 
-    // Compare the document with the directory.
+    // Load the secrets and logos that the document names, and compare it with the directory.
     document::load(&mut document)?;
     let options = Options {
         prunes: args.prune,
@@ -139,6 +120,8 @@ pub(crate) async fn run_with(
     if args.check {
         return check(&plan, &document, is_foreign, context).await;
     }
+
+    // Validate the plan and report on it. Nothing is changed before `plan.execute`.
     plan.validate(&context.client).await?;
     context.out.warn_all(plan.warnings());
     for difference in plan.leftovers() {
@@ -158,6 +141,7 @@ pub(crate) async fn run_with(
         plan.differences()
             .try_for_each(|difference| document::show_planned(difference, context))?;
         context.out.flush()?;
+        // Collect the changes in the draft, from which their effects on access are previewed.
         if let Err(error) = plan.draft(&context.client, &context.draft).await {
             context.note_unknown_effects(&error);
         }
@@ -188,6 +172,34 @@ pub(crate) async fn run_with(
     })
 }
 
+/// Reads and merges the files. Also returns whether any of them is a whole export of another
+/// cluster.
+async fn read_files(args: &ApplyArgs, context: &Context) -> CommandResult<(Document, bool)> {
+    let mut document = Document::default();
+    let mut is_foreign = false;
+    for path in &args.file {
+        let name = format!("`{}`", path.display());
+        let mut part = document::read(path)?;
+        if part.is_foreign(&context.client).await? {
+            context.out.warn(&format!("{name} {FOREIGN_FILE_WARNING}"));
+            is_foreign = true;
+            // `--check` removes nothing, so it still compares what the file omits. It must find
+            // drift even after a restore, which gives the cluster a new ID.
+            if !args.check {
+                part.keep_omitted();
+            }
+            // Drop the app options that only the exporting cluster would accept. Despite the
+            // method's name, they are not the leftovers of a plan.
+            part.drop_leftovers();
+        }
+        // Only for an earlier or foreign export: allow the plain HTTP URLs that it contains.
+        part.allow_plain_http(&context.client).await?;
+        document = document.merge(part, &name)?;
+    }
+    Ok((document, is_foreign))
+}
+
+/// Runs `--check`: prints each difference with its author, and fails if there are any.
 async fn check(
     plan: &Plan<'_>,
     document: &Document,
@@ -213,6 +225,7 @@ async fn check(
         "the directory differs from the file; differences: {}",
         differences.len()
     );
+    // If only leftovers differ, applying the file would not help.
     let hint = if plan.differences().next().is_none() {
         "change the file, or undo these changes manually"
     } else if is_foreign {

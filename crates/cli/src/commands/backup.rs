@@ -179,22 +179,24 @@ pub(crate) fn ask_key(keys: &mut BackupDecryptionKeys) -> CommandResult {
 }
 
 pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandResult {
-    let file = args.file.filter(|file| file != Path::new("-"));
-    if let Some(file) = &file {
-        reject_bare_word(file)?;
+    // `None` stands for standard output.
+    let path = args.file.filter(|path| path != Path::new("-"));
+    if let Some(path) = &path {
+        reject_bare_word(path)?;
     }
     if let Some(word) = args.surplus.first() {
         let why = format!("unexpected argument `{}`", escape(word));
         return Err(CommandFailure::usage(why).hint("quorid backup --help"));
     }
     let read = args.read.read(context)?;
+    // The public keys to encrypt to. There are none exactly with `--unencrypted`.
     let recipients = if args.recipients.is_empty() && !args.unencrypted {
         cluster_recipients(read, context).await?
     } else {
         args.recipients
     };
-    let write_failure = |error| not_written(file.as_deref(), error);
-    let destination = CliOutputDestination::open(file.as_deref(), args.replace).await?;
+    let write_failure = |error| not_written(path.as_deref(), error);
+    let destination = CliOutputDestination::open(path.as_deref(), args.replace).await?;
     let wants_secret = !args.unencrypted && !args.without_secret;
     let mut backup = if wants_secret {
         context.client.backup_with_secret(read).await?
@@ -227,26 +229,20 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
 
     // Read a regular file back and verify it, before `destination.finish()` gives it its final
     // name. Standard output and special files cannot be read back.
-    let summary = match &mut destination {
+    let verified = match &mut destination {
         CliOutputDestination::Stdout(_) | CliOutputDestination::Special(..) => None,
         CliOutputDestination::File(file) => {
             progress.set_message("verifying the backup");
             let written = file.read_back().map_err(write_failure)?;
             let bytes = written.metadata().map_err(write_failure)?.len();
-            // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still
-            // ends the command.
-            let summary = spawn_blocking(move || check(written, &verification_keys));
-            let summary = summary
-                .await
-                .or_failure(CommandFailure::fault, "checking the backup")?;
-            let summary =
-                summary.or_failure(CommandFailure::io, "the written backup is damaged")?;
-            Some((summary, bytes))
+            Some((verify_written(written, verification_keys).await?, bytes))
         }
     };
     destination.finish()?;
     progress.finish_and_clear();
-    let (Some(path), Some((summary, bytes))) = (&file, summary) else {
+
+    // Only a verified file gets a report.
+    let (Some(path), Some((summary, bytes))) = (&path, verified) else {
         return Ok(());
     };
     let out = context.out;
@@ -266,6 +262,17 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         HumanBytes(bytes),
         escape_path(path)
     ))
+}
+
+/// Verifies a backup that was just written. That blocks, so it runs in a separate thread and Ctrl-C
+/// still ends the command.
+async fn verify_written(
+    written: impl io::Read + Send + 'static,
+    keys: BackupDecryptionKeys,
+) -> CommandResult<VerifiedBackupSummary> {
+    let joined = spawn_blocking(move || check(written, &keys)).await;
+    let checked = joined.or_failure(CommandFailure::fault, "checking the backup")?;
+    checked.or_failure(CommandFailure::io, "the written backup is damaged")
 }
 
 /// Rejects a file name that is more likely a mistyped or misplaced subcommand.
@@ -325,19 +332,19 @@ pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandRe
 
 fn to_text(backup: &VerifiedBackupSummary) -> String {
     let head = &backup.head;
-    let secret = if backup.lacks_secret {
+    let secret_line = if backup.lacks_secret {
         "\nMISSING   the cluster secret: this backup cannot restore signing keys or authenticator apps on its own"
     } else {
         ""
     };
-    let email = if backup.issuer.is_some() && !backup.has_mail {
+    let email_line = if backup.issuer.is_some() && !backup.has_mail {
         "\nemail     not included: backups contain only email settings that were saved with \
          `quorid email set`"
     } else {
         ""
     };
     format!(
-        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{email}{secret}",
+        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{email_line}{secret_line}",
         escape(&head.cluster_id),
         escape(&head.server),
         time_of_ms(head.time_ms),

@@ -27,6 +27,9 @@ use crate::shared::{
     terminal::{STRONG, escape},
 };
 
+/// Maximum number of changes that `history` requests at once.
+const PAGE_SIZE_MAX: u32 = 1000;
+
 pub(crate) const CHANGES_EXAMPLES: &str = "\
 Examples:
   quorid changes                             all retained changes, one per line, oldest first
@@ -136,14 +139,13 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
     };
     let mut page_token = String::new();
     let mut is_first = true;
+    // Set once a UUID was rejected as that of an account, and is taken for that of a group.
     let mut account_rejection = None;
     while remaining > 0 {
-        let page_size = u32::try_from(remaining.min(1000)).unwrap_or(1000);
-        let page = match context
-            .client
-            .list_history(&object, page_size, &page_token, read)
-            .await
-        {
+        let page_size = u32::try_from(remaining).map_or(PAGE_SIZE_MAX, |n| n.min(PAGE_SIZE_MAX));
+        let client = &context.client;
+        let listing = client.list_history(&object, page_size, &page_token, read);
+        let page = match listing.await {
             // No account has this UUID. It may be that of a group, so the request is repeated for
             // the group.
             Err(Error::Rejected(rejection))
@@ -170,7 +172,7 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
                 .record(is_first, &json, || to_text_block(change))?;
             is_first = false;
         }
-        remaining -= page.changes.len().min(remaining);
+        remaining = remaining.saturating_sub(page.changes.len());
         page_token = page.next_page_token;
         if page_token.is_empty() {
             if page.older_are_gone {
@@ -202,7 +204,7 @@ struct DirectoryChangeJson<'a> {
     address: &'a str,
     done: &'static str,
     /// Kind of the changed object: `account` or `group`. For a change of the directory as a whole:
-    /// `settings`, `attribute`, `level`, `reserved name` or `certificates`.
+    /// `settings`, `attribute`, `level`, `reserved name`, `certificates` or `restore`.
     kind: &'static str,
     id: &'a str,
     display_name: &'a str,
@@ -214,8 +216,8 @@ struct DirectoryChangeJson<'a> {
     tokens: &'a [TokenChange],
     #[serde(skip_serializing_if = "Option::is_none")]
     reverts: Option<u64>,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
     /// The memberships whose expiry changed.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
     ends: &'a [EndChange],
     #[serde(skip_serializing_if = "str::is_empty")]
     reason: &'a str,
@@ -340,6 +342,7 @@ pub(crate) fn summary(change: &Change) -> String {
         "settings" | "level" | "reserved name" => format!("{name} {done}"),
         "certificates" => format!("{name} revoked"),
         "restore" => format!("{name} restored from a backup"),
+        // `kind` has no case for the single sign-on settings, and takes them for an account.
         _ if change.name == "sso" => format!("{name} {done}"),
         kind => format!("{kind} {name} {done}"),
     }
@@ -367,8 +370,8 @@ fn details(change: &Change) -> Vec<String> {
         let name = escape(if_empty(&member.display_name, &member.id));
         details.push(format!("member {sign} {} {name}", kind(&member.name)));
     }
-    // `ends` lists the memberships whose expiry changed. A missing expiry means "permanently" only
-    // if the same change did not add or remove that member.
+    // `ends` lists the memberships whose expiry changed. One without an expiry became permanent,
+    // unless the same change added or removed that member.
     for end in &change.ends {
         let name = escape(if_empty(&end.display_name, &end.id));
         if end.after.is_some() {

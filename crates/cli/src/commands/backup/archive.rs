@@ -135,42 +135,44 @@ impl ArchiveOptions {
             .filter(|lineage| lineage.is_abandoned)
             .map(Lineage::label)
             .collect();
-        // `--cluster ID.TIMELINE` selects any timeline. Otherwise only the latest timeline of a
-        // cluster counts. `lineage.cluster` has only the first characters of the ID.
         let requested = self.cluster.as_deref().map(str::to_ascii_lowercase);
-        lineages.retain(|lineage| match &requested {
-            Some(requested) if requested.contains('.') => {
-                *requested == format!("{}.{}", lineage.cluster, lineage.timeline)
-            }
-            Some(requested) => !lineage.is_abandoned && requested.starts_with(&lineage.cluster),
-            None => !lineage.is_abandoned,
-        });
-        // Exactly one lineage must remain.
-        let newest = lineages.pop();
-        let other_count = lineages.len();
-        let why = match (newest, other_count) {
-            (Some(lineage), 0) => {
-                let until = self.until.unwrap_or(RebuildTarget::Latest);
-                // If the latest timeline was chosen, keep the cluster's others to suggest them.
-                let earlier_timelines = abandoned
-                    .into_iter()
-                    .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
-                    .collect();
-                return Ok(Some(ClusterArchive {
-                    archive,
-                    lineage,
-                    earlier_timelines,
-                    until,
-                }));
-            }
-            (Some(_), others) => format!(
-                "`{text}` has backups of {} clusters, because each restore creates a new one; choose one to restore \
-                 (the newest is last)",
-                others + 1
-            ),
-            (None, _) => format!("`{text}` has no backups of that cluster"),
+        lineages.retain(|lineage| is_selected(lineage, requested.as_deref()));
+        if lineages.len() > 1 {
+            let why = format!(
+                "`{text}` has backups of {} clusters, because each restore creates a new one; \
+                 choose one to restore (the newest is last)",
+                lineages.len()
+            );
+            return Err(CommandFailure::usage(why).hints(choices));
+        }
+        let Some(lineage) = lineages.pop() else {
+            let why = format!("`{text}` has no backups of that cluster");
+            return Err(CommandFailure::usage(why).hints(choices));
         };
-        Err(CommandFailure::usage(why).hints(choices))
+        // If the latest timeline was chosen, keep the cluster's others to suggest them.
+        let earlier_timelines = abandoned
+            .into_iter()
+            .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
+            .collect();
+        Ok(Some(ClusterArchive {
+            archive,
+            lineage,
+            earlier_timelines,
+            until: self.until.unwrap_or(RebuildTarget::Latest),
+        }))
+    }
+}
+
+/// Whether `--cluster`, in lowercase, selects this lineage. `ID.TIMELINE` selects any timeline.
+/// Otherwise only the latest timeline of a cluster counts.
+fn is_selected(lineage: &Lineage, requested: Option<&str>) -> bool {
+    match requested {
+        Some(label) if label.contains('.') => {
+            label == format!("{}.{}", lineage.cluster, lineage.timeline)
+        }
+        // `lineage.cluster` has only the first characters of the ID.
+        Some(id) => !lineage.is_abandoned && id.starts_with(&lineage.cluster),
+        None => !lineage.is_abandoned,
     }
 }
 
@@ -230,7 +232,14 @@ impl ClusterArchive {
         let rebuilt = rebuild.run(directory);
         spinner.finish_and_clear();
         let rebuilt = rebuilt.map_err(|error| self.failure(&error))?;
-        // Report the point that was reached, and what the restore has left out.
+        self.report(&rebuilt, out);
+        warn_of_other_keys(&rebuilt, keys, out);
+        Ok(rebuilt)
+    }
+
+    /// Reports the point that the rebuild has reached, and what it has left out.
+    fn report(&self, rebuilt: &RebuiltState, out: CliOutputWriter) {
+        let archive_end = self.lineage.end();
         let head = &rebuilt.summary.head;
         let point = Point {
             revision: head.revision,
@@ -264,8 +273,6 @@ impl ClusterArchive {
                 "this location has no archived log for the cluster, so only the backup was restored",
             );
         }
-        warn_of_other_keys(&rebuilt, keys, out);
-        Ok(rebuilt)
     }
 
     fn failure(&self, error: &RebuildError) -> CommandFailure {

@@ -120,44 +120,9 @@ impl BackupsCommand {
 async fn set(args: SetArgs, context: &Context) -> CommandResult {
     let secret = args.access.secret()?;
     let site = context.client.site().await?;
-    let stored = site.backups.clone().unwrap_or_default();
     let new_key = args.new_key.then(BackupPublicKey::generate);
-    let given_recipients = args
-        .recipients
-        .iter()
-        .chain(new_key.iter().map(|(public, _)| public));
-    let mut backups = BackupSettings {
-        recipients: given_recipients.map(ToString::to_string).collect(),
-        every_minutes: args.every_minutes.unwrap_or(stored.every_minutes),
-        keep: args.keep.unwrap_or(stored.keep),
-        // The addressing style depends on the URL, so keep it only if the URL is unchanged.
-        virtual_hosted: args.access.virtual_hosted
-            || (args.bucket.is_none() && stored.virtual_hosted),
-        bucket: args.bucket.unwrap_or(stored.bucket),
-        region: args.access.region.unwrap_or(stored.region),
-        access_key: stored.access_key,
-        role: stored.role,
-    };
-    // An access key and a role are alternatives, so giving one clears the other.
-    if args.access.access_key.is_some() || args.access.role.is_some() {
-        backups.access_key = args.access.access_key.unwrap_or_default();
-        backups.role = args.access.role.map_or("", BucketRole::as_str).to_owned();
-    }
-    // No key was given, so keep the current ones. If none are stored, a bucket uses those of a
-    // server's backup directory.
-    if backups.recipients.is_empty() {
-        backups.recipients = if backups.bucket.is_empty() {
-            stored.recipients
-        } else {
-            quorid_plans::backups::recipients(&site)
-        };
-    }
-    if backups.recipients.is_empty() && !backups.bucket.is_empty() {
-        return Err(
-            CommandFailure::usage("backups in a bucket must be encrypted")
-                .hint("--new-key, or --recipient AGE1..."),
-        );
-    }
+    let backups = merge_settings(&args, new_key.as_ref().map(|(public, _)| public), &site)?;
+
     // Change the key in three steps, so that the current backup key always decrypts the CA key: add
     // copies of the CA key for the new recipients, change the settings, and drop the old copies.
     let mut new_ca_copies = Vec::new();
@@ -179,7 +144,8 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
             "the new key may be in use already, so save it: {private}"
         ));
     }
-    let json = json!({ "settings": changed?.backups, "backup_key": private });
+    let saved = changed?.backups;
+    let json = json!({ "settings": saved, "backup_key": private });
     let text = private.map_or_else(String::new, |private| {
         format!("backup key  {private}\n            {KEY_ADVICE}\n")
     });
@@ -187,7 +153,9 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         &json,
         text + "saved for all servers; see `quorid backup show` for the results",
     )?;
-    // Drop the old copies of the CA key only after the new backup key has been printed.
+
+    // Storing only the new copies of the CA key drops the old ones. Do so only after the new backup
+    // key has been printed.
     context.out.flush()?;
     if !new_ca_copies.is_empty()
         && let Err(failure) = store_ca_key(new_ca_copies, context).await
@@ -198,6 +166,49 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         ));
     }
     Ok(())
+}
+
+/// Merges the options and a newly generated key with the stored settings.
+fn merge_settings(
+    args: &SetArgs,
+    new_key: Option<&BackupPublicKey>,
+    site: &SiteSettings,
+) -> CommandResult<BackupSettings> {
+    let stored = site.backups.clone().unwrap_or_default();
+    let given_recipients = args.recipients.iter().chain(new_key);
+    let mut backups = BackupSettings {
+        recipients: given_recipients.map(ToString::to_string).collect(),
+        every_minutes: args.every_minutes.unwrap_or(stored.every_minutes),
+        keep: args.keep.unwrap_or(stored.keep),
+        // The addressing style depends on the URL, so keep it only if the URL is unchanged.
+        virtual_hosted: args.access.virtual_hosted
+            || (args.bucket.is_none() && stored.virtual_hosted),
+        bucket: args.bucket.clone().unwrap_or(stored.bucket),
+        region: args.access.region.clone().unwrap_or(stored.region),
+        access_key: stored.access_key,
+        role: stored.role,
+    };
+    // An access key and a role are alternatives, so giving one clears the other.
+    if args.access.access_key.is_some() || args.access.role.is_some() {
+        backups.access_key = args.access.access_key.clone().unwrap_or_default();
+        backups.role = args.access.role.map_or("", BucketRole::as_str).to_owned();
+    }
+    // No key was given, so keep the current ones. If none are stored, a bucket uses those of a
+    // server's backup directory.
+    if backups.recipients.is_empty() {
+        backups.recipients = if backups.bucket.is_empty() {
+            stored.recipients
+        } else {
+            quorid_plans::backups::recipients(site)
+        };
+    }
+    if backups.recipients.is_empty() && !backups.bucket.is_empty() {
+        return Err(
+            CommandFailure::usage("backups in a bucket must be encrypted")
+                .hint("--new-key, or --recipient AGE1..."),
+        );
+    }
+    Ok(backups)
 }
 
 /// Encrypts the cluster's CA key to the new backup keys too, so that both old and new keys work
@@ -249,6 +260,7 @@ async fn add_ca_recipients(
     Ok(new)
 }
 
+/// Replaces all encrypted copies of the CA key that the cluster stores.
 async fn store_ca_key(ca_key: Vec<SealedCaKey>, context: &Context) -> CommandResult {
     let change = ChangeCertificatesRequest {
         ca_key,
@@ -260,6 +272,7 @@ async fn store_ca_key(ca_key: Vec<SealedCaKey>, context: &Context) -> CommandRes
 
 async fn now(context: &Context) -> CommandResult {
     let before = context.client.site().await?;
+    // Fail if there is nowhere to write to. `backup_gap` describes what the backups are missing.
     if places(&before).is_empty() && bucket_url(&before).is_none() {
         return Err(CommandFailure::usage(before.backup_gap)
             .hint("quorid backup set --bucket URL, or quorid backup FILE"));
@@ -273,23 +286,25 @@ async fn now(context: &Context) -> CommandResult {
     // once it has tried, with or without success.
     let due_revision = changed.backup_due_revision;
     let deadline = Instant::now() + WAIT_MAX;
-    loop {
+    let (site, is_finished) = loop {
         sleep(POLL_INTERVAL).await;
         let site = context.client.site().await?;
         let places = places(&site);
+        // A configured bucket is among the places only once a server reports on it.
         let is_reported = |bucket: &String| places.iter().any(|place| place.location == *bucket);
         let is_tried = |place: &BackupPlace| place.tried_revision >= due_revision;
         let is_finished = bucket_url(&site).is_none_or(is_reported) && places.iter().all(is_tried);
-        if !is_finished && Instant::now() < deadline {
-            continue;
+        if is_finished || Instant::now() >= deadline {
+            break (site, is_finished);
         }
-        show(&site, context)?;
-        if !is_finished || places.iter().any(|place| place.revision < due_revision) {
-            let why = "the backup failed in at least one location";
-            return Err(CommandFailure::check_failed(Cause::CheckFailed, why));
-        }
-        return Ok(());
+    };
+    show(&site, context)?;
+    let has_old_backup = |place: &BackupPlace| place.revision < due_revision;
+    if !is_finished || places(&site).iter().any(has_old_backup) {
+        let why = "the backup failed in at least one location";
+        return Err(CommandFailure::check_failed(Cause::CheckFailed, why));
     }
+    Ok(())
 }
 
 fn bucket_url(site: &SiteSettings) -> Option<&String> {

@@ -4,6 +4,9 @@
 //! connect to each other: the inviter polls the leader, which relays their messages. The invitee
 //! first sends its public key and receives a certificate. Once it has installed that, it sends a
 //! final request, with `settled` set.
+//!
+//! A request is rejected with `Refusal::Over` if the invitee cannot use the invitation any more.
+//! `Refusal::Hosts` lets it try again; it covers bad host names and addresses, and failed signing.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -92,10 +95,10 @@ impl<'a> InviterSession<'a> {
         context: &'a Context,
     ) -> CommandResult<Self> {
         let authority = args.ca.trusted_ca(context).await?;
-        let authorities =
+        let ca_certs =
             pem::authorities(&context.ca).or_failure(CommandFailure::input, "cannot invite")?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
-        let fingerprints = authorities.iter().map(|ca| Sha256::digest(ca).to_vec());
+        let fingerprints = ca_certs.iter().map(|ca| Sha256::digest(ca).to_vec());
         let servers = view.servers.iter();
         let invitation = Invitation {
             authorities: fingerprints.collect(),
@@ -158,7 +161,8 @@ impl<'a> InviterSession<'a> {
         loop {
             let (request, from) = self.next_request().await?;
             let has_same_key = |invitee: &Invitee| invitee.public_key == request.public_key;
-            let answer = if request.settled && self.invitee.as_ref().is_some_and(has_same_key) {
+            let is_final = request.settled && self.invitee.as_ref().is_some_and(has_same_key);
+            let answer = if is_final {
                 match self.address_error(&request) {
                     None => return Ok(request),
                     Some(why) => refused(Refusal::Hosts, why),
@@ -248,15 +252,15 @@ impl<'a> InviterSession<'a> {
     async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
         loop {
             match self.exchange(AfterExchange::KeepOpen).await {
-                Ok(waiting) if waiting.request != self.last_request => {
+                Ok(relayed) if relayed.request != self.last_request => {
                     // Ignore a request that is not authenticated with the invitation's secret.
-                    if let Some(request) = self.invitation.open_request(&waiting.request) {
-                        self.last_request = waiting.request;
+                    if let Some(request) = self.invitation.open_request(&relayed.request) {
+                        self.last_request = relayed.request;
                         self.last_answer.clear();
-                        return Ok((request, host_of(&waiting.client_address)));
+                        return Ok((request, host_of(&relayed.client_address)));
                     }
                 }
-                // No request has arrived yet, or the cluster is unavailable, for example without a
+                // No new request has arrived, or the cluster is unavailable, for example without a
                 // leader.
                 Ok(_) | Err(Error::Unavailable(_)) => {}
                 Err(error) => return Err(error.into()),
@@ -315,6 +319,7 @@ impl<'a> InviterSession<'a> {
         ) else {
             return;
         };
+        // The cluster manages its certificates if it keeps the CA key or a server has renewals.
         let mut servers = status.servers.iter();
         let is_managed =
             !status.ca_key.is_empty() || servers.any(|server| server.renewals_signed_ms > 0);
