@@ -135,6 +135,8 @@ impl ExportFileOptions {
         })
     }
 
+    /// Whether the configuration is to be exported. [`AccountFileFormat`] has no variant for that,
+    /// so `quorid export` asks this before it calls [`format`](Self::format).
     fn is_toml(&self) -> bool {
         let extension = self.out.as_deref().and_then(Path::extension);
         match self.format {
@@ -158,8 +160,6 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
         with,
         report,
     } = args;
-    // There are four kinds of export: the report, the configuration (TOML), LDIF, and the accounts
-    // as CSV or JSON Lines. Each of the first three returns early.
     if report {
         if file.is_toml()
             || context.out.is_json()
@@ -176,10 +176,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
         return Err(CommandFailure::usage(why));
     }
     if file.is_toml() {
-        let text = export::export(&context.client).await?;
-        let mut destination = CliOutputDestination::overwrite(file.out.as_deref()).await?;
-        destination.add(text.as_bytes())?;
-        return destination.finish().map(drop);
+        return write_configuration(file.out.as_deref(), context).await;
     }
     let default_format = if context.out.is_json() {
         AccountFileFormat::Jsonl
@@ -195,16 +192,32 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
     };
     if format == AccountFileFormat::Ldif {
         let exporter = LdifExporter::new(context, read, schema, &base)?;
-        let mut destination = CliOutputDestination::overwrite(file.out.as_deref()).await?;
-        let ExportCounts { accounts, groups } = exporter.write(&mut destination).await?;
-        if let Some(path) = destination.finish()? {
-            let path = path.display();
-            let text = format!("exported {accounts} accounts and {groups} groups to {path}");
-            context.out.note(&text);
-        }
-        return Ok(());
+        return write_ldif(file.out.as_deref(), exporter, context).await;
     }
     write_accounts(file.out.as_deref(), format, with, schema, read, context).await
+}
+
+/// Writes the configuration as TOML, for `quorid apply`.
+async fn write_configuration(path: Option<&Path>, context: &Context) -> CommandResult {
+    let text = export::export(&context.client).await?;
+    let mut destination = CliOutputDestination::overwrite(path).await?;
+    destination.add(text.as_bytes())?;
+    destination.finish().map(drop)
+}
+
+async fn write_ldif(
+    path: Option<&Path>,
+    ldif: LdifExporter<'_>,
+    context: &Context,
+) -> CommandResult {
+    let mut destination = CliOutputDestination::overwrite(path).await?;
+    let ExportCounts { accounts, groups } = ldif.write(&mut destination).await?;
+    if let Some(path) = destination.finish()? {
+        let path = path.display();
+        let text = format!("exported {accounts} accounts and {groups} groups to {path}");
+        context.out.note(&text);
+    }
+    Ok(())
 }
 
 /// Writes all accounts as CSV or JSON Lines. `with` are the extra columns of `--with`.
@@ -235,18 +248,15 @@ async fn write_accounts(
         let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
         account.attributes.retain(is_exported);
         let record = AccountRecord::from(account);
-        destination.add(&match format {
-            AccountFileFormat::Csv => {
-                let mut values = record.values(schema);
-                values.extend(cells.into_iter().map(Cell::into_text));
-                csv_line(&values)
-            }
-            // LDIF never gets here, because `run` exports it separately.
-            AccountFileFormat::Jsonl | AccountFileFormat::Ldif => json_line(&Line {
-                record,
-                extras: extras.columns().zip(cells).collect(),
-            })?,
-        })?;
+        let line = if is_csv {
+            let mut values = record.values(schema);
+            values.extend(cells.into_iter().map(Cell::into_text));
+            csv_line(&values)
+        } else {
+            let extras = extras.columns().zip(cells).collect();
+            json_line(&Line { record, extras })?
+        };
+        destination.add(&line)?;
         count += 1;
         if count % 1_000 == 0 {
             progress.set_message(format!("{count} accounts"));

@@ -13,7 +13,7 @@ mod sync;
 use std::{future::ready, io::BufRead, panic::resume_unwind, path::PathBuf};
 
 use clap::Args;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 pub(crate) use groups::{ImportGroupsArgs, import_groups};
 use quorid_directory::Schema;
 pub(crate) use quorid_formats::{AccountFileFormat, FilePosition, lines::AccountImportFileReader};
@@ -221,7 +221,8 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
     }
     let schema = schema::load_schema(context).await?;
     let options = args.layout.add_to(args.import_options.read_options());
-    let columns = column_rules(schema, &options, args.update || args.sync.sync.is_some())?;
+    let updates_existing = args.update || args.sync.sync.is_some();
+    let columns = column_rules(schema, &options, updates_existing)?;
     let lines = AccountImportFileReader::open_with_storage(
         source.input,
         source.format,
@@ -258,6 +259,7 @@ pub(crate) async fn import_lines(
 ) -> CommandResult {
     let in_flight = usize::from(import_options.in_flight);
     let rejected = import_options.open_rejected().await?;
+    // The remainder is what an LDIF source has besides accounts, mainly its groups.
     if let Some((line, text)) = lines
         .remainder
         .as_ref()
@@ -283,18 +285,8 @@ pub(crate) async fn import_lines(
         if let Some(source) = sync.source() {
             return sync::run(source, &sync, lines, &import, &mut report, out).await;
         }
-        // The remainder is what an LDIF source has besides accounts, mainly its groups.
         let remainder = lines.remainder.take();
-
-        // A thread reads the import file. If the import stops early, the thread ends when it sends
-        // its next line, or when the process exits.
-        let (sender, receiver) = mpsc::channel(in_flight);
-        let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
-        // After the last line, `reader_exit` joins the reader and yields no item. It passes on a
-        // panic of the reader, which would otherwise look like the end of a complete file.
-        let reader_exit =
-            stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
-        let lines = ReceiverStream::new(receiver).chain(reader_exit.filter_map(|()| ready(None)));
+        let lines = read_in_thread(lines, in_flight, out);
         import.run(lines, remainder, &mut report).await
     };
     let result = tokio::select! {
@@ -309,21 +301,32 @@ pub(crate) async fn import_lines(
     };
     report.stop_clock();
     let invited = invitation::invite(&accounts, options, context).await;
-    let imported = report.finish_with(&origin.name, None, invited.as_ref().ok());
-    let add_context = |failure: CommandFailure| failure.after("the accounts were imported");
-    let invited = invited.map_err(add_context)?.into_result();
-    imported.and(invited)
+    // Print the summary in any case. Of the failures, a failed request to invite comes first, then
+    // the import's own, such as rejected lines, then emails that were not sent.
+    let import_result = report.finish_with(&origin.name, None, invited.as_ref().ok());
+    let invited = invited.map_err(|failure| failure.after("the accounts were imported"))?;
+    import_result.and(invited.into_result())
 }
 
-fn send_lines(
-    mut lines: AccountImportFileReader<'_, Box<dyn BufRead + Send>>,
-    sender: &mpsc::Sender<Result<ParsedImportLine, ImportReadError>>,
+/// Reads the lines in a thread of its own, with room for `capacity` unprocessed lines. If the
+/// import stops early, the thread ends when it sends its next line, or when the process exits.
+fn read_in_thread(
+    mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
+    capacity: usize,
     out: CliOutputWriter,
-) {
-    for line in lines.by_ref() {
-        if sender.blocking_send(line).is_err() {
-            break;
+) -> impl Stream<Item = Result<ParsedImportLine, ImportReadError>> {
+    let (sender, receiver) = mpsc::channel(capacity);
+    let reader = std::thread::spawn(move || {
+        for line in lines.by_ref() {
+            if sender.blocking_send(line).is_err() {
+                break;
+            }
         }
-    }
-    source::show_warnings(&lines.warnings, out);
+        source::show_warnings(&lines.warnings, out);
+    });
+    // After the last line, `reader_exit` joins the reader and yields no item. It passes on a panic
+    // of the reader, which would otherwise look like the end of a complete file.
+    let reader_exit =
+        stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
+    ReceiverStream::new(receiver).chain(reader_exit.filter_map(|()| ready(None)))
 }

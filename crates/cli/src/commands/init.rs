@@ -120,7 +120,8 @@ pub(crate) struct InitClusterArgs {
 }
 
 impl InitClusterArgs {
-    /// The options for the installation, with the ports that the domain needs.
+    /// The options for the installation, with the default port for the public URL unless ACME is
+    /// used.
     fn install_options(
         &self,
         url: Option<&OidcIssuerUrl>,
@@ -183,7 +184,8 @@ impl InitClusterArgs {
             http_proxies: vec!["127.0.0.1".to_owned()],
             url: url.map(ToString::to_string).unwrap_or_default(),
             language: self.language.clone().unwrap_or_default(),
-            // The `[fallback]` table has the choices of this command that other settings override.
+            // The `[fallback]` table has choices that apply only until other settings, such as the
+            // cluster-wide backup keys, override them.
             fallback: Some(SharedFallback {
                 has_url: url.is_some(),
                 // By default, a server keeps backups and an audit log in its data directory. One
@@ -206,18 +208,19 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let plan = Plan::new(args, out)?;
     let url = plan.url.as_ref();
     let backup = plan.backup.as_ref();
-    // Only a restore with `--force` may replace the admin's existing client configuration.
-    let replaces_client_config = backup.is_some() && args.install.force;
-    let mut admin = args.admin.begin_or_replace(replaces_client_config);
-    if backup.is_some() {
+    let admin = if backup.is_some() {
+        // Only a restore with `--force` may replace the admin's existing client configuration.
         let hint = "--force, if that configuration belongs to the lost cluster";
-        admin = admin.map_err(|failure| failure.hint(hint));
-    }
-    let admin = admin?;
+        let admin = args.admin.begin_or_replace(args.install.force);
+        admin.map_err(|failure| failure.hint(hint))?
+    } else {
+        args.admin.begin()?
+    };
     // The cluster can keep the CA key only if there is a backup key to encrypt (seal) it to, and a
     // running server to send it to.
     let can_seal = !plan.keys.recipients.is_empty() && !args.install.no_start;
-    let ca = ClusterCa::choose(&admin, backup, can_seal, plan.uses_acme, out)?;
+    let prefers_no_key_file = plan.uses_acme;
+    let ca = ClusterCa::choose(&admin, backup, can_seal, prefers_no_key_file, out)?;
 
     // Write the installation. With `--unattended`, `run_id` marks it as incomplete until
     // `installation.finish()`.
@@ -255,6 +258,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let client = runtime
         .block_on(setup.run(&admin, &mut report, out))
         .inspect_err(|_| {
+            // The report will not be printed, but the configuration already uses the backup key.
             report.warn_with_new_key(out);
             // The cluster may not have stored the CA key yet, so write it to a file.
             if ca.is_only_in_cluster && ca.authority.save_key(&admin.dir).is_ok() {
@@ -289,6 +293,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if let Err(failure) = acme_result {
         out.failure(&failure);
     }
+    // An unattended run only sets the server up, so it stops the server that it started.
     if let Some(started) = report.started.take() {
         started.stop()?;
     }
@@ -382,7 +387,7 @@ impl<'a> Plan<'a> {
         let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
         let subject = args.server_subject(&self.hosts);
         let (certificate, authorities) = issue_certificates(&subject, ca, installation, admin)?;
-        let mut shared = args.settings(&self.install_options, url, self.keys.recipients.clone());
+        let mut settings = args.settings(&self.install_options, url, self.keys.recipients.clone());
         // Prefer storing email as a cluster setting, which backups include. That requires single
         // sign-on, which is set up only with `--url`, and only on a running server. A URL from the
         // backup does not count.
@@ -393,10 +398,10 @@ impl<'a> Plan<'a> {
             email_request =
                 email.map(|email| EmailOptions::request(email, installation.take_email_password()));
         } else {
-            shared.mail = email;
+            settings.mail = email;
         }
         let bootstrap_line = format!("initial_servers = [\"{server}\"]");
-        let config = installation.configuration(&server, &bootstrap_line, &shared);
+        let config = installation.configuration(&server, &bootstrap_line, &settings);
         let id = match &self.backup {
             Some(backup) => {
                 let revoke_until = ca.is_reused.then_some(before_certificate);
@@ -414,7 +419,7 @@ impl<'a> Plan<'a> {
         installation.write(&certificate, &authorities, &config)?;
         let proxy = match url {
             Some(url) if self.install_options.proxy_port.is_some() => {
-                Some(ProxyLines::new(url, &shared.http_listen))
+                Some(ProxyLines::new(url, &settings.http_listen))
             }
             _ => None,
         };
@@ -460,7 +465,7 @@ struct Setup<'a> {
 
 impl Setup<'_> {
     /// Starts the server and sets it up, unless the user starts it later. Then writes the admin's
-    /// configuration. Returns a client of the running server.
+    /// configuration. Returns a client of the running server, or `None` with `--no-start`.
     async fn run(
         self,
         admin: &AdminCredentialsFolder,
@@ -468,16 +473,16 @@ impl Setup<'_> {
         out: CliOutputWriter,
     ) -> CommandResult<Option<Client>> {
         let servers = [report.server.client_address.clone()];
-        let mut running = None;
+        let mut running_client = None;
         if !self.args.install.no_start {
             report.started = Some(report.installed.start()?);
             let client = admin.client(ADMIN, &servers)?;
             let done = self.configure(&client, report, out).await;
             done.map_err(|failure| failure.hint(report.installed.log_command()))?;
-            running = Some(client);
+            running_client = Some(client);
         }
         admin.write_config(ADMIN, &servers)?;
-        Ok(running)
+        Ok(running_client)
     }
 
     async fn configure(
@@ -489,6 +494,7 @@ impl Setup<'_> {
         // The client retries its first request until the new server has become leader of its
         // cluster.
         client.settings().await?;
+        // Stores the encrypted CA key, and the server's certificate renewals, in the cluster.
         self.ca.hand_over(client, &report.keys.recipients).await?;
         // A restored backup already contains single sign-on, email and the first admin.
         if report.backup.is_none() {

@@ -211,6 +211,7 @@ async fn become_member(
     let (answer, shared) = invitee.require_answer(&request).await?;
     let config = installed.configuration(server, "join = true", &shared);
     installed.write(&answer.certificate, &answer.authorities, &config)?;
+    // Warn about features that the other servers have and this one is missing.
     out.warn_all(installed.gaps(&shared));
     let settled = InvitedRequest {
         settled: true,
@@ -222,33 +223,31 @@ async fn become_member(
         return Ok(None);
     }
     let started = installed.start()?;
-    let finish_join = async |started| {
-        let has_floating_ip = share_floating_ip(installed, &shared, out);
-        wait_ready(installed).await?;
-        if (has_floating_ip || shared.has_acme)
-            && let Err(failure) =
-                wait_ready_for_browsers(&installed.config(), has_floating_ip).await
-        {
-            out.warn(&format!(
-                "browsers cannot use this server yet: {}",
-                failure.message
-            ));
-        }
-        Ok(Some(started))
-    };
     // The server is running, so the inviter can now add it to the cluster.
-    let failure = match invitee.ask(&settled).await {
-        Ok(Some(_)) => return finish_join(started).await,
-        // The inviting command's answer was lost, for example in a leader failure. The new server
-        // is ready, so it has joined the cluster anyway.
-        Ok(None) if is_ready(&installed.config()).await => return finish_join(started).await,
-        Ok(None) => inactive_invitation(),
-        Err(failure) => failure,
+    let joined = match invitee.ask(&settled).await {
+        Ok(Some(_)) => Ok(()),
+        // The inviter's answer was lost, for example in a leader failure. The new server is ready,
+        // so it has joined the cluster anyway.
+        Ok(None) if is_ready(&installed.config()).await => Ok(()),
+        Ok(None) => Err(inactive_invitation()),
+        Err(failure) => Err(failure),
     };
-    // Joining failed. Stop the new server, because the user may give it another address for the
-    // next try.
-    started.stop()?;
-    Err(failure)
+    if let Err(failure) = joined {
+        // Stop the new server, because the user may give it another address for the next try.
+        started.stop()?;
+        return Err(failure);
+    }
+    let has_floating_ip = share_floating_ip(installed, &shared, out);
+    wait_ready(installed).await?;
+    if (has_floating_ip || shared.has_acme)
+        && let Err(failure) = wait_ready_for_browsers(&installed.config(), has_floating_ip).await
+    {
+        out.warn(&format!(
+            "browsers cannot use this server yet: {}",
+            failure.message
+        ));
+    }
+    Ok(Some(started))
 }
 
 /// Configures keepalived as on the other hosts. Returns whether it was started.
@@ -339,8 +338,9 @@ struct InviteeClient<'a> {
 }
 
 impl InviteeClient<'_> {
-    /// Sends a request to the inviting command and waits for the answer. None if that command is
-    /// not running.
+    /// Sends a request to the inviter, and repeats it until there is an answer. Returns the answer
+    /// and the settings that the servers share, or `None` if the inviter is not running. Fails if
+    /// the inviter rejects the request.
     async fn ask(
         &self,
         request: &InvitedRequest,
@@ -399,8 +399,8 @@ impl InviteeClient<'_> {
             socket.connect(server).ok()?;
             Some(socket.local_addr().ok()?.ip().to_string())
         };
-        let mut found = self.invitation.servers.iter().filter_map(local_ip_for);
-        found.next().ok_or_else(|| {
+        let mut servers = self.invitation.servers.iter();
+        servers.find_map(local_ip_for).ok_or_else(|| {
             CommandFailure::usage(
                 "cannot find an IP address from which this host can reach the cluster",
             )

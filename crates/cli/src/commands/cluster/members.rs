@@ -21,7 +21,7 @@ use crate::shared::{
     terminal::confirm,
 };
 
-/// Time after which a server that is to be replaced counts as lost.
+/// Time without a response after which a server that is to be replaced counts as lost.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) const ADD_EXAMPLES: &str = "\
@@ -137,12 +137,13 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
             args.name
         ));
     }
-    // The question about fault tolerance replaces the usual confirmation. An unknown name needs
-    // neither, because the leader rejects it.
+    // At a terminal, the question about fault tolerance replaces the usual confirmation. An unknown
+    // name needs neither, because the leader rejects it.
+    let is_member = view.servers.iter().any(|server| server.name == args.name);
     if tolerance_warning.is_some() && !args.confirmation.yes && can_ask() {
         let question = format!("Remove {} anyway?", args.name);
         confirm(question, "nothing was changed").await?;
-    } else if view.servers.iter().any(|server| server.name == args.name) {
+    } else if is_member {
         let consequence = format!(
             "{} will stop, and its data directory and certificates cannot be used again",
             args.name
@@ -158,6 +159,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
 
 pub(super) async fn replace(args: ReplaceServerArgs, context: &Context) -> CommandResult {
     confirm_replacement(&args.lost, &args.confirmation, context).await?;
+    // For an empty name or address, the leader uses that of the lost server.
     let request = ReplaceServerRequest {
         server_name: args.lost,
         new_server_name: args.name.unwrap_or_default(),
@@ -182,7 +184,7 @@ pub(crate) async fn confirm_replacement(
 }
 
 /// Whether the voter with this name responds with its own server ID. An empty replacement server at
-/// the same address does not.
+/// the same address does not. Learners are not probed, and count as not running.
 async fn is_running(name: &str, context: &Context) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
     let mut servers = view.servers.iter();
@@ -205,6 +207,7 @@ pub(super) async fn move_server(
     args: ChangeServerAddressesArgs,
     context: &Context,
 ) -> CommandResult {
+    // An empty address stays as it is.
     let request = MoveServerRequest {
         server_name: args.name,
         client_address: args.client_address.unwrap_or_default(),

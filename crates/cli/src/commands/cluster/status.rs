@@ -126,30 +126,27 @@ pub(super) async fn request_statuses(
     join_all(requests).await
 }
 
-/// Asks one server for its status. The last two arguments of `server_status` are whether to compute
-/// a digest, and the revision that the server must have applied.
+/// Asks one server for its status.
 async fn request_status(
     address: &str,
     context: &Context,
     query: StatusQuery,
 ) -> Result<ServerStatus, Error> {
     let client = &context.client;
-    match query {
-        StatusQuery::Digest(revision) => client.server_status(address, true, revision).await,
-        StatusQuery::Started => client.server_status(address, false, 0).await,
-        StatusQuery::Overview => {
-            let quick = client.with_deadline(OVERVIEW_TIMEOUT);
-            match quick.server_status(address, false, 0).await {
-                // A slow server gets the full time.
-                Err(Error::Unavailable(why))
-                    if matches!(why.obstacle, Obstacle::Silent | Obstacle::Busy) =>
-                {
-                    client.server_status(address, false, 0).await
-                }
-                answer => answer,
-            }
+    let (with_digest, revision) = match query {
+        StatusQuery::Digest(revision) => (true, revision),
+        StatusQuery::Overview | StatusQuery::Started => (false, 0),
+    };
+    if matches!(query, StatusQuery::Overview) {
+        let quick = client.with_deadline(OVERVIEW_TIMEOUT);
+        match quick.server_status(address, with_digest, revision).await {
+            // The server is slow rather than starting, so ask again with the full deadline.
+            Err(Error::Unavailable(why))
+                if matches!(why.obstacle, Obstacle::Silent | Obstacle::Busy) => {}
+            answer => return answer,
         }
     }
+    client.server_status(address, with_digest, revision).await
 }
 
 /// Explains from the members' answers why the cluster has no known leader. None if a leader is
@@ -189,6 +186,7 @@ pub(super) fn explain_missing_leader(
 
 /// Role of a server, as shown to users. A leader that has lost its majority is marked as such.
 fn role_text(status: &ServerStatus) -> &'static str {
+    // A `leader_id` of 0 means that the server knows no leader, not even itself.
     if status.role() == ServerRole::Leader && status.leader_id == 0 {
         return "leader (no majority)";
     }
@@ -232,7 +230,6 @@ pub(crate) fn to_text(
     members: &[ClusterMemberStatus],
     ca_dir: &Path,
 ) -> String {
-    let committed = committed(members);
     let versions: BTreeSet<_> = answers(members)
         .map(|(_, status)| version_text(status))
         .collect();
@@ -242,13 +239,44 @@ pub(crate) fn to_text(
         1 => versions.first(),
         _ => None,
     };
+    let table = server_table(members, common_version.is_none());
+    let levels = FeatureLevels::from_members(members);
+    let level = levels.map(|levels| format!(", feature level {}", levels.level));
+    let version = common_version.map(|version| format!(", version {version}"));
+    let mut lines = vec![format!(
+        "cluster {}{}{}\n{table}",
+        escape(&view.cluster_id),
+        version.unwrap_or_default(),
+        level.unwrap_or_default()
+    )];
+    for member in members {
+        if let Err(reason) = &member.status {
+            let name = escape(&member.server.name);
+            let reason = escape(reason);
+            lines.push(format!("{name} is {}: {reason}", member.unavailable_role()));
+        }
+    }
+    let wrong_clocks = answers(members).filter(|(_, status)| status.clock_is_wrong);
+    lines.extend(wrong_clocks.map(|(server, status)| clock_warning(server, status)));
+    lines.extend(explain_missing_leader(view, members).map(|explanation| explanation.to_text()));
+    lines.extend(lease_line(members));
+    lines.extend(timing_warning(members));
+    lines.extend(disk_warnings(members));
+    lines.extend(expiry_warnings(members, ca_dir));
+    lines.extend(levels.and_then(|levels| levels.to_text(members)));
+    lines.join("\n")
+}
+
+/// The table with a row for each member. The last column, the version, is optional.
+fn server_table(members: &[ClusterMemberStatus], shows_version: bool) -> String {
+    let committed = committed(members);
     let columns = [
         "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
     ];
-    let column_count = if common_version.is_some() {
-        columns.len() - 1
-    } else {
+    let column_count = if shows_version {
         columns.len()
+    } else {
+        columns.len() - 1
     };
     let mut table = TextTable::new(&columns[..column_count]);
     for member in members {
@@ -280,39 +308,18 @@ pub(crate) fn to_text(
         };
         table.row(&row[..column_count]);
     }
-    let levels = FeatureLevels::from_members(members);
-    let level = levels.map(|levels| format!(", feature level {}", levels.level));
-    let version = common_version.map(|version| format!(", version {version}"));
-    let mut lines = vec![format!(
-        "cluster {}{}{}\n{table}",
-        escape(&view.cluster_id),
-        version.unwrap_or_default(),
-        level.unwrap_or_default()
-    )];
-    for member in members {
-        if let Err(reason) = &member.status {
-            let name = escape(&member.server.name);
-            let reason = escape(reason);
-            lines.push(format!("{name} is {}: {reason}", member.unavailable_role()));
-        }
-    }
-    for (server, status) in answers(members).filter(|(_, status)| status.clock_is_wrong) {
-        let name = escape(&server.name);
-        let ahead = status.clock_ahead_ms();
-        lines.push(format!(
-            "the clock of {name} is {} s {} compared with the other servers; {name} cannot become leader until its \
-             clock is corrected; on its host, run: timedatectl",
-            ahead.unsigned_abs() / 1000,
-            if ahead < 0 { "behind" } else { "ahead" },
-        ));
-    }
-    lines.extend(explain_missing_leader(view, members).map(|explanation| explanation.to_text()));
-    lines.extend(lease_line(members));
-    lines.extend(timing_warning(members));
-    lines.extend(disk_warnings(members));
-    lines.extend(expiry_warnings(members, ca_dir));
-    lines.extend(levels.and_then(|levels| levels.to_text(members)));
-    lines.join("\n")
+    table.to_string()
+}
+
+fn clock_warning(server: &Server, status: &ServerStatus) -> String {
+    let name = escape(&server.name);
+    let ahead = status.clock_ahead_ms();
+    format!(
+        "the clock of {name} is {} s {} compared with the other servers; {name} cannot become leader until its \
+         clock is corrected; on its host, run: timedatectl",
+        ahead.unsigned_abs() / 1000,
+        if ahead < 0 { "behind" } else { "ahead" },
+    )
 }
 
 /// Lists the holders of read leases, or suggests enabling leases if the servers are far apart.
@@ -341,6 +348,7 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
 
 /// Warns if the timeouts are too short for the round-trip time, and recommends a preset.
 fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
+    // `advised_timing` is the name of the recommended preset, or empty if there is no advice.
     let advising = answers(members).filter(|(_, status)| !status.advised_timing.is_empty());
     let (server, status) = advising.max_by_key(|(_, status)| status.round_trip_ms)?;
     Some(format!(
@@ -396,8 +404,9 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
             continue;
         }
         let at = time_of_ms(status.certificate_expires_ms);
-        // `quorid cert server --force` takes the host names from the existing certificate. If that
-        // file is missing, the suggested command must name the hosts.
+        // `quorid cert server --force` takes the host names from the existing certificate next to
+        // the CA key. If this host has the key but not that certificate, the suggested command must
+        // name the hosts.
         let server_files = CertPaths::named(ca_dir, &server.name);
         let ca = CertPaths::authority(ca_dir);
         let needs_hosts = ca.key.exists() && !server_files.certificate.exists();
@@ -466,6 +475,7 @@ impl FeatureLevels {
                 slowest.name
             ));
         }
+        // Otherwise, name the servers whose older version holds the level back.
         if self.supported_by_any <= self.level {
             return None;
         }
@@ -544,12 +554,13 @@ pub(crate) fn to_json(
             server
         })
         .collect();
+    let levels = FeatureLevels::from_members(members);
     let mut status = json!({
         "cluster_id": view.cluster_id,
         "term": view.term,
         "leader_id": view.leader_id,
-        "level": FeatureLevels::from_members(members).map(|levels| levels.level),
-        "supported_level": FeatureLevels::from_members(members).map(|levels| levels.supported_by_all),
+        "level": levels.map(|levels| levels.level),
+        "supported_level": levels.map(|levels| levels.supported_by_all),
         "servers": servers,
     });
     if let Some(digests) = digests {

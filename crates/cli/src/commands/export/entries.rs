@@ -114,6 +114,7 @@ impl<'a> LdifExporter<'a> {
     /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers
     /// need before the entries below them.
     fn write_parent_entries(&mut self, base: &str) -> CommandResult {
+        // The first component of the base DN decides the object class of its entry.
         let dn = Dn::parse(base).ok();
         let rdn = dn.as_ref().and_then(|dn| dn.parts().first());
         let class = rdn.and_then(|rdn| match rdn.attribute.as_str() {
@@ -156,20 +157,11 @@ impl<'a> LdifExporter<'a> {
         let (standard, custom) = self.ldap_attributes(kind, attributes).await?;
         let has = |name: &str| standard.iter().any(|(attribute, _)| attribute == name);
         let is_posix = has("uidNumber");
-        // `extensibleObject` allows attributes that the other classes do not: `account` has no
-        // `mail` or `manager`, and only `posixAccount` has the `POSIX_ATTRIBUTES`.
-        let needs_extensible_object = (is_service && (has("mail") || has("manager")))
-            || (!is_posix && POSIX_ATTRIBUTES.into_iter().any(has));
-        let mut classes = if is_service {
-            vec!["account"]
-        } else {
-            vec!["inetOrgPerson"]
-        };
-        classes.extend(is_posix.then_some("posixAccount"));
-        classes.extend(needs_extensible_object.then_some("extensibleObject"));
+        let classes = account_classes(is_service, has);
         let username = &account.login_name;
+        // Make up values for the attributes that the object classes require and the account lacks:
+        // `inetOrgPerson` requires `sn`, and `posixAccount` requires `cn` and `homeDirectory`.
         let mut placeholders = Vec::new();
-        // Make up values for the attributes that the object classes require and the account lacks.
         if !is_service && !has("sn") {
             let last = account.real_name.split_whitespace().last();
             placeholders.push(("sn", last.unwrap_or(username).to_owned()));
@@ -194,15 +186,15 @@ impl<'a> LdifExporter<'a> {
         let attributes = attributes.map(|(name, values)| (name.as_str(), values.as_slice()));
         let (mut standard, custom) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
         let is_posix = standard.iter().any(|(name, _)| name == "gidNumber");
-        let kind = |name: &String| account_kind(self.services.contains(name));
-        let accounts = group.members.iter();
-        let accounts = accounts.map(|name| self.tree.entry(kind(name), name));
-        let groups = group.member_groups.iter();
-        let groups = groups.map(|name| self.tree.entry(ObjectKind::Group, name));
-        let members = accounts.chain(groups).map(|dn| ("member".to_owned(), dn));
-        let members: Vec<AttributeLine> = members.collect();
-        let has_members = !members.is_empty();
-        standard.extend(members);
+        let has_members = !group.members.is_empty() || !group.member_groups.is_empty();
+        for name in &group.members {
+            let kind = account_kind(self.services.contains(name));
+            standard.push(("member".to_owned(), self.tree.entry(kind, name)));
+        }
+        for name in &group.member_groups {
+            let dn = self.tree.entry(ObjectKind::Group, name);
+            standard.push(("member".to_owned(), dn));
+        }
         let mut placeholders = Vec::new();
         // OpenLDAP does not accept the object classes `posixGroup` and `groupOfNames` in one entry.
         // A POSIX group therefore needs `extensibleObject` to have `member` attributes.
@@ -246,8 +238,8 @@ impl<'a> LdifExporter<'a> {
         self.text.end();
     }
 
-    /// Converts attributes of an account or group to LDAP attributes. Returns the ones that other
-    /// LDAP servers know, then the ones that they may not know.
+    /// Converts attributes of an account or group to LDAP attributes. Returns the standard ones,
+    /// which other LDAP servers accept, then the custom ones, whose name or value they may reject.
     async fn ldap_attributes<'v>(
         &mut self,
         kind: ObjectKind,
@@ -267,9 +259,10 @@ impl<'a> LdifExporter<'a> {
             let mut names: Vec<_> = definition.ldap_names().collect();
             // Use only the preferred LDAP name. The exception is an account's POSIX number, because
             // `posixAccount` requires both `uidNumber` and `gidNumber`.
-            match (definition.number, kind) {
-                (POSIX_NUMBER, ObjectKind::User | ObjectKind::Service) => {}
-                _ => names.truncate(1),
+            let is_account = matches!(kind, ObjectKind::User | ObjectKind::Service);
+            let needs_all_names = is_account && definition.number == POSIX_NUMBER;
+            if !needs_all_names {
+                names.truncate(1);
             }
             for value in values {
                 let Some(value) = self.ldap_value(definition, value).await? else {
@@ -322,6 +315,23 @@ impl<'a> LdifExporter<'a> {
         self.referenced.insert(id.to_owned(), dn.clone());
         Ok(dn)
     }
+}
+
+/// The object classes of an account's entry. `has` tells whether the entry has an LDAP attribute.
+fn account_classes(is_service: bool, has: impl Fn(&str) -> bool) -> Vec<&'static str> {
+    let is_posix = has("uidNumber");
+    // `extensibleObject` allows attributes that the other classes do not: `account` has no `mail`
+    // or `manager`, and only `posixAccount` has the `POSIX_ATTRIBUTES`.
+    let needs_extensible_object = (is_service && (has("mail") || has("manager")))
+        || (!is_posix && POSIX_ATTRIBUTES.into_iter().any(has));
+    let mut classes = if is_service {
+        vec!["account"]
+    } else {
+        vec!["inetOrgPerson"]
+    };
+    classes.extend(is_posix.then_some("posixAccount"));
+    classes.extend(needs_extensible_object.then_some("extensibleObject"));
+    classes
 }
 
 fn account_kind(is_service: bool) -> ObjectKind {

@@ -150,17 +150,10 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         rejects_denied: false,
     };
     let planner = RealmPlanner::new(&import, &owner).await?;
-    check_users(&args, &survey, &planner, context)?;
+    check_has_users(&args, &survey, &planner, context)?;
     drop(survey);
-    if !args.merge_realms
-        && let Some(other) = planner.other_realm()
-    {
-        let why = format!(
-            "another realm, `{other}`, was already migrated; users from either realm would have \
-             access to the apps of both"
-        );
-        return Err(CommandFailure::input(why)
-            .hint("use a separate cluster for each realm, or --merge-realms"));
+    if !args.merge_realms {
+        check_no_other_realm(&planner)?;
     }
     context.out.warn_all(&site.notes);
     warn_about_session_limits(&site, context).await?;
@@ -223,7 +216,7 @@ async fn migrate(
     // providers, `plan` the users, and `memberships` the users' groups.
     let mut migration = Migration::new(&site, &owner, options, client).await?;
     let mut memberships = Memberships::default();
-    let needs_mfa_group = add_users(&export, &rules, &mut planner, &mut memberships, report)?;
+    let needs_mfa_group = plan_users(&export, &rules, &mut planner, &mut memberships, report)?;
     let mut plan = planner
         .finish(import, args.delete, args.approve.unwrap_or(0))
         .await?;
@@ -268,7 +261,7 @@ async fn migrate(
 }
 
 /// Passes the users to the planner, and records their groups. Returns whether any must set up MFA.
-fn add_users(
+fn plan_users(
     export: &Export,
     rules: &UserRules,
     planner: &mut RealmPlanner,
@@ -360,8 +353,8 @@ impl Progress for ProgressPrinter<'_> {
     }
 }
 
-/// Detects whether the cluster is at `SAFE_DEFAULTS` or below it. Uses a dry run, because that is
-/// the only method available to every admin.
+/// Returns `SAFE_DEFAULTS` if the cluster has at least that feature level, or else `OLDEST_SERVED`.
+/// Probes with a dry run, because that is the only method available to every admin.
 async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
     // The probe sets `ALLOWS_PLAIN_HTTP`, which a cluster below `SAFE_DEFAULTS` rejects with one of
     // the two reasons below. Such a cluster accepts http:// URLs without that attribute, so a
@@ -381,6 +374,7 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
         {
             Ok(FeatureLevel::OLDEST_SERVED)
         }
+        // Any other rejection, such as a taken username, is not about the feature level.
         Ok(_) | Err(quorid_api::Error::Rejected(_)) => Ok(FeatureLevel::SAFE_DEFAULTS),
         Err(error) => Err(error.into()),
     }
@@ -388,24 +382,36 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
 
 /// Guards against an export whose user files are missing, which would otherwise look as if all
 /// users had been removed from the realm.
-fn check_users(
+fn check_has_users(
     args: &KeycloakArgs,
     survey: &Survey,
     planner: &RealmPlanner,
     context: &Context,
 ) -> CommandResult {
+    if survey.has_users() {
+        return Ok(());
+    }
     let why = format!(
         "`{}` has no human users: they may be in other files, or the export may have come from Keycloak's console",
         args.path.display()
     );
-    if survey.has_users() {
-        Ok(())
-    } else if planner.has_users() {
-        Err(CommandFailure::input(why).hint(WHOLE_EXPORT))
-    } else {
-        context.out.warn(&why);
-        Ok(())
+    // Without users from an earlier run, nobody can be disabled or deleted by mistake.
+    if planner.has_users() {
+        return Err(CommandFailure::input(why).hint(WHOLE_EXPORT));
     }
+    context.out.warn(&why);
+    Ok(())
+}
+
+fn check_no_other_realm(planner: &RealmPlanner) -> CommandResult {
+    let Some(other) = planner.other_realm() else {
+        return Ok(());
+    };
+    let why = format!(
+        "another realm, `{other}`, was already migrated; users from either realm would have \
+         access to the apps of both"
+    );
+    Err(CommandFailure::input(why).hint("use a separate cluster for each realm, or --merge-realms"))
 }
 
 /// Warns if sessions last longer here than in Keycloak. Session limits are cluster-wide settings,
@@ -491,6 +497,7 @@ fn other_passkey_hosts(
         let exported = export.realm.relying_party(is_passwordless);
         exported.or(args.keycloak_host.as_deref())
     };
+    // Keycloak calls passkeys passwordless, as opposed to security keys.
     let security_key_party = relying_party(false);
     let passkey_party = relying_party(true);
     let relying_parties = [security_key_party, passkey_party];
@@ -500,5 +507,6 @@ fn other_passkey_hosts(
             that domain";
         return Err(CommandFailure::usage(why).hint("--keycloak-host HOST"));
     }
-    Ok(relying_parties.map(|party| party.map(host).filter(|party| *party != host(issuer))))
+    let issuer_host = host(issuer);
+    Ok(relying_parties.map(|party| party.map(host).filter(|domain| *domain != issuer_host)))
 }

@@ -105,13 +105,14 @@ pub(super) struct ImportReporter {
     seconds: Option<f64>,
     /// Accounts of the lines that were not rejected. `None` unless they are to be invited.
     pub(super) imported: Option<Vec<AccountName>>,
+    /// Counts of the accounts, or of the groups if `only_groups` is set.
     accounts: ImportOutcomeCounts,
     /// Counts of the imported groups. None while accounts are imported, and for sources without
     /// groups.
     groups: Option<ImportOutcomeCounts>,
     /// Counts of the source's entries and values that are not imported, because Quorid has no use
     /// for them.
-    pub(super) passed_over: IgnoredLdifItemCounts,
+    ignored_items: IgnoredLdifItemCounts,
     /// Unknown columns that were ignored because of `--ignore-others`.
     pub(super) ignored: Vec<String>,
     /// Number of invalid values that accounts were imported without.
@@ -154,7 +155,7 @@ impl ImportReporter {
             imported: None,
             accounts: ImportOutcomeCounts::default(),
             groups: None,
-            passed_over: IgnoredLdifItemCounts::default(),
+            ignored_items: IgnoredLdifItemCounts::default(),
             ignored: Vec::new(),
             invalid_values: 0,
             deleted: None,
@@ -188,10 +189,14 @@ impl ImportReporter {
     /// output receives the rejected lines.
     fn show(&self, text: &str) -> CommandResult {
         if matches!(self.rejected_file, Some(CliOutputDestination::Stdout(_))) {
-            note(text);
+            print_to_stderr(text);
             return Ok(());
         }
         self.out.line(text)
+    }
+
+    fn show_above_progress(&self, text: &str) -> CommandResult {
+        self.progress.suspend(|| self.show(text))
     }
 
     pub(super) fn begin_sync(&mut self) {
@@ -210,8 +215,9 @@ impl ImportReporter {
 
     /// Writes a rejection to the file of `--rejected`, or to standard error.
     fn write_rejection(&mut self, position: FilePosition, line: &ReportLine) -> CommandResult {
-        let file = self.files.iter().find(|(_, end)| position.bytes <= *end);
-        let place = match file {
+        // The positions in `files` ascend, so the first file that reaches this position has it.
+        let source_file = self.files.iter().find(|(_, end)| position.bytes <= *end);
+        let file_remark = match source_file {
             Some((name, _)) if position != NO_LINE => format!(" (in {name})"),
             _ => String::new(),
         };
@@ -219,7 +225,7 @@ impl ImportReporter {
         let line = &ReportLine {
             login_name: without_hashes(&line.login_name),
             cause: line.cause.clone(),
-            message: without_hashes(&line.message) + &place,
+            message: without_hashes(&line.message) + &file_remark,
         };
         if let Some(file) = &mut self.rejected_file {
             return file.add(&csv_line(&[
@@ -243,7 +249,7 @@ impl ImportReporter {
         } else {
             rejected_text(self.unit, position.line, line)
         };
-        self.progress.suspend(|| note(&text));
+        self.progress.suspend(|| print_to_stderr(&text));
         Ok(())
     }
 
@@ -283,12 +289,12 @@ impl ImportReporter {
             self.out
                 .note(&format!("ignored: {}", self.ignored.join(", ")));
         }
-        for note in self.passed_over.notes() {
+        for note in self.ignored_items.notes() {
             self.out.note(&note);
         }
     }
 
-    fn summary(&self, complete: bool, seconds: f64) -> Value {
+    fn summary_json(&self, complete: bool, seconds: f64) -> Value {
         let mut summary = json!({
             "created": self.accounts.created,
             "updated": self.accounts.updated,
@@ -306,8 +312,8 @@ impl ImportReporter {
         }
         if let Some(groups) = &self.groups {
             summary["groups"] = json!(groups);
-            summary["passed_over"] = json!(self.passed_over.entries);
-            summary["left_out"] = json!(self.passed_over.values);
+            summary["passed_over"] = json!(self.ignored_items.entries);
+            summary["left_out"] = json!(self.ignored_items.values);
         }
         if let Some(deleted) = self.deleted {
             summary["deleted"] = json!(deleted);
@@ -346,8 +352,8 @@ impl ImportReporter {
         self.report_ignored();
         let sync_failure = self.sync.as_mut().and_then(|sync| sync.failure.take());
         let summary = if self.out.is_json() {
-            let mut summary =
-                self.summary(abort_error.is_none() && sync_failure.is_none(), seconds);
+            let complete = abort_error.is_none() && sync_failure.is_none();
+            let mut summary = self.summary_json(complete, seconds);
             if let Some(invited) = invited {
                 summary["invitations"] = json!(invited);
             }
@@ -370,42 +376,45 @@ impl ImportReporter {
         if let Some(failure) = sync_failure {
             return Err(failure.after(source));
         }
-        let counts = self.counts_text();
-        let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
-        match abort_error {
-            Some(failure) => {
-                let position = format!("{} {}", self.unit.one, self.last_line);
-                let done = if self.last_line == 0 {
-                    format!("{source}: nothing was imported")
-                } else if dry_run {
-                    format!("{source} was read up to {position}")
-                } else {
-                    format!("{source} was imported up to {position}, {counts}")
-                };
-                // Do not suggest a retry after a dry run, or if the same input would be rejected
-                // again.
-                if dry_run || (self.last_line == 0 && failure.cause == Cause::Input) {
-                    return Err(failure.after(&done));
-                }
-                let retry_hint = if failure.cause == Cause::TruncatedFile {
-                    "correct the file and import it again; existing accounts are not created twice"
-                } else {
-                    "run the same import again; existing accounts are not created twice"
-                };
-                Err(failure.after(&done).hint(retry_hint))
-            }
-            None if rejected + self.invalid_values > 0 => {
-                let clauses = [
-                    self.unit.clause(rejected, "rejected", dry_run),
-                    VALUES.clause(self.invalid_values, "left out", dry_run),
-                ];
-                let clauses: Vec<_> = clauses.into_iter().flatten().collect();
-                let why = format!("{source}: {}", clauses.join(", and "));
-                let hint = rejected_path.map(|path| format!("see {} for the list", path.display()));
-                Err(CommandFailure::partly_done(Cause::LinesRejected, why).hints(hint))
-            }
-            None => Ok(()),
+        if let Some(failure) = abort_error {
+            return Err(self.explain_abort(source, failure));
         }
+        let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
+        if rejected + self.invalid_values == 0 {
+            return Ok(());
+        }
+        let clauses = [
+            self.unit.clause(rejected, "rejected", dry_run),
+            VALUES.clause(self.invalid_values, "left out", dry_run),
+        ];
+        let clauses: Vec<_> = clauses.into_iter().flatten().collect();
+        let why = format!("{source}: {}", clauses.join(", and "));
+        let hint = rejected_path.map(|path| format!("see {} for the list", path.display()));
+        Err(CommandFailure::partly_done(Cause::LinesRejected, why).hints(hint))
+    }
+
+    /// Adds to the error that stopped the import how far it got, and how to continue.
+    fn explain_abort(&self, source: &str, failure: CommandFailure) -> CommandFailure {
+        let nothing_processed = self.last_line == 0;
+        let position = format!("{} {}", self.unit.one, self.last_line);
+        let done = if nothing_processed {
+            format!("{source}: nothing was imported")
+        } else if self.is_dry_run {
+            format!("{source} was read up to {position}")
+        } else {
+            let counts = self.counts_text();
+            format!("{source} was imported up to {position}, {counts}")
+        };
+        // Do not suggest a retry after a dry run, or if the same input would be rejected again.
+        if self.is_dry_run || (nothing_processed && failure.cause == Cause::Input) {
+            return failure.after(&done);
+        }
+        let retry_hint = if failure.cause == Cause::TruncatedFile {
+            "correct the file and import it again; existing accounts are not created twice"
+        } else {
+            "run the same import again; existing accounts are not created twice"
+        };
+        failure.after(&done).hint(retry_hint)
     }
 }
 
@@ -432,7 +441,7 @@ impl Report for ImportReporter {
         } else {
             planned_text(self.unit, position.line, &object)
         };
-        self.progress.suspend(|| self.show(&text))
+        self.show_above_progress(&text)
     }
 
     fn deleted(&mut self, username: &str) -> CommandResult {
@@ -442,7 +451,7 @@ impl Report for ImportReporter {
             (false, true) => format!("{} would be deleted", escape(username)),
             (false, false) => format!("{} was deleted", escape(username)),
         };
-        self.progress.suspend(|| self.show(&text))
+        self.show_above_progress(&text)
     }
 
     fn loses(&mut self, username: &str, loss: &Loss) -> CommandResult {
@@ -456,7 +465,7 @@ impl Report for ImportReporter {
             let steps: Vec<_> = disable.into_iter().chain(removals).collect();
             escape(&format!("{username}: {}", steps.join(", "))).into_owned()
         };
-        self.progress.suspend(|| self.show(&text))
+        self.show_above_progress(&text)
     }
 
     /// JSON output lists these users in the summary only, because new kinds of lines could break
@@ -476,7 +485,7 @@ impl Report for ImportReporter {
             return Ok(());
         }
         let text = format!("{}: {}", escape(username), steps.join(", "));
-        self.progress.suspend(|| self.show(&text))
+        self.show_above_progress(&text)
     }
 
     fn rejected(&mut self, position: FilePosition, line: Rejection) -> CommandResult {
@@ -512,7 +521,7 @@ impl Report for ImportReporter {
     }
 
     fn pass_over(&mut self, counts: IgnoredLdifItemCounts) {
-        self.passed_over = counts;
+        self.ignored_items = counts;
     }
 
     fn accepted(&mut self, username: &str) {
@@ -541,6 +550,7 @@ fn planned_text(unit: Noun, number: u64, object: &ImportResult) -> String {
 }
 
 fn rejected_text(unit: Noun, number: u64, line: &ReportLine) -> String {
+    // A record without a name has an empty one, or only the prefix that marks a group.
     let name = if ["", GROUP].contains(&line.login_name.as_str()) {
         String::new()
     } else {
@@ -564,7 +574,7 @@ fn progress(bytes: Option<u64>) -> ProgressBar {
 
 /// Prints the result of an imported line to standard error. Failed writes are ignored, because the
 /// import's summary counts the line in any case.
-fn note(text: &str) {
+fn print_to_stderr(text: &str) {
     let _ = writeln!(anstream::stderr().lock(), "{text}");
 }
 

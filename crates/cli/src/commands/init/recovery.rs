@@ -104,19 +104,7 @@ impl RecoveryOptions {
         out: CliOutputWriter,
     ) -> CommandResult<Option<BackupSource<'_>>> {
         let Some(file) = &self.from_backup else {
-            if !self.keys.identities.is_empty() {
-                return Err(CommandFailure::usage(
-                    "--identity can only be used with --from-backup",
-                ));
-            }
-            if self.archive.are_given() {
-                return Err(CommandFailure::usage(
-                    "--until, --cluster and the bucket options need --from-backup",
-                )
-                .hint(
-                    "quorid backup set --bucket URL, to send a new cluster's backups to a bucket",
-                ));
-            }
+            self.check_no_restore_options()?;
             return Ok(None);
         };
         let new_source = |keys, summary, rebuilt| BackupSource {
@@ -133,17 +121,16 @@ impl RecoveryOptions {
             install_options.check_no_other_server()?;
             let keys = self.keys.keys_or_ask()?.unwrap_or_default();
             let rebuilt = chosen.rebuild(&keys, &install_options.data_dir, out)?;
-            return Ok(Some(new_source(
-                keys,
-                rebuilt.summary.clone(),
-                Some(rebuilt),
-            )));
+            let summary = rebuilt.summary.clone();
+            return Ok(Some(new_source(keys, summary, Some(rebuilt))));
         }
+        // `choose` did not accept this directory as one of backups.
         if file.is_dir() {
             return Err(without_backups(&file.to_string_lossy()));
         }
         let mut keys = self.keys.keys()?;
         let mut opened = open_verified(file, &keys);
+        // Only opening the file shows whether it needs a key, so ask afterwards and try again.
         if let Err(BackupRestoreError::Backup { error, .. }) = &opened
             && matches!(error, BackupFileError::Encrypted)
             && password::can_ask()
@@ -153,6 +140,21 @@ impl RecoveryOptions {
         }
         let (_, summary) = opened.map_err(|error| failure(&error))?;
         Ok(Some(new_source(keys, summary, None)))
+    }
+
+    /// Fails if options are given that need `--from-backup`.
+    fn check_no_restore_options(&self) -> CommandResult {
+        if !self.keys.identities.is_empty() {
+            let why = "--identity can only be used with --from-backup";
+            return Err(CommandFailure::usage(why));
+        }
+        if self.archive.are_given() {
+            let why = "--until, --cluster and the bucket options need --from-backup";
+            let hint =
+                "quorid backup set --bucket URL, to send a new cluster's backups to a bucket";
+            return Err(CommandFailure::usage(why).hint(hint));
+        }
+        Ok(())
     }
 
     /// Chooses the public keys (recipients) that scheduled backups are encrypted to. The first of
@@ -167,10 +169,10 @@ impl RecoveryOptions {
         }
         // `--new-ca` also replaces the backup key, which may have been stolen with the CA key.
         let source = if self.new_ca { None } else { source };
-        // `--backup-recipient` would have no effect here: it goes into the server's `[fallback]`
-        // table, which the restored cluster setting overrides.
         let stored_recipients = source.map_or(&[][..], |source| &source.summary.recipients);
         if !stored_recipients.is_empty() {
+            // `--backup-recipient` would have no effect here: it goes into the server's
+            // `[fallback]` table, which the restored cluster setting overrides.
             if !self.recipients.is_empty() {
                 return Err(CommandFailure::usage(
                     "the backup already specifies the keys for scheduled backups",
@@ -187,6 +189,7 @@ impl RecoveryOptions {
                 "post-quantum recipients cannot be combined with others",
             ));
         }
+        // A mix of post-quantum and other `--identity` keys is no error: it is just not used.
         let identity_recipients = source
             .map(|source| source.keys.public.as_slice())
             .filter(|keys| BackupPublicKey::can_combine(keys));
@@ -257,6 +260,7 @@ impl BackupSource<'_> {
         let revocations = Revocations {
             servers: revoke_servers_until,
             drops_ca: revoke_servers_until.is_none(),
+            // `--new-ca` also replaces the backup keys in the restored settings.
             recipients: self.wants_new_ca.then(|| keys.recipients.clone()),
         };
         let options = RestoreOptions {

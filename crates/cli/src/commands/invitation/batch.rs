@@ -43,7 +43,8 @@ pub(crate) struct Report {
 pub(crate) async fn check_possible(context: &Context) -> CommandResult {
     // A dry run without any accounts runs only the server's general checks.
     let client = context.client(true);
-    client.send_invitations(&[], false, None).await?;
+    let again = false;
+    client.send_invitations(&[], again, None).await?;
     Ok(())
 }
 
@@ -72,8 +73,8 @@ pub(crate) async fn invite(
 }
 
 impl Report {
-    /// Fails if an email has failed, if the wait has ended before the last email, or if a named
-    /// account was skipped.
+    /// Fails if an SMTP error ended the wait before the last email, if an email has failed, or if a
+    /// named account was skipped. Only the first of these is reported.
     pub(crate) fn into_result(self) -> CommandResult {
         let Progress {
             failed, waiting, ..
@@ -137,12 +138,7 @@ impl Tally {
                     let why = &result.message;
                     context.out.warn(&format!("{name}: {why}"));
                 }
-                let reason = tally.skipped.0.entry(result.skipped);
-                let skips = reason.or_insert(SkipCount {
-                    count: 0,
-                    message: result.message,
-                });
-                skips.count += 1;
+                tally.skipped.add(result.skipped, result.message);
             }
         }
         Ok(tally)
@@ -160,6 +156,11 @@ struct SkipCount {
 }
 
 impl Skipped {
+    fn add(&mut self, reason: String, message: String) {
+        let first = SkipCount { count: 0, message };
+        self.0.entry(reason).or_insert(first).count += 1;
+    }
+
     fn count(&self) -> usize {
         self.0.values().map(|skips| skips.count).sum()
     }

@@ -107,6 +107,15 @@ pub(super) async fn waive(args: RequirementOptions, context: &Context) -> Comman
     context.out.result(&json, text)
 }
 
+/// Whether a cluster setting that is a flag is on.
+async fn is_enabled(setting: DirectorySetting, client: &Client) -> CommandResult<bool> {
+    let name = setting.as_str();
+    let settings = client.settings().await?;
+    Ok(settings
+        .iter()
+        .any(|stored| stored.name == name && stored.value != 0))
+}
+
 fn users_table(affected: &Impact) -> String {
     let mut table = TextTable::new(&["affected user", "has MFA"]);
     for user in &affected.users {
@@ -162,24 +171,17 @@ impl StoredLoginRequirement {
             }
             let is_set = requirement.is_set_by(&service);
             (LoginRequirementHolder::App(app.login_name), is_set)
+        } else if options.everybody
+            // Only MFA has such a setting, but clap rejects --everybody with --reauthenticate.
+            && let Some(setting) = requirement.setting_for_everybody()
+        {
+            let is_set = is_enabled(setting, client).await?;
+            (LoginRequirementHolder::Everybody(setting), is_set)
         } else {
-            // The option is --everybody or --roles. Only MFA has a setting for everybody, and clap
-            // rejects --everybody with --reauthenticate.
-            let (setting, holder) = match requirement.setting_for_everybody() {
-                Some(setting) if options.everybody => {
-                    (setting, LoginRequirementHolder::Everybody(setting))
-                }
-                Some(_) | None => {
-                    let setting = requirement.setting_for_roles();
-                    (setting, LoginRequirementHolder::Roles(setting))
-                }
-            };
-            let name = setting.as_str();
-            let settings = client.settings().await?;
-            let is_set = settings
-                .iter()
-                .any(|setting| setting.name == name && setting.value != 0);
-            (holder, is_set)
+            // --roles is the only option left.
+            let setting = requirement.setting_for_roles();
+            let is_set = is_enabled(setting, client).await?;
+            (LoginRequirementHolder::Roles(setting), is_set)
         };
         Ok(Self {
             requirement,
@@ -201,7 +203,7 @@ impl StoredLoginRequirement {
         }
     }
 
-    /// Sets or removes the requirement.
+    /// Sets the requirement if `is_required`, or else removes it.
     async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
         let attribute = self.names.by_number(self.requirement.attribute());
         let edits = vec![if is_required {
@@ -238,7 +240,7 @@ impl StoredLoginRequirement {
         }
     }
 
-    /// Describes the requirement, as in "MFA for the group staff".
+    /// Describes the requirement, as in `MFA for the group staff`.
     fn description(&self) -> String {
         let what = match self.requirement {
             LoginRequirement::SecondFactor => "MFA",

@@ -99,8 +99,8 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
         // A new IAM role can take a minute to become effective, so keep waiting after errors.
         let status = match store.object_names().await {
             Ok(objects) if has_own_files(&objects) => break,
-            Ok(objects) if may_create(&config, &admin, &objects) => {
-                create(&store, &config, &admin, &objects).await?;
+            Ok(objects) if should_create_certificates(&config, &admin, &objects) => {
+                create_certificates(&store, &config, &admin, &objects).await?;
                 out.note("created the CA and the certificates");
                 continue;
             }
@@ -118,7 +118,7 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
 
 /// Whether this server should create the certificates: it must be the first initial server, and
 /// either it has already started creating them or there is no sign of an existing cluster.
-fn may_create(
+fn should_create_certificates(
     config: &ValidatedServerConfig,
     admin: &AdminCredentialsFolder,
     objects: &[String],
@@ -126,15 +126,19 @@ fn may_create(
     let Some((first, others)) = config.initial_servers.split_first() else {
         return false;
     };
+    if *first != config.own {
+        return false;
+    }
+    let has_started_creating = admin.dir.join(CA_KEY).exists();
+    if has_started_creating {
+        return true;
+    }
     let has_certificates = objects
         .iter()
         .any(|name| name.starts_with("servers/") || name.starts_with("admin/"));
     // An empty bucket is not enough, because the certificates of an older cluster may never have
     // been in it. So also look for local data and for running servers.
-    let is_new =
-        || !has_certificates && !has_data(&config.data_dir) && !others.iter().any(is_listening);
-    let has_started_creating = || admin.dir.join(CA_KEY).exists();
-    *first == config.own && (has_started_creating() || is_new())
+    !has_certificates && !has_data(&config.data_dir) && !others.iter().any(is_listening)
 }
 
 fn is_listening(server: &NamedServer) -> bool {
@@ -148,7 +152,7 @@ fn is_listening(server: &NamedServer) -> bool {
 
 /// Uploads the admin's files, and those of each server that has no certificate among the bucket's
 /// `objects`. This server's own certificate goes last, and so marks completion.
-async fn create(
+async fn create_certificates(
     store: &Store<'_>,
     config: &ValidatedServerConfig,
     admin: &AdminCredentialsFolder,
@@ -169,6 +173,8 @@ async fn create(
     // This server is the first initial server, so the reverse order puts it last.
     for server in servers.rev() {
         let object = |name| format!("servers/{}/{name}", server.name);
+        // Keep what an interrupted run uploaded for another server. The certificate is uploaded
+        // last, so its other files are there too. This server's files are known to be incomplete.
         if objects.contains(&object(SERVER_CERT)) && *server != config.own {
             continue;
         }
@@ -210,12 +216,14 @@ impl<'a> Store<'a> {
     }
 
     async fn object_names(&self) -> CommandResult<Vec<String>> {
+        // No prefix and no name to start after: list everything.
         let objects = self.client.list("", "").await;
         let objects = objects.or_failure(CommandFailure::io, "cannot list the bucket")?;
         Ok(objects.into_iter().map(|(name, _)| name).collect())
     }
 
     async fn get(&self, name: &str) -> CommandResult<String> {
+        // One range from offset 0 covers these small files.
         let content = self.client.range(name, 0).await;
         let content = content.or_failure(CommandFailure::io, format!("cannot download {name}"))?;
         String::from_utf8(content).or_failure(CommandFailure::input, name)
@@ -231,7 +239,10 @@ impl KeyStore for Store<'_> {
     async fn backup_key(&self, may_create: bool) -> CommandResult<Option<String>> {
         let path = self.admin_dir.join(BACKUP_KEY_FILE);
         let object = format!("admin/{BACKUP_KEY_FILE}");
-        if may_create && !path.exists() {
+        if !path.exists() {
+            if !may_create {
+                return Ok(None);
+            }
             // A new key would overwrite the one in the bucket, which older backups may need.
             if self.object_names().await?.contains(&object) {
                 let why = format!("the bucket already has {object}");
@@ -241,9 +252,6 @@ impl KeyStore for Store<'_> {
             }
             let (_, private_key) = BackupPublicKey::generate();
             write_file(&path, &private_key, 0o600, false)?;
-        }
-        if !path.exists() {
-            return Ok(None);
         }
         let key = credentials::read(&path)?;
         // Upload an existing key too: an earlier run may have stopped right after writing it.

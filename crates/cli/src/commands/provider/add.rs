@@ -104,8 +104,9 @@ impl AddArgs {
         self.issuer.clone().or(tenant_issuer)
     }
 
-    /// Chooses the preset to store. If the issuer is unchanged, the stored preset is kept, because
-    /// existing links depend on it.
+    /// Chooses the preset to store: `--preset`, or else that of a new well-known issuer, the stored
+    /// one, or the one that the name suggests. An unchanged issuer does not override the stored
+    /// preset, because existing links to users depend on it.
     fn preset(&self, stored: &ProviderSettings) -> Preset {
         let issuer = self.given_issuer();
         let new_issuer = issuer.filter(|issuer| *issuer != stored.issuer);
@@ -150,8 +151,9 @@ impl AddArgs {
         // Replace only the rules for the given claims, so that a new domain does not lift a
         // restriction to an organization.
         let claim = |rule: &str| rule.split('=').next().map(|claim| claim.trim().to_owned());
+        let is_replaced = |old: &str| admits.iter().any(|new| claim(new) == claim(old));
         let mut kept = stored.admits;
-        kept.retain(|old| admits.iter().all(|new| claim(new) != claim(old)));
+        kept.retain(|old| !is_replaced(old));
         admits.extend(kept);
         let given_or_stored =
             |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
@@ -198,15 +200,17 @@ pub(super) async fn add(
         )
         .hint("quorid sso init --help"));
     }
-    let existing = if expected == Expectation::Existing {
-        Some(find(&args.name, &context.client).await?)
-    } else {
-        let found = context.client.providers(Some(&args.name)).await?.pop();
-        if args.name.is_empty() { None } else { found }
+    let existing = match expected {
+        Expectation::Existing => Some(find(&args.name, &context.client).await?),
+        Expectation::New => {
+            let found = context.client.providers(Some(&args.name)).await?;
+            // An empty name lists all providers, so it is no sign of a duplicate.
+            if !args.name.is_empty() && !found.is_empty() {
+                return Err(expectation::exists("provider", &args.name));
+            }
+            None
+        }
     };
-    if expected == Expectation::New && existing.is_some() {
-        return Err(expectation::exists("provider", &args.name));
-    }
     let stored = existing
         .as_ref()
         .and_then(|provider| provider.settings.clone())
@@ -214,19 +218,7 @@ pub(super) async fn add(
     let preset = args.preset(&stored);
     // Called with only a name, the command explains how to register Quorid at the provider.
     if existing.is_none() && args.client_id.is_none() && args.given_issuer().is_none() {
-        let why = format!(
-            "the identity provider needs a client ID. {} Its redirect URI is {}",
-            preset.registration(),
-            redirect_uri(&quorid_issuer, &args.name)
-        );
-        let issuer_option = match preset {
-            Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => " --issuer URL",
-            Preset::Entra => " --tenant UUID",
-            Preset::Google | Preset::Gitlab | Preset::Github => "",
-        };
-        let hint =
-            format!("the same command with{issuer_option} --client-id ID --secret-file FILE");
-        return Err(CommandFailure::usage(why).hint(hint));
+        return Err(explain_registration(preset, &quorid_issuer, &args.name));
     }
     let former_issuer = stored.issuer.clone();
     // Permissions and quirks are attributes of the provider's service account, so they are set by a
@@ -238,6 +230,7 @@ pub(super) async fn add(
         edits.push(AttributeEdit::add(attribute, args.quirks.clone()));
     }
     let settings = args.merge_into(stored, preset)?;
+    // An empty secret keeps the stored one.
     let secret = secret.as_ref().map_or("", |secret| secret.reveal().trim());
     let saved = context.client.save_provider(settings, secret).await?;
     if !edits.is_empty() {
@@ -266,4 +259,20 @@ pub(super) async fn add(
     let name = output.settings().name;
     let summary = format!("{done} identity provider {}", escape(&name));
     context.show(&output, format!("{summary}\n\n{}", output.to_text()))
+}
+
+/// The failure that tells how to register Quorid at the provider, and which options to add.
+fn explain_registration(preset: Preset, quorid_issuer: &str, name: &str) -> CommandFailure {
+    let why = format!(
+        "the identity provider needs a client ID. {} Its redirect URI is {}",
+        preset.registration(),
+        redirect_uri(quorid_issuer, name)
+    );
+    let issuer_option = match preset {
+        Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => " --issuer URL",
+        Preset::Entra => " --tenant UUID",
+        Preset::Google | Preset::Gitlab | Preset::Github => "",
+    };
+    let hint = format!("the same command with{issuer_option} --client-id ID --secret-file FILE");
+    CommandFailure::usage(why).hint(hint)
 }

@@ -45,34 +45,7 @@ struct RealmParts {
 impl Export {
     /// Reads every file to its end, and chooses the realm. Also returns a summary of its users.
     pub(super) fn open(path: &Path, requested: Option<&str>) -> CommandResult<(Self, Survey)> {
-        let mut realms_by_name = BTreeMap::<String, RealmParts>::new();
-        for file in files(path)? {
-            let mut surveys = BTreeMap::<usize, Survey>::new();
-            let realms = read(&file, &mut |index, _, user| {
-                surveys.entry(index).or_default().add(user);
-                ControlFlow::Continue(())
-            })?;
-            for (index, realm) in realms.into_iter().enumerate() {
-                let parts = realms_by_name.entry(realm.name.clone()).or_default();
-                if let Some(survey) = surveys.remove(&index) {
-                    parts.survey.merge(survey);
-                    parts.user_files.push(UsersFile {
-                        path: file.clone(),
-                        realm_index: index,
-                        bytes: fs::metadata(&file).map_or(0, |metadata| metadata.len()),
-                    });
-                }
-                // A realm's users may be spread over many files, but only one file may define it.
-                if !realm.is_users_only()
-                    && let Some((_, first)) = parts.realm.replace((realm, quoted(&file)))
-                {
-                    let why = format!("{first} and {} contain the same realm", quoted(&file));
-                    let hint = "a directory that contains only one export";
-                    return Err(CommandFailure::input(why).hint(hint));
-                }
-            }
-        }
-        let chosen = choose(realms_by_name, requested);
+        let chosen = choose(read_realms(path)?, requested);
         let (name, parts) = chosen.map_err(|error| error.after(&quoted(path)))?;
         let Some((realm, _)) = parts.realm else {
             let why = format!(
@@ -95,8 +68,8 @@ impl Export {
             .sum()
     }
 
-    /// Passes each user to `visit`, with the name of the file. Positions count the bytes of all
-    /// files.
+    /// Passes each user to `visit`, with the name of the file. Service accounts are skipped.
+    /// Positions count the bytes of all files, as if they were concatenated.
     pub(super) fn users(
         &self,
         mut visit: impl FnMut(&str, FilePosition, User) -> CommandResult,
@@ -120,11 +93,47 @@ impl Export {
                     ControlFlow::Break(())
                 }
             });
+            // If `visit` stopped the reading, its error is the cause, so it comes first.
             visit_result.and(read_result)?;
             offset += length;
         }
         Ok(())
     }
+}
+
+/// Reads every file of the export, and groups what they contain by realm name.
+fn read_realms(path: &Path) -> CommandResult<BTreeMap<String, RealmParts>> {
+    let mut realms_by_name = BTreeMap::<String, RealmParts>::new();
+    for file in files(path)? {
+        // A file can have several realms, so its users are summarized by their realm index.
+        let mut surveys = BTreeMap::<usize, Survey>::new();
+        let realms = read(&file, &mut |index, _, user| {
+            surveys.entry(index).or_default().add(user);
+            ControlFlow::Continue(())
+        })?;
+        for (index, realm) in realms.into_iter().enumerate() {
+            let parts = realms_by_name.entry(realm.name.clone()).or_default();
+            if let Some(survey) = surveys.remove(&index) {
+                parts.survey.merge(survey);
+                parts.user_files.push(UsersFile {
+                    path: file.clone(),
+                    realm_index: index,
+                    bytes: fs::metadata(&file).map_or(0, |metadata| metadata.len()),
+                });
+            }
+            if realm.is_users_only() {
+                continue;
+            }
+            // A realm's users may be spread over many files, but only one file may define it.
+            if let Some((_, first)) = &parts.realm {
+                let why = format!("{first} and {} contain the same realm", quoted(&file));
+                let hint = "a directory that contains only one export";
+                return Err(CommandFailure::input(why).hint(hint));
+            }
+            parts.realm = Some((realm, quoted(&file)));
+        }
+    }
+    Ok(realms_by_name)
 }
 
 /// Returns the requested realm, or else the only one. Keycloak's own realm, `master`, counts only
@@ -160,6 +169,7 @@ fn check_no_file_missing(user_files: &[UsersFile]) -> CommandResult {
         number.parse::<usize>().ok()
     };
     let numbers: HashSet<_> = user_files.iter().filter_map(number).collect();
+    // Without a gap, n distinct numbers are exactly 0..n. A missing last file cannot be noticed.
     match (0..numbers.len()).find(|number| !numbers.contains(number)) {
         Some(missing) => Err(CommandFailure::input(format!(
             "users file number {missing} is missing from the export"
@@ -168,6 +178,7 @@ fn check_no_file_missing(user_files: &[UsersFile]) -> CommandResult {
     }
 }
 
+/// The file at `path`, or the JSON files in that directory. A pipe or device is rejected.
 fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
     let error_prefix = format!("cannot read {}", quoted(path));
     let metadata = fs::metadata(path).or_failure(CommandFailure::input, &error_prefix)?;

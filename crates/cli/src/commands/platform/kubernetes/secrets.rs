@@ -1,8 +1,11 @@
 //! Creates the missing Secrets, and keeps their certificates current.
 //!
-//! An *external* Secret is one named by `--external-secret`: the operator waits for it, and never
-//! writes it. Independently of that, the operator issues no certificates if the admin's Secret has
-//! no `ca.key`.
+//! The admin's Secret has the CA and the admin's certificate; the servers' Secret has `ca.crt`, and
+//! a certificate and key for each pod.
+//!
+//! An *external* Secret is one named by `--external-secret`: the Kubernetes operator waits for it,
+//! and never writes it. Independently of that, the operator issues no certificates if the admin's
+//! Secret has no `ca.key`.
 
 use std::{fs, path::Path};
 
@@ -53,39 +56,38 @@ impl Secrets<'_> {
             let why = format!("the Secret {admin_secret} is missing, but {server_secret} exists");
             return Err(CommandFailure::usage(why).hint(SECRETS_PAGE));
         }
-        let mut files = admin
+        let mut admin_files = admin
             .as_ref()
             .map(|secret| secret.files.clone())
             .unwrap_or_default();
         // This must precede `issue_admin`, which generates a new CA if `dir` has none, and would
         // otherwise reuse one that never reached the Secret.
-        self.mirror(&files)?;
+        self.mirror(&admin_files)?;
         // Without the CA key nothing can be issued, so the servers' Secret must already exist.
-        if admin.is_some() && !files.contains_key(CA_KEY) {
+        if admin.is_some() && !admin_files.contains_key(CA_KEY) {
             if servers.is_none() {
                 let why = format!(
                     "cannot create the Secret {server_secret}: {admin_secret} has no {CA_KEY}"
                 );
                 return Err(CommandFailure::usage(why).hint(SECRETS_PAGE));
             }
-            return Ok(files);
+            return Ok(admin_files);
         }
         // Write the admin's Secret first, so that the CA is stored before any server depends on it.
         if !self.is_external(admin_secret) {
             let mut issued = credentials::issue_admin(self.dir)?;
-            issued.retain(|name, content| files.get(name) != Some(content));
+            // `issue_admin` returns all files, so keep only the new and changed ones.
+            issued.retain(|name, content| admin_files.get(name) != Some(content));
             self.write(admin_secret, admin.as_ref(), &issued).await?;
-            files.extend(issued);
+            admin_files.extend(issued);
         }
-        if self.is_external(server_secret) {
-            return Ok(files);
+        if !self.is_external(server_secret) {
+            let no_files = Files::new();
+            let existing = servers.as_ref().map_or(&no_files, |secret| &secret.files);
+            let issued = self.issue_servers(existing, revoked)?;
+            self.write(server_secret, servers.as_ref(), &issued).await?;
         }
-
-        let no_files = Files::new();
-        let existing = servers.as_ref().map_or(&no_files, |secret| &secret.files);
-        let issued = self.issue_servers(existing, revoked)?;
-        self.write(server_secret, servers.as_ref(), &issued).await?;
-        Ok(files)
+        Ok(admin_files)
     }
 
     fn is_external(&self, name: &str) -> bool {
@@ -93,7 +95,8 @@ impl Secrets<'_> {
         external_secrets.any(|external| external == name)
     }
 
-    /// Returns `None` only for a Secret that the operator may create.
+    /// Returns `None` only for a Secret that the operator may create. A missing external Secret is
+    /// an error.
     async fn read(&self, name: &str) -> CommandResult<Option<Secret>> {
         match self.api.secret(name).await? {
             None if self.is_external(name) => {
@@ -103,6 +106,7 @@ impl Secrets<'_> {
         }
     }
 
+    /// Adds `files` to the Secret, unless there are none. `old` is the Secret as it was read.
     async fn write(&self, name: &str, old: Option<&Secret>, files: &Files) -> CommandResult {
         if !files.is_empty() {
             self.api.write_secret(name, old, files).await?;
@@ -171,7 +175,8 @@ fn is_revoked(pem: &str, revoked: &[Revocation]) -> bool {
 impl KeyStore for Secrets<'_> {
     async fn backup_key(&self, may_create: bool) -> CommandResult<Option<String>> {
         let name = &self.args.backup_key_secret;
-        // Once the cluster has its key, the Secret may be deleted.
+        // Without `may_create`, the cluster already has its key and the Secret may have been
+        // deleted. Unlike `read`, `api.secret` accepts that even for an external Secret.
         let secret = if may_create {
             self.read(name).await?
         } else {
