@@ -116,7 +116,7 @@ const OPTIONS: [(&str, &str); 15] = [
 ];
 
 /// Rows of `SUGGESTIONS`, each with the parent command, the words that users type, and the command
-/// to suggest.
+/// to suggest. The parent is empty for a top-level command.
 fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     SUGGESTIONS.lines().filter_map(|row| {
         let (words, suggestion) = row.split_once(" = ")?;
@@ -128,6 +128,7 @@ fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
 /// Adds suggestions to the error of an invalid command line. `words` are the arguments of the
 /// program.
 pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
+    // The index in `words` of the word that the parser rejected.
     let position_of = |kind| match error.get(kind) {
         // An option on the command line may be followed by `=` and its value.
         Some(ContextValue::String(wrong)) => {
@@ -194,54 +195,61 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let is_top_level = name_end == 0;
     let noun_name = if is_top_level { "" } else { noun.get_name() };
     // If the word stands for one of our nouns, replace it and continue with the verb.
-    let noun_suggestion = NOUNS
-        .iter()
-        .find(|(typed, _)| typed.split(' ').any(|typed| typed == word));
     if is_top_level
-        && let Some((_, suggestion)) = noun_suggestion
+        && let Some(&(_, meant)) = NOUNS.iter().find(|(typed, _)| has_word(typed, word))
         && let Some(verb) = rest.first()
     {
-        let path = [(*suggestion).to_owned()];
-        return match find_command(cli, &path).0.find_subcommand(verb) {
-            Some(_) => vec![format!("quorid {suggestion} {}", rest.join(" "))],
+        let path = [meant.to_owned()];
+        let (meant_noun, _) = find_command(cli, &path);
+        return match meant_noun.find_subcommand(verb) {
+            Some(_) => vec![format!("quorid {meant} {}", rest.join(" "))],
             None => commands(cli, &path, rest),
         };
     }
-    // Otherwise look the word up in `SUGGESTIONS`. The next word fills in `{}` if it looks like a
-    // name; otherwise an example does.
-    let is_plain = |letter: char| letter.is_alphanumeric() || "._".contains(letter);
-    let name = rest.first().filter(|name| name.chars().all(is_plain));
-    let name = name.map_or("ana", String::as_str);
-    let mut tips = Vec::new();
-    for (parent, known, suggestion) in rows() {
-        // Top-level rows that suggest `quorid user …` also apply after `user`.
-        let is_for_noun = parent == noun_name
-            || (noun_name == "user" && parent.is_empty() && suggestion.starts_with("quorid user "));
-        if is_for_noun && known.split(' ').any(|known| known == word) {
-            tips.push(suggestion.replace("{}", name));
-        }
-    }
+    let tips = from_table(noun_name, word, rest.first());
     if !tips.is_empty() {
         tips
     } else if is_top_level {
         under_other_commands(cli, word)
     } else {
-        // Suggest only synonyms under this noun: the same verb under another noun would act on a
-        // different kind of object.
-        let synonyms = SYNONYMS
-            .iter()
-            .filter(|verbs| verbs.split(' ').any(|verb| verb == word));
-        let matching_verb = synonyms
-            .flat_map(|verbs| verbs.split(' '))
-            .find_map(|verb| noun.find_subcommand(verb));
-        let path = noun
-            .get_bin_name()
-            .map_or_else(|| format!("quorid {noun_name}"), str::to_owned);
-        matching_verb
-            .map(|verb| format!("{path} {}", verb.get_name()))
-            .into_iter()
-            .collect()
+        synonym(noun, word).into_iter().collect()
     }
+}
+
+/// Whether a list of words, separated by spaces, contains `word`.
+fn has_word(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed == word)
+}
+
+/// Looks `word` up in `SUGGESTIONS`. `noun_name` is empty at the top level, as in [`rows`].
+fn from_table(noun_name: &str, word: &str, next_word: Option<&String>) -> Vec<String> {
+    // The next word fills in `{}` if it looks like a name; otherwise an example does.
+    let is_plain = |letter: char| letter.is_alphanumeric() || "._".contains(letter);
+    let name = next_word.filter(|name| name.chars().all(is_plain));
+    let name = name.map_or("ana", String::as_str);
+    let mut tips = Vec::new();
+    for (parent, typed, suggestion) in rows() {
+        // Top-level rows that suggest `quorid user …` also apply after `user`.
+        let is_for_noun = parent == noun_name
+            || (noun_name == "user" && parent.is_empty() && suggestion.starts_with("quorid user "));
+        if is_for_noun && has_word(typed, word) {
+            tips.push(suggestion.replace("{}", name));
+        }
+    }
+    tips
+}
+
+/// Suggests a verb of `noun` that means the same as `word`. Other nouns are not considered: their
+/// verbs would act on a different kind of object.
+fn synonym(noun: &Command, word: &str) -> Option<String> {
+    let synonyms = SYNONYMS.iter().filter(|verbs| has_word(verbs, word));
+    let verb = synonyms
+        .flat_map(|verbs| verbs.split(' '))
+        .find_map(|verb| noun.find_subcommand(verb))?;
+    let path = noun
+        .get_bin_name()
+        .map_or_else(|| format!("quorid {}", noun.get_name()), str::to_owned);
+    Some(format!("{path} {}", verb.get_name()))
 }
 
 /// Suggests the commands that have a subcommand with the name `word`.
@@ -307,9 +315,9 @@ fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option
     if word.ends_with(".toml") && has_option(command, "config") {
         return Some(format!("--config {word}"));
     }
-    // The index of the previous word, unless that is part of the command's name. If the previous
-    // word is the value of an option, this word may be the rest of that value.
+    // The index of the previous word. `None` if there is none after the command's name.
     let previous = at.checked_sub(1).filter(|index| *index >= name_end);
+    // In `--where title=Head of`, the word `of` follows an option's value and may be part of it.
     let follows_option_value =
         previous.is_some_and(|index| index > 0 && words[index - 1].starts_with("--"));
     if word.contains('=') && has_option(command, "set") && !follows_option_value {

@@ -19,7 +19,7 @@ use quorid_server::recover::{
 use serde_json::json;
 
 use crate::{
-    commands::restore::{LOGINS, REVIVED},
+    commands::restore::{LOGINS as LOGIN_CREDENTIALS, REVIVED as REVIVED_ACCESS},
     shared::{
         errors::{CommandFailure, CommandResult},
         record::time_of_ms,
@@ -97,7 +97,7 @@ fn save_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
 
 /// Explains what the recovery keeps, loses and revokes. The user reads this before confirming.
 fn warning(survivor: &SurvivingServerSummary) -> String {
-    let last = survivor.last.unwrap_or_default();
+    let last_kept = survivor.last.unwrap_or_default();
     let committed = survivor.committed.map_or(0, |at| at.index);
     let cluster = match &survivor.cluster_id {
         Some(id) => format!("cluster {id}"),
@@ -112,22 +112,10 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
          the old cluster: {others}.\n- Kept: everything up to entry {} of term {}. Entries up to \
          {committed} are known to have reached a majority. Some later entries may never have been \
          acknowledged, but others were, so all are kept.",
-        survivor.server.name, survivor.server_id, last.index, last.term,
+        survivor.server.name, survivor.server_id, last_kept.index, last_kept.term,
     )];
     // First report what the survivor's own log has lost, then what only the other servers had.
-    if let Some(loss) = &survivor.loss {
-        lines.push(format!("- Lost: {loss}."));
-    } else if survivor.is_log_behind {
-        lines.push("- Lost: changes after the last checkpoint, if there were any. The end of the log is gone.".to_owned());
-    } else if survivor.others.is_empty() && survivor.is_end_proven {
-        lines.push("- Nothing is lost.".to_owned());
-    } else if survivor.others.is_empty() {
-        lines.push(
-            "- No loss is known. Damage at the very end of this log would look like a power failure, so check the \
-             most recent changes."
-                .to_owned(),
-        );
-    }
+    lines.extend(own_log_loss(survivor));
     if !survivor.others.is_empty() {
         lines.push(
             "- Missing: changes that the lost servers acknowledged and this one never received. \
@@ -139,12 +127,31 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
     }
     if survivor.may_lack_changes() {
         lines.push(format!(
-            "- Anything revoked or used up by a missing change is valid again: {REVIVED}. Repeat those changes from \
+            "- Anything revoked or used up by a missing change is valid again: {REVIVED_ACCESS}. Repeat those changes from \
              the audit log."
         ));
     }
-    lines.push(format!("- All {LOGINS} will be revoked."));
+    lines.push(format!("- All {LOGIN_CREDENTIALS} will be revoked."));
     lines.join("\n")
+}
+
+/// Describes what the survivor's own log has lost. `None` if it has no known loss but there were
+/// other servers: they may have had more changes, so the user gets no reassurance.
+fn own_log_loss(survivor: &SurvivingServerSummary) -> Option<String> {
+    if let Some(loss) = &survivor.loss {
+        return Some(format!("- Lost: {loss}."));
+    }
+    let line = if survivor.is_log_behind {
+        "- Lost: changes after the last checkpoint, if there were any. The end of the log is gone."
+    } else if !survivor.others.is_empty() {
+        return None;
+    } else if survivor.is_end_proven {
+        "- Nothing is lost."
+    } else {
+        "- No loss is known. Damage at the very end of this log would look like a power failure, so check the \
+         most recent changes."
+    };
+    Some(line.to_owned())
 }
 
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or
@@ -175,6 +182,7 @@ fn show(
     args: &RecoverClusterArgs,
     out: CliOutputWriter,
 ) -> CommandResult {
+    // `last` is the last recovered revision of the old cluster. The new one starts at `revision`.
     let ClusterRecoverySummary {
         identity,
         last,
@@ -201,7 +209,7 @@ fn show(
             "replaced": replaced,
         }));
     }
-    let replaced = replaced.as_deref().map_or_else(String::new, |replaced| {
+    let old_data_line = replaced.as_deref().map_or_else(String::new, |replaced| {
         format!(
             "\nold data  {}: remove it once the new cluster works",
             escape_path(replaced)
@@ -209,7 +217,7 @@ fn show(
     });
     out.line(format!(
         "recovered revision {last}, last changed at {changed}: {accounts} accounts, {groups} groups, digest \
-         {digest}\ncluster   {}: new, with one server, {}, continuing at revision {revision}{replaced}\nready     \
+         {digest}\ncluster   {}: new, with one server, {}, continuing at revision {revision}{old_data_line}\nready     \
          start the server, and add others with `quorid cluster add`",
         identity.cluster_id,
         escape(&identity.name),

@@ -14,7 +14,10 @@ use std::{
 use clap::Args;
 use quorid_api::{
     Change, Client, Error, Read, Reason,
-    proto::change::{Done, Password},
+    proto::{
+        ListChangesResponse,
+        change::{Done, Password},
+    },
 };
 use quorid_directory::Revision;
 use quorid_grpc::change_message;
@@ -88,7 +91,8 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
         changes::print_line(change, context)?;
     }
     out.flush()?;
-    let (Some(last), count) = (difference.lost.last(), difference.lost.len()) else {
+    let count = difference.lost.len();
+    let Some(last) = difference.lost.last() else {
         out.note("the cluster already has every change in this data");
         return Ok(());
     };
@@ -138,17 +142,7 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
     // Start at 1 or later: when asked for changes after revision 0, the cluster does not report
     // that older ones were pruned. This skips nothing, because revision 1 has no change.
     let floor = floor.max(1);
-    // The comparison starts after `since`. That is `floor`, unless the cluster has pruned more of
-    // its history than the copy. A page size of 0 selects the default.
-    let (since, mut page) = match client.list_changes(floor, 0, Read::Linearizable).await {
-        Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
-            let page = client.list_changes(0, 0, Read::Linearizable).await?;
-            let first = page.changes.first();
-            let since = first.map_or(page.revision, |change| change.revision - 1);
-            (since, page)
-        }
-        page => (floor, page?),
-    };
+    let (since, mut page) = first_page(client, floor).await?;
     // Merge the two histories by revision. `local` is the next change of the copy, and `remote`
     // that of the cluster. Once a change is lost, the histories have diverged, and all further
     // changes of the cluster count as `later` ones.
@@ -156,6 +150,7 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
     let mut local = local_after(since)?;
     loop {
         for remote in &page.changes {
+            // Consume the copy's changes up to this revision. Only the last one can match `remote`.
             let mut is_common = false;
             while let Some(change) = local.take_if(|local| local.revision <= remote.revision) {
                 local = local_after(change.revision)?;
@@ -166,8 +161,7 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
             }
             if is_common && difference.lost.is_empty() {
                 difference.last_common = Some(remote.revision);
-            }
-            if !is_common || !difference.lost.is_empty() {
+            } else {
                 difference.record_later(remote);
             }
         }
@@ -195,13 +189,30 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
     Ok(difference)
 }
 
-/// Whether two records describe the same change. A purge may have removed names and values from one
-/// of them.
+/// Reads the first page of the cluster's changes to compare. Also returns the revision after which
+/// it starts: `floor`, unless the cluster has already pruned changes after that.
+async fn first_page(client: &Client, floor: u64) -> CommandResult<(u64, ListChangesResponse)> {
+    // A page size of 0 selects the default.
+    match client.list_changes(floor, 0, Read::Linearizable).await {
+        Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
+            // Revision 0 asks for all changes that the cluster still has.
+            let page = client.list_changes(0, 0, Read::Linearizable).await?;
+            let oldest = page.changes.first();
+            let since = oldest.map_or(page.revision, |change| change.revision - 1);
+            Ok((since, page))
+        }
+        page => Ok((floor, page?)),
+    }
+}
+
+/// Whether two records describe the same change. `name` is the object's resource name, such as
+/// `groups/ID`. Display names and values are ignored, because a purge may have removed them.
 fn is_same(one: &Change, other: &Change) -> bool {
     (one.revision, one.time, &one.name) == (other.revision, other.time, &other.name)
 }
 
 impl HistoryDifference {
+    /// Records a change that the cluster made after the histories diverged.
     fn record_later(&mut self, change: &Change) {
         let later = self.later.entry(change.id.clone()).or_default();
         later.has_new_password |= matches!(change.password(), Password::Set | Password::Removed);

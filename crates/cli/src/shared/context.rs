@@ -75,16 +75,19 @@ impl Context {
         if settings.servers.is_empty() {
             let why = "no server configured";
             let failure = missing_setting(settings, why, "servers", "127.0.0.1:7400");
+            // Without a CA either, nothing is configured yet, so also explain how to get started.
             return Err(match settings.ca {
                 Some(_) => failure,
                 None => failure.hint(hints::BEGIN),
             });
         }
         let tls = load_tls(settings)?;
+        // `load_tls` has checked that a CA file is configured and readable.
         let ca = settings.ca.clone().unwrap_or_default();
         let ca_pem = fs::read(&ca).unwrap_or_default();
         let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
         let cache = ClusterCache::load(cache_dir, &settings.servers, &ca_pem);
+        // With `--any-server`, do not add the servers that earlier runs have cached.
         let servers = if settings.any_server {
             settings.servers.clone()
         } else {
@@ -132,6 +135,7 @@ impl Context {
         }
         match quorid_plans::access::effects(&self.client, &self.draft).await {
             Ok(effects) => effects.iter().for_each(|effect| self.out.note(effect)),
+            // A user may be allowed to make a change, but not to see who has access.
             Err(error) if error.is_denied() => {}
             Err(error) => self.note_unknown_effects(&error),
         }
@@ -142,8 +146,8 @@ impl Context {
         self.out.note(&note);
     }
 
-    /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the
-    /// revision. Control characters in `text` are escaped.
+    /// Prints the result of a change: `text`, or a JSON object that maps `action` to `name` and has
+    /// the revision. Control characters in `text` are escaped.
     pub(crate) fn report(&self, action: &str, name: &str, text: String) -> CommandResult {
         let json = json!({ action: name, "revision": self.client.session_revision() });
         self.out.result(&json, escape(&text))
@@ -204,31 +208,32 @@ impl Context {
 fn delay_reporter(out: CliOutputWriter, deadline: Duration) -> OnDelay {
     let has_reported = AtomicBool::new(false);
     Arc::new(move |unavailable| {
-        if !has_reported.swap(true, Ordering::Relaxed) {
-            let seconds = deadline.as_secs_f64();
-            let cause = match unavailable.obstacle {
-                Obstacle::Unreachable => "No server can be reached",
-                Obstacle::Silent => "The servers are slow",
-                Obstacle::LeaderSilent => "The leader is slow",
-                Obstacle::NoLeader => "The servers are electing a leader",
-                // A starting server also gives this reason, so a single response says nothing about
-                // the other servers.
-                Obstacle::NoMajority if let [only] = unavailable.tries.as_slice() => {
-                    &format!("{}: {}", only.server, only.problem)
-                }
-                Obstacle::NoMajority => "A majority of the servers are not responding",
-                Obstacle::Busy => "The servers are overloaded",
-                Obstacle::Behind => "The servers are catching up",
-            };
-            let assurance = if unavailable.outcome_unknown {
-                "; no change is applied twice"
-            } else {
-                ""
-            };
-            out.note(&format!(
-                "{cause}. Retrying for up to {seconds:.0} s{assurance}."
-            ));
+        if has_reported.swap(true, Ordering::Relaxed) {
+            return;
         }
+        let seconds = deadline.as_secs_f64();
+        let cause = match unavailable.obstacle {
+            Obstacle::Unreachable => "No server can be reached",
+            Obstacle::Silent => "The servers are slow",
+            Obstacle::LeaderSilent => "The leader is slow",
+            Obstacle::NoLeader => "The servers are electing a leader",
+            // A starting server also gives this reason. So if only one server was tried, quote
+            // its problem instead of blaming the majority.
+            Obstacle::NoMajority if let [only] = unavailable.tries.as_slice() => {
+                &format!("{}: {}", only.server, only.problem)
+            }
+            Obstacle::NoMajority => "A majority of the servers are not responding",
+            Obstacle::Busy => "The servers are overloaded",
+            Obstacle::Behind => "The servers are catching up",
+        };
+        let assurance = if unavailable.outcome_unknown {
+            "; no change is applied twice"
+        } else {
+            ""
+        };
+        out.note(&format!(
+            "{cause}. Retrying for up to {seconds:.0} s{assurance}."
+        ));
     })
 }
 
@@ -262,6 +267,7 @@ fn credentials(settings: &ClientSettings) -> CommandResult<Option<Credentials>> 
     }))
 }
 
+/// A usage error whose hint lists the ways to set `key`: option, environment and file.
 fn missing_setting(
     settings: &ClientSettings,
     message: &str,

@@ -93,7 +93,9 @@ pub(crate) struct LocalServerInstallation {
 
 impl LocalServerInstallation {
     /// Creates the directories of a new server. Fails if this host already has a server. An
-    /// interrupted `quorid join` can be resumed with the same invitation.
+    /// interrupted `quorid join` can be resumed with the same invitation. `invitation` is its ID.
+    /// If given, it marks the installation as incomplete until [`finish`](Self::finish);
+    /// `quorid init --unattended` passes an ID of its own for that purpose.
     pub(crate) fn begin(
         options: &ServerInstallOptions,
         name: &str,
@@ -112,14 +114,14 @@ impl LocalServerInstallation {
         let is_resuming = invitation.is_some() && earlier_invitation.as_deref() == invitation;
         if !is_resuming {
             options.check_no_other_server()?;
+            // A configuration file passes that check only with `--force`.
             options.remove_old_server(name)?;
         }
         let is_running = is_resuming && is_in_use(&options.data_dir);
         if !options.no_start && !is_running {
             options.check_ports_free()?;
         }
-        let is_system_install = options.dir == Path::new(SYSTEM_DIR) && !options.is_temporary;
-        let user = if is_system_install && rustix::process::geteuid().is_root() {
+        let user = if options.is_system_install() && rustix::process::geteuid().is_root() {
             user::find_or_create(&options.data_dir)?
         } else {
             None
@@ -133,7 +135,7 @@ impl LocalServerInstallation {
         };
         for dir in [&installation.options.dir, &installation.tls_dir()] {
             installation.make_dir(dir, 0o750)?;
-            installation.set_group(dir)?;
+            installation.assign_to_server_group(dir)?;
         }
         if let Some(invitation) = invitation {
             let marker = installation.options.dir.join(JOINING);
@@ -186,7 +188,7 @@ impl LocalServerInstallation {
 
     /// Makes root the owner of a file and assigns it to the server's group, so the server can read
     /// it.
-    fn set_group(&self, path: &Path) -> CommandResult {
+    fn assign_to_server_group(&self, path: &Path) -> CommandResult {
         let Some(user) = &self.user else {
             return Ok(());
         };
@@ -198,7 +200,7 @@ impl LocalServerInstallation {
         let mode = if self.user.is_some() { 0o640 } else { 0o600 };
         fs::set_permissions(path, fs::Permissions::from_mode(mode))
             .or_failure(CommandFailure::io, path.display())?;
-        self.set_group(path)
+        self.assign_to_server_group(path)
     }
 
     fn tls_dir(&self) -> PathBuf {
@@ -212,7 +214,7 @@ impl LocalServerInstallation {
     /// Directory for backups. Without systemd, it is inside the data directory, because only that
     /// is known to be writable, as in a container.
     pub(crate) fn backup_dir(&self) -> PathBuf {
-        if start::is_service(self) {
+        if start::uses_systemd(self) {
             SYSTEM_BACKUP_DIR.into()
         } else {
             self.data_dir()
@@ -221,7 +223,7 @@ impl LocalServerInstallation {
     }
 
     fn audit_log(&self) -> PathBuf {
-        if start::is_service(self) {
+        if start::uses_systemd(self) {
             SYSTEM_AUDIT_LOG.into()
         } else {
             self.data_dir().join(FallbackConfigSection::AUDIT_LOG)
@@ -229,7 +231,7 @@ impl LocalServerInstallation {
     }
 
     pub(crate) fn config(&self) -> PathBuf {
-        self.options.dir.join("quorid.toml")
+        self.options.config()
     }
 
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
@@ -260,14 +262,14 @@ impl LocalServerInstallation {
         authorities: &str,
         config: &str,
     ) -> CommandResult {
-        if self.is_running && fs::read_to_string(self.config()).is_ok_and(|before| before != config)
-        {
+        let differs = |on_disk: String| on_disk != config;
+        if self.is_running && fs::read_to_string(self.config()).is_ok_and(differs) {
             let why = "a server from an earlier run is still running with another configuration";
             return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
         }
-        self.prepare_dir(self.data_dir())?;
-        if start::is_service(self) {
-            self.prepare_dir(&self.backup_dir())?;
+        self.make_server_owned_dir(self.data_dir())?;
+        if start::uses_systemd(self) {
+            self.make_server_owned_dir(&self.backup_dir())?;
         }
         let files = self.certificate();
         self.restrict_to_server(&files.key)?;
@@ -275,11 +277,11 @@ impl LocalServerInstallation {
         write_file(&files.certificate, certificate, 0o644, true)?;
         write_file(&self.tls_dir().join("ca.crt"), authorities, 0o644, true)?;
         write_file(&self.config(), config, 0o640, true)?;
-        self.set_group(&self.config())
+        self.assign_to_server_group(&self.config())
     }
 
     /// Creates a directory, and makes the server's user the owner of the directory and its content.
-    fn prepare_dir(&self, dir: &Path) -> CommandResult {
+    fn make_server_owned_dir(&self, dir: &Path) -> CommandResult {
         self.make_dir(dir, 0o700)?;
         match &self.user {
             Some(user) => chown_recursive(dir, user).or_failure(CommandFailure::io, dir.display()),
@@ -291,7 +293,16 @@ impl LocalServerInstallation {
 impl ServerInstallOptions {
     /// Whether a server was installed here completely.
     pub(crate) fn is_installed(&self) -> bool {
-        self.dir.join("quorid.toml").exists() && !self.dir.join(JOINING).exists()
+        self.config().exists() && !self.dir.join(JOINING).exists()
+    }
+
+    /// Whether this is a permanent installation in the default directory.
+    fn is_system_install(&self) -> bool {
+        self.dir == Path::new(SYSTEM_DIR) && !self.is_temporary
+    }
+
+    fn config(&self) -> PathBuf {
+        self.dir.join("quorid.toml")
     }
 
     fn client_port(&self) -> u16 {
@@ -303,7 +314,7 @@ impl ServerInstallOptions {
     /// Fails if a configuration file exists and `--force` is not given, or if the data directory is
     /// not empty.
     pub(crate) fn check_no_other_server(&self) -> CommandResult {
-        let config = self.dir.join("quorid.toml");
+        let config = self.config();
         if config.exists() && !self.force {
             let config = config.display();
             let why = format!("there is already a server on this host: {config}");
@@ -311,8 +322,9 @@ impl ServerInstallOptions {
             return Err(CommandFailure::usage(why).hint(hint));
         }
         // The folder in which a restore rebuilds the state does not count as content.
-        let is_content = |entry: io::Result<fs::DirEntry>| {
-            !entry.is_ok_and(|entry| entry.file_name() == quorid_server::restore::rebuild::FOLDER)
+        let is_content = |entry: io::Result<fs::DirEntry>| match entry {
+            Ok(entry) => entry.file_name() != quorid_server::restore::rebuild::FOLDER,
+            Err(_) => true,
         };
         if fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.any(is_content)) {
             let data_dir = self.data_dir.display();
@@ -327,7 +339,7 @@ impl ServerInstallOptions {
     /// Removes the private key of an earlier server, which other users may know, and then the
     /// server's configuration.
     fn remove_old_server(&self, name: &str) -> CommandResult {
-        let config = self.dir.join("quorid.toml");
+        let config = self.config();
         if !config.exists() {
             return Ok(());
         }

@@ -71,11 +71,11 @@ impl Stamps {
     }
 
     /// Formats `TIME by AUTHOR from ADDRESS`, without the unknown parts. If the author is an
-    /// account, `actor` ends with its id.
+    /// account, `actor` is `account ID`, and its username is shown if `actors` has it.
     fn describe(&self, time: &str, actor: &str, address: &str) -> String {
         let account = self.actors.iter().find(|known| actor.ends_with(&known.id));
-        let actor = author(actor, account.map_or("", |account| &account.login_name));
-        time.to_owned() + &prefixed(" by ", &actor) + &prefixed(" from ", address)
+        let username = account.map_or("", |account| account.login_name.as_str());
+        time.to_owned() + &prefixed(" by ", &author(actor, username)) + &prefixed(" from ", address)
     }
 }
 
@@ -183,7 +183,8 @@ impl AccountRecord {
         let mut rows = Fields::default();
         rows.push("id", &self.id);
         rows.push("login name", &self.login_name);
-        if self.kind.is_empty() {
+        let is_user = self.kind.is_empty();
+        if is_user {
             rows.push("real name", &self.real_name);
         } else {
             rows.push(KIND, &self.kind);
@@ -303,9 +304,9 @@ impl Fields {
         referenced: &[ReferencedAccount],
     ) {
         let builtin = Schema::builtin().rows();
-        let order = |name: &str| builtin.iter().position(|attribute| attribute.name == name);
+        let position = |name: &str| builtin.iter().position(|attribute| attribute.name == name);
         let mut sorted: Vec<_> = attributes.iter().collect();
-        sorted.sort_by_key(|(name, _)| order(name).unwrap_or(usize::MAX));
+        sorted.sort_by_key(|(name, _)| position(name).unwrap_or(usize::MAX));
         for (name, values) in sorted {
             for value in values {
                 let mut accounts = referenced.iter();

@@ -2,7 +2,6 @@
 //! client's configuration file.
 
 use std::{
-    cmp::Ordering,
     ffi::OsString,
     io,
     path::{Path, PathBuf},
@@ -113,26 +112,27 @@ impl ClientSettings {
         config: Option<PathBuf>,
         file: ClientConfigFile,
     ) -> CommandResult<Self> {
-        let user_vs_certificate = compare_credential_precedence(&options, env, &file)?;
+        let user_origin = Origin::first(&options.user, &env.text("QUORID_USER")?, &file.user);
+        let cert_origin = Origin::first(&options.cert, &env.path("QUORID_CERT"), &file.cert);
         let file_dir = config
             .as_deref()
             .and_then(Path::parent)
             .unwrap_or(Path::new(""));
-        let path = |variable: &str, in_file: Option<PathBuf>| {
+        let find_path = |variable: &str, in_file: Option<PathBuf>| {
             let in_file = in_file.map(|path| file_dir.join(path));
             env.path(variable).or(in_file)
         };
         let timeout = match (options.timeout, env.text("QUORID_TIMEOUT")?, &file.timeout) {
             (Some(timeout), _, _) => Some(timeout),
             (None, Some(text), _) => Some(duration(&text, "QUORID_TIMEOUT")?),
-            (None, None, Some(span)) => Some(span.parse()?),
+            (None, None, Some(in_file)) => Some(in_file.parse()?),
             (None, None, None) => None,
         };
         let user_password = if let Some(path) = options.user_password_file {
             LoginPassword::File(path)
         } else if let Some(password) = env.text("QUORID_USER_PASSWORD")? {
             LoginPassword::Known(Password::from(password))
-        } else if let Some(path) = path("QUORID_USER_PASSWORD_FILE", file.user_password_file) {
+        } else if let Some(path) = find_path("QUORID_USER_PASSWORD_FILE", file.user_password_file) {
             LoginPassword::File(path)
         } else {
             LoginPassword::Ask
@@ -142,9 +142,9 @@ impl ClientSettings {
             servers: servers(options.servers, file.servers, env)?,
             any_server: options.any_server
                 || (env.boolean("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
-            ca: options.ca.or(path("QUORID_CA", file.ca)),
-            cert: options.cert.or(path("QUORID_CERT", file.cert)),
-            key: options.key.or(path("QUORID_KEY", file.key)),
+            ca: options.ca.or(find_path("QUORID_CA", file.ca)),
+            cert: options.cert.or(find_path("QUORID_CERT", file.cert)),
+            key: options.key.or(find_path("QUORID_KEY", file.key)),
             user: options.user.or(env.text("QUORID_USER")?).or(file.user),
             user_password,
             timeout,
@@ -153,39 +153,38 @@ impl ClientSettings {
             verbose: display.verbose,
             config,
         };
-        // If both a user and a certificate are configured, keep the one whose source takes
-        // precedence: options, then environment, then file. `Less` means that the user wins.
-        match user_vs_certificate {
-            Some(Ordering::Less) => (settings.cert, settings.key) = (None, None),
-            Some(Ordering::Greater) => settings.user = None,
-            Some(Ordering::Equal) | None => {}
+        // If a user and a certificate are set in different places, keep only the one that takes
+        // precedence. If they are set in the same place, keep both.
+        if let (Some(user_origin), Some(cert_origin)) = (user_origin, cert_origin) {
+            if user_origin > cert_origin {
+                settings.cert = None;
+                settings.key = None;
+            } else if cert_origin > user_origin {
+                settings.user = None;
+            }
         }
         Ok(settings)
     }
 }
 
-/// Compares the precedence of the sources of the account and of the certificate: options, then
-/// environment, then file. `Less` means that the account's source comes first. None unless both are
-/// configured.
-fn compare_credential_precedence(
-    options: &ConnectionOptions,
-    env: &EnvironmentVariables<'_>,
-    file: &ClientConfigFile,
-) -> CommandResult<Option<Ordering>> {
-    let first_source = |given: [bool; 3]| given.iter().position(|is_given| *is_given);
-    let user = first_source([
-        options.user.is_some(),
-        env.text("QUORID_USER")?.is_some(),
-        file.user.is_some(),
-    ]);
-    let certificate = first_source([
-        options.cert.is_some(),
-        env.path("QUORID_CERT").is_some(),
-        file.cert.is_some(),
-    ]);
-    Ok(user
-        .zip(certificate)
-        .map(|(user, certificate)| user.cmp(&certificate)))
+/// Where a setting comes from. A greater origin overrides a lesser one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Origin {
+    File,
+    Environment,
+    CommandLine,
+}
+
+impl Origin {
+    /// The origin of the first of these values that is set.
+    fn first<T>(option: &Option<T>, variable: &Option<T>, in_file: &Option<T>) -> Option<Self> {
+        match (option, variable, in_file) {
+            (Some(_), _, _) => Some(Self::CommandLine),
+            (None, Some(_), _) => Some(Self::Environment),
+            (None, None, Some(_)) => Some(Self::File),
+            (None, None, None) => None,
+        }
+    }
 }
 
 /// Output format for errors that occur before the client's settings are known.

@@ -4,8 +4,9 @@
 //! the manual hold, and unsetting it lifts all holds. An automatic writer never edits `disabled`:
 //! it adds and removes its own value of `holds`.
 //!
-//! The manual hold is stored only together with other holds. An account that only admins have
-//! disabled thus looks as it did below feature level 15.
+//! The manual hold is stored in `holds` only together with other holds. Otherwise it is implied:
+//! `disabled` is set and `holds` is empty. An account that only admins have disabled thus looks as
+//! it did below feature level 15, which introduced holds.
 //!
 //! A *writer* is whoever disables accounts: an admin, or an automatic one such as the inactivity
 //! check, a SCIM client or the sync of a source. See [`Hold`].
@@ -124,13 +125,18 @@ impl DirectoryObject {
 
     /// Disables the account until an admin enables it, whatever other holds are lifted.
     pub(crate) fn hold_manually(&mut self) {
-        let flag = AttributeValue::Text("true".to_owned());
-        self.attributes.insert(DISABLED, vec![flag]);
+        self.set_disabled();
+        // Without other holds, the manual one is implied.
         if let Some(holds) = self.attributes.get_mut(&HOLDS)
             && !holds.contains(&Hold::Manual.value())
         {
             holds.push(Hold::Manual.value());
         }
+    }
+
+    fn set_disabled(&mut self) {
+        let flag = AttributeValue::Text("true".to_owned());
+        self.attributes.insert(DISABLED, vec![flag]);
     }
 
     /// Restores the invariant after an edit of `disabled` or `holds`. `before` are the holds that
@@ -140,26 +146,14 @@ impl DirectoryObject {
         before: Vec<Hold>,
         edit: &AttributeEdit,
     ) -> Result<(), SchemaViolation> {
-        let had_manual = before.contains(&Hold::Manual);
-        let mut holds: Vec<_> = self.texts(HOLDS).map(Hold::parse).collect();
-        // The manual hold may not be stored, so `holds` does not show whether it survives the edit.
-        // Replacing `holds` with other values drops it, unless they list it.
-        let has_manual = if edit.attribute == HOLDS {
-            match &edit.action {
-                EditAction::Remove(lifted) => had_manual && !lifted.contains(&Hold::Manual.value()),
-                EditAction::Replace(values) => had_manual && values.is_empty(),
-                EditAction::Add(_) | EditAction::Clear | EditAction::Assign => had_manual,
+        let unsets_disabled = edit.attribute != HOLDS && !self.is_set(DISABLED);
+        let mut holds: Vec<Hold> = Vec::new();
+        // Unsetting `disabled` lifts all holds.
+        if !unsets_disabled {
+            holds.extend(self.texts(HOLDS).map(Hold::parse));
+            if is_held_manually_after(edit, &before) && !holds.contains(&Hold::Manual) {
+                holds.push(Hold::Manual);
             }
-        } else if self.is_set(DISABLED) {
-            // Setting `disabled` adds the manual hold. A removal that left it set changes nothing.
-            had_manual || !matches!(edit.action, EditAction::Remove(_))
-        } else {
-            // Unsetting `disabled` lifts all holds.
-            holds.clear();
-            false
-        };
-        if has_manual && !holds.contains(&Hold::Manual) {
-            holds.push(Hold::Manual);
         }
         let automatic_count = holds.iter().filter(|hold| **hold != Hold::Manual).count();
         // One of the `HOLDS_MAX` slots is reserved for the manual hold.
@@ -174,19 +168,35 @@ impl DirectoryObject {
         if holds.is_empty() && self.is_set(DISABLED) {
             self.attributes.remove(&DISABLED);
         } else if !holds.is_empty() && !self.is_set(DISABLED) {
-            let flag = AttributeValue::Text("true".to_owned());
-            self.attributes.insert(DISABLED, vec![flag]);
+            self.set_disabled();
         }
         Ok(())
     }
 
     /// Whether the SCIM client with this account created the user, or gave it an external ID.
+    /// Such an ID starts with the client's username and a colon.
     fn is_provisioned_by(&self, client: &Self) -> bool {
         let prefix = format!("{}:", client.username());
         client.kind == ObjectKind::Service
             && self.kind == ObjectKind::User
             && (self.created.actor == ChangeAuthor::Account(client.id)
                 || self.texts(EXTERNAL_ID).any(|id| id.starts_with(&prefix)))
+    }
+}
+
+/// Whether an edit adds the manual hold, or keeps the one in `before`. That hold may be implied, so
+/// the stored values do not tell. Not for an edit that unsets `disabled`.
+fn is_held_manually_after(edit: &AttributeEdit, before: &[Hold]) -> bool {
+    let had_manual = before.contains(&Hold::Manual);
+    if edit.attribute != HOLDS {
+        // Setting `disabled` adds the manual hold. A removal that left it set changes nothing.
+        return had_manual || !matches!(edit.action, EditAction::Remove(_));
+    }
+    match &edit.action {
+        EditAction::Remove(lifted) => had_manual && !lifted.contains(&Hold::Manual.value()),
+        // New values replace the manual hold too. If they list it, it is among the stored values.
+        EditAction::Replace(values) => had_manual && values.is_empty(),
+        EditAction::Add(_) | EditAction::Clear | EditAction::Assign => had_manual,
     }
 }
 
@@ -231,7 +241,8 @@ pub(crate) fn migrate_hold<'a, V: StateView>(
     {
         return Ok(Cow::Borrowed(edits));
     }
-    // If the last relevant record changed `holds`, the remaining manual hold is intentional.
+    // Find the change that disabled the account. If `holds` was changed with it or later, holds
+    // were already in use, so the manual hold is real and there is nothing to migrate.
     let changes_disabled_or_holds = |record: &ChangeRecord| {
         record.attributes.contains_key(&DISABLED) || record.attributes.contains_key(&HOLDS)
     };
@@ -261,17 +272,18 @@ fn disabling_writer<O: ObjectView>(
     }
     // Below the feature level of holds, a sync set `migrated_state` to `absent…` or `inactive…` for
     // the users whom it disabled.
-    let is_marked = |values: &[AttributeValue]| {
+    let is_absent_or_inactive = |values: &[AttributeValue]| {
         let state = values.first().and_then(AttributeValue::as_text);
         state.is_some_and(|state| state.starts_with("absent") || state.starts_with("inactive"))
     };
-    let state = record.attributes.get(&MIGRATED_STATE);
+    let state_change = record.attributes.get(&MIGRATED_STATE);
     let source = account.text(MANAGED_BY);
-    let is_by_sync =
-        source.starts_with("import:") && state.is_some_and(|state| is_marked(&state.after));
-    // A restore record lists all attributes, so it does not show who disabled the account.
+    let is_by_sync = source.starts_with("import:")
+        && state_change.is_some_and(|change| is_absent_or_inactive(&change.after));
+    // A Keycloak migration is recognized by any change of `migrated_state` in the same record. A
+    // restore record lists all attributes, so it proves nothing.
     let is_by_migration = source.starts_with(KEYCLOAK_SOURCE)
-        && state.is_some()
+        && state_change.is_some()
         && record.change_kind != ObjectChangeKind::Restored;
     if is_by_sync || is_by_migration {
         return Ok(Some(Hold::Source(source.to_owned())));
@@ -297,12 +309,12 @@ pub(crate) fn check_last_admin<V: StateView>(
         |edit: &AttributeEdit| edit.attribute == HOLDS && matches!(edit.action, EditAction::Add(_));
     // The sync of a source also runs as `Principal::Admin`, but is not exempt.
     let has_admin_certificate = matches!(principal, Principal::Admin(name) if !is_source(name));
-    if edits.iter().any(adds_hold)
-        && !has_admin_certificate
-        && account.may_log_in(now)
-        && roles_of(view, &account.id)?.contains(&Role::Operator)
-        && !has_permanent_admin(view, now, |admin| Ok(admin.id != account.id))?
-    {
+    if !edits.iter().any(adds_hold) || has_admin_certificate {
+        return Ok(());
+    }
+    let is_active_admin =
+        account.may_log_in(now) && roles_of(view, &account.id)?.contains(&Role::Operator);
+    if is_active_admin && !has_permanent_admin(view, now, |other| Ok(other.id != account.id))? {
         return reject_violation(view.schema(), HOLDS, SchemaViolation::LastAdmin);
     }
     Ok(())

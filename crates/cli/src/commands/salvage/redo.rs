@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use quorid_api::{
     Account, AccountName, Attribute, AttributeEdit, ChangeMembers, Client, DeleteAccount,
-    DeleteGroup, Error, Group, GroupName, HistoryOf, MemberName, NewAccount, NewGroup, Password,
-    PasswordChange, Read, Reason, TokenName, UpdateAccount, UpdateGroup,
+    DeleteGroup, Error, Group, GroupName, HistoryOf as ObjectName, MemberName, NewAccount,
+    NewGroup, Password, PasswordChange, Read, Reason, TokenName, UpdateAccount, UpdateGroup,
 };
 use quorid_directory::{ObjectId, RequestId, Revision};
 use quorid_formats::account::POSIX_NUMBER_NAME;
@@ -54,8 +54,8 @@ pub(super) async fn redo(
     };
     // Order matters. Deletions and renames come first, to free names that new objects may need.
     // References and members come last, because they need the new objects' IDs.
-    let (new, old): (Vec<_>, Vec<_>) = effects.iter().partition(|effect| effect.is_created);
-    for effect in old {
+    let (new, existing): (Vec<_>, Vec<_>) = effects.iter().partition(|effect| effect.is_created);
+    for effect in existing {
         let result = redo.delete_restore_or_rename(effect).await;
         redo.warn_if_rejected(effect, result)?;
     }
@@ -64,7 +64,7 @@ pub(super) async fn redo(
         redo.warn_if_rejected(effect, result)?;
     }
     for effect in effects.iter().filter(|effect| !effect.is_deleted) {
-        let result = redo.change(effect).await;
+        let result = redo.apply_remaining(effect).await;
         redo.warn_if_rejected(effect, result)?;
     }
     Ok(redo.warnings)
@@ -112,25 +112,28 @@ impl<'a> LostChangeWriter<'a> {
         self.warnings.push(format!("{kind} {}: {why}", effect.name));
     }
 
-    /// The id that an object of the copy has in the cluster; `None` if it was not created again.
-    fn id_of(&self, id: &str) -> Option<Uuid> {
-        let new = self.new_ids.get(id).copied();
-        new.unwrap_or_else(|| Uuid::try_parse(id).ok())
+    /// The ID that an object of the copy has in the cluster. Only objects that the lost changes
+    /// created have a different one, or `None` while they have not been created again.
+    fn id_in_cluster(&self, id: &str) -> Option<Uuid> {
+        match self.new_ids.get(id) {
+            Some(new_id) => *new_id,
+            None => Uuid::try_parse(id).ok(),
+        }
     }
 
     /// The cluster's changes of an object since the histories diverged. `id` is the object's id in
     /// the cluster.
-    fn later(&self, id: Uuid) -> Option<&'a LaterChanges> {
+    fn later_changes(&self, id: Uuid) -> Option<&'a LaterChanges> {
         self.difference.later.get(&id.to_string())
     }
 
     /// Deletes, restores or renames an object that the cluster knows.
     async fn delete_restore_or_rename(&mut self, effect: &NetEffect) -> CommandResult {
-        let Some(id) = self.id_of(&effect.id) else {
+        let Some(id) = self.id_in_cluster(&effect.id) else {
             return Ok(());
         };
         let name = object_name(effect, id);
-        let later = self.later(id);
+        let later = self.later_changes(id);
         let exists = self.find(&name).await?.is_some();
         // Repeat a deletion or a restore only if the cluster has not changed the object since.
         if exists && effect.is_deleted {
@@ -148,7 +151,7 @@ impl<'a> LostChangeWriter<'a> {
                 format!("it was purged, which cannot be undone; repeat that manually for ID {id}");
             self.warn(effect, &why);
         }
-        // Only rename here. `change` applies the other attributes.
+        // Only rename here. `apply_remaining` sets the other attributes.
         if !effect.is_deleted
             && let Some(current) = self.find(&name).await?
         {
@@ -160,10 +163,10 @@ impl<'a> LostChangeWriter<'a> {
         Ok(())
     }
 
-    async fn delete(&self, name: &HistoryOf) -> Result<(), Error> {
+    async fn delete(&self, name: &ObjectName) -> Result<(), Error> {
         match name.clone() {
-            HistoryOf::Account(name) => self.client.delete_account(DeleteAccount::of(name)).await,
-            HistoryOf::Group(group) => {
+            ObjectName::Account(name) => self.client.delete_account(DeleteAccount::of(name)).await,
+            ObjectName::Group(group) => {
                 let delete = DeleteGroup {
                     group,
                     etag: None,
@@ -182,13 +185,7 @@ impl<'a> LostChangeWriter<'a> {
             .filter(|(_, change)| !change.after.is_empty() && has_no_new_reference(&change.after))
             .map(|(attribute, change)| (attribute.clone(), change.after.clone()))
             .collect();
-        // Each run of the command derives the same request ids, so it gets the object that an
-        // earlier run has created. They consist of the last revision that both histories share and
-        // the low 64 bits of the old object ID. Flipping one bit gives the second attempt's ID.
-        let (_, random) = object_id(effect)?.uuid().as_u64_pair();
-        let last_common = Revision(self.difference.last_common.unwrap_or(0));
-        let derived =
-            [random, random ^ 1].map(|random| Some(RequestId::new(last_common, random).uuid()));
+        let derived = self.derived_request_ids(effect)?;
         let id = match self.try_create(effect, values.clone(), derived).await? {
             // The derived request IDs may have expired, or may replay a rejection from an earlier
             // run, so retry with new ones.
@@ -199,8 +196,20 @@ impl<'a> LostChangeWriter<'a> {
         Ok(())
     }
 
+    /// Request IDs for the two attempts of `try_create`. They are the same in each run of the
+    /// command, so that a second run gets the object that the first one created.
+    fn derived_request_ids(&self, effect: &NetEffect) -> CommandResult<[Option<Uuid>; 2]> {
+        // A request ID consists of a revision and 64 random bits. Take those from the old object
+        // ID, and flip one for the second attempt.
+        let (_, random) = id_in_copy(effect)?.uuid().as_u64_pair();
+        let last_common = Revision(self.difference.last_common.unwrap_or(0));
+        Ok([random, random ^ 1].map(|random| Some(RequestId::new(last_common, random).uuid())))
+    }
+
     /// Creates an object. If a unique value is taken in the cluster, retries with the next free
     /// POSIX number instead of the old one. The array has the request IDs for the two attempts.
+    ///
+    /// The outer error is a failure to read the copy. The inner one is the cluster's response.
     async fn try_create(
         &self,
         effect: &NetEffect,
@@ -222,7 +231,7 @@ impl<'a> LostChangeWriter<'a> {
         }
     }
 
-    /// The outer error is a failure to read the copy. The inner one is the cluster's response.
+    /// Sends one request for `try_create`, with the same nested result.
     async fn send_create(
         &self,
         effect: &NetEffect,
@@ -230,6 +239,7 @@ impl<'a> LostChangeWriter<'a> {
         assign_posix_number: bool,
         request_id: Option<Uuid>,
     ) -> CommandResult<Result<Uuid, Error>> {
+        // The request has separate fields for the names.
         values.remove(LOGIN_NAME);
         values.remove(GROUP_NAME);
         let full_name = values.remove(REAL_NAME);
@@ -247,9 +257,10 @@ impl<'a> LostChangeWriter<'a> {
             let created = self.client.create_group(new).await;
             return Ok(created.map(|group| ClusterObject::from_group(group).id));
         }
-        let service = self.copy.is_service(&object_id(effect)?);
+        let service = self.copy.is_service(&id_in_copy(effect)?);
         let new = NewAccount {
             login_name: effect.name.clone(),
+            // The attribute has at most one value.
             real_name: full_name.unwrap_or_default().concat(),
             service: service.or_failure(CommandFailure::input, READ_ERROR)?,
             attributes,
@@ -263,14 +274,14 @@ impl<'a> LostChangeWriter<'a> {
     }
 
     fn password_hash(&self, effect: &NetEffect) -> CommandResult<Option<Password>> {
-        let hash = self.copy.password_hash(&object_id(effect)?);
+        let hash = self.copy.password_hash(&id_in_copy(effect)?);
         let hash = hash.or_failure(CommandFailure::input, READ_ERROR)?;
         Ok(hash.map(|hash| hash.as_str().into()))
     }
 
-    /// Changes the attributes, the password, the tokens and the members of an object.
-    async fn change(&mut self, effect: &NetEffect) -> CommandResult {
-        let Some(id) = self.id_of(&effect.id) else {
+    /// The last pass, once all objects exist: reapplies attributes, password, tokens and members.
+    async fn apply_remaining(&mut self, effect: &NetEffect) -> CommandResult {
+        let Some(id) = self.id_in_cluster(&effect.id) else {
             return Ok(());
         };
         let Some(current) = self.find(&object_name(effect, id)).await? else {
@@ -284,24 +295,32 @@ impl<'a> LostChangeWriter<'a> {
             );
             self.warn(effect, &why);
         }
-        let mut password = PasswordChange::Keep;
-        if effect.has_new_password && !effect.is_created {
-            if self.later(id).is_some_and(|later| later.has_new_password) {
-                let why = "its password is unchanged, because it has since been set in the cluster \
-                    by a user or by an earlier run of this command";
-                self.warn(effect, why);
-            } else {
-                let hash = self.password_hash(effect)?;
-                password = hash.map_or(PasswordChange::Remove, PasswordChange::SetHash);
-            }
-        }
+        let password = self.plan_password(effect, id)?;
         let updated = self.update(effect, &current, edits, password).await;
         self.warn_if_rejected(effect, updated.map_err(CommandFailure::from))?;
         self.change_tokens(effect).await?;
         self.change_members(effect, id).await
     }
 
-    /// Compares the attributes that the lost changes have set with those in the cluster.
+    /// Decides whether to reapply a lost password change, and warns if the cluster's change wins.
+    fn plan_password(&mut self, effect: &NetEffect, id: Uuid) -> CommandResult<PasswordChange> {
+        // A new account has already received its password in `send_create`.
+        if !effect.has_new_password || effect.is_created {
+            return Ok(PasswordChange::Keep);
+        }
+        let later = self.later_changes(id);
+        if later.is_some_and(|later| later.has_new_password) {
+            let why = "its password is unchanged, because it has since been set in the cluster \
+                by a user or by an earlier run of this command";
+            self.warn(effect, why);
+            return Ok(PasswordChange::Keep);
+        }
+        let hash = self.password_hash(effect)?;
+        Ok(hash.map_or(PasswordChange::Remove, PasswordChange::SetHash))
+    }
+
+    /// A three-way merge of each attribute: its values `before` the lost changes are the base, and
+    /// the two sides are its values `after` them and its current values in the cluster.
     fn plan_attributes(&self, effect: &NetEffect, current: &ClusterObject) -> AttributePlan {
         // Translates a reference to a recreated object to its new ID; `None` if it has none.
         let in_cluster = |value: &String| match self.new_ids.get(value) {
@@ -310,7 +329,7 @@ impl<'a> LostChangeWriter<'a> {
         };
         let mut edits = Vec::new();
         let mut conflicts = Vec::new();
-        let later = self.later(current.id);
+        let later = self.later_changes(current.id);
         let is_untouched =
             |attribute| !later.is_some_and(|later| later.attributes.contains(attribute));
         for (attribute, values) in &effect.attributes {
@@ -348,7 +367,7 @@ impl<'a> LostChangeWriter<'a> {
         let edits = edits.into_iter().map(edit).collect();
         let etag = Some(current.etag.clone());
         match object_name(effect, current.id) {
-            HistoryOf::Group(group) => {
+            ObjectName::Group(group) => {
                 let update = UpdateGroup {
                     group,
                     etag,
@@ -357,7 +376,7 @@ impl<'a> LostChangeWriter<'a> {
                 };
                 self.client.update_group(update).await.map(drop)
             }
-            HistoryOf::Account(account) => {
+            ObjectName::Account(account) => {
                 let update = UpdateAccount {
                     etag,
                     edits,
@@ -388,6 +407,7 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Changes members one at a time, so that a deleted member does not block the others.
     async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
+        // Expiries are never reapplied. Members who were also added or removed follow below.
         for id in effect.expiries.keys() {
             if !effect.members.contains_key(id) {
                 let why =
@@ -401,18 +421,19 @@ impl<'a> LostChangeWriter<'a> {
             if name.is_empty() {
                 continue;
             }
+            // `expiries` tells for each member whether the membership now expires.
             let is_temporary = effect.expiries.get(&member.id) == Some(&true);
             if member.added && is_temporary {
                 let why = format!("{name} was a temporary member, and is not added again");
                 self.warn(effect, &why);
                 continue;
             }
-            let Some(id) = self.id_of(&member.id) else {
+            let Some(id) = self.id_in_cluster(&member.id) else {
                 self.warn(effect, &format!("its member {name} is missing"));
                 continue;
             };
             // If the cluster has changed this membership since, its change wins.
-            if let Some(later) = self.later(group)
+            if let Some(later) = self.later_changes(group)
                 && let Some(&is_member) = later.members.get(&id.to_string())
             {
                 if is_member != member.added {
@@ -444,13 +465,13 @@ impl<'a> LostChangeWriter<'a> {
         Ok(())
     }
 
-    async fn find(&self, name: &HistoryOf) -> Result<Option<ClusterObject>, Error> {
+    async fn find(&self, name: &ObjectName) -> Result<Option<ClusterObject>, Error> {
         absent_is_none(match name {
-            HistoryOf::Account(name) => {
+            ObjectName::Account(name) => {
                 let account = self.client.get_account(name, Read::Linearizable).await;
                 account.map(ClusterObject::from_account)
             }
-            HistoryOf::Group(name) => {
+            ObjectName::Group(name) => {
                 let group = self.client.get_group(name, Read::Linearizable).await;
                 group.map(ClusterObject::from_group)
             }
@@ -488,16 +509,15 @@ impl ClusterObject {
     }
 }
 
-fn object_name(effect: &NetEffect, id: Uuid) -> HistoryOf {
+fn object_name(effect: &NetEffect, id: Uuid) -> ObjectName {
     if effect.is_group {
-        HistoryOf::Group(GroupName::Id(id))
+        ObjectName::Group(GroupName::Id(id))
     } else {
-        HistoryOf::Account(AccountName::Id(id))
+        ObjectName::Account(AccountName::Id(id))
     }
 }
 
-/// The id of an object in the copy.
-fn object_id(effect: &NetEffect) -> CommandResult<ObjectId> {
+fn id_in_copy(effect: &NetEffect) -> CommandResult<ObjectId> {
     let id = Uuid::try_parse(&effect.id).or_failure(CommandFailure::input, READ_ERROR)?;
     Ok(ObjectId::from_bytes(id.into_bytes()))
 }

@@ -1,4 +1,5 @@
-//! `quorid source list` and `quorid source show`.
+//! `quorid source list` and `quorid source show`. A source is an HR file or an LDAP server from
+//! which users are synced. Quorid can store the passwords that an LDAP source has checked.
 
 use quorid_api::proto::{LdapSourceSettings, Source, SourceList, SourceRun, SourceSettings};
 use quorid_lab::table::TextTable;
@@ -9,7 +10,7 @@ use super::{NameArgs, read};
 use crate::shared::{
     context::Context,
     errors::CommandResult,
-    record::{Fields, time},
+    record::{Fields, time, yes_or_no},
     run::NoArgs,
 };
 
@@ -67,17 +68,13 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
 /// Formats the number of users without a stored password, and the first few usernames.
 pub(super) fn unstored(list: &SourceList) -> String {
     let count = list.unstored_count;
-    let names = &list.unstored_users[..list.unstored_users.len().min(LISTED_USERS_MAX)];
-    let rest = if count > names.len() as u64 {
-        ", ..."
-    } else {
-        ""
-    };
     if count == 0 {
-        "0".to_owned()
-    } else {
-        format!("{count} ({}{rest})", names.join(", "))
+        return "0".to_owned();
     }
+    let listed = &list.unstored_users[..list.unstored_users.len().min(LISTED_USERS_MAX)];
+    let has_more = count > listed.len() as u64;
+    let ellipsis = if has_more { ", ..." } else { "" };
+    format!("{count} ({}{ellipsis})", listed.join(", "))
 }
 
 fn push_ldap(rows: &mut Fields, ldap: &LdapSourceSettings) {
@@ -96,8 +93,7 @@ fn push_ldap(rows: &mut Fields, ldap: &LdapSourceSettings) {
     rows.push("group filter", &ldap.group_filter);
     rows.all("mapping", &ldap.mappings);
     rows.all("ignored", &ldap.ignored);
-    let stores = if ldap.store_passwords { "yes" } else { "no" };
-    rows.push("store passwords", stores);
+    rows.push("store passwords", yes_or_no(ldap.store_passwords));
 }
 
 pub(super) fn to_json(source: &Source) -> Value {
@@ -150,6 +146,7 @@ fn kind(settings: &SourceSettings) -> &'static str {
     }
 }
 
+/// The first state that applies, in the order listed. A source is new until its first sync.
 fn status(source: &Source) -> &'static str {
     let settings = source.settings.as_ref();
     match &source.last_run {

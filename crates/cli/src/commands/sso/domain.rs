@@ -44,7 +44,8 @@ pub(crate) struct ReinviteArgs {
 }
 
 /// Reports the consequences of a new issuer, and asks for confirmation on a terminal. Returns the
-/// number of users to reinvite, or `None` if no existing issuer is being replaced.
+/// number of users to reinvite, or `None` if no existing issuer is being replaced. A dry run always
+/// reports, even if the issuer stays the same, and never asks. `yes` is the option `--yes`.
 pub(super) async fn confirm(
     url: &str,
     dry_run: bool,
@@ -69,29 +70,34 @@ pub(super) async fn confirm(
     if let Some(new) = new
         && (dry_run || should_prompt)
     {
-        let lookup = timeout(LOOKUP_TIMEOUT, lookup_host((new.host(), new.port()))).await;
-        if !matches!(lookup, Ok(Ok(_))) {
-            context
-                .out
-                .warn(&format!("{} does not resolve on this host", new.host()));
-        }
+        warn_if_unresolved(&new, context).await;
     }
-    let names: Vec<_> = stranded
+    let locked_out: Vec<_> = stranded
         .locked_out
         .iter()
         .map(|user| &user.login_name)
         .collect();
     // Users without a password cannot log in with an authenticator app or recovery codes either.
-    let anyone_loses_access = !names.is_empty() || !stranded.without_password.is_empty();
+    let anyone_loses_access = !locked_out.is_empty() || !stranded.without_password.is_empty();
     if dry_run {
-        let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
-        let count = names.len();
+        // `others` counts the stranded users who are not locked out.
+        let json = json!({ "dry_run": true, "locked_out": locked_out, "others": stranded.others });
+        let count = locked_out.len();
         let text = format!("would change the public URL; users locked out: {count}");
         context.out.result(&json, text)?;
     } else if should_prompt && anyone_loses_access {
         terminal::confirm("Change the public URL?".to_owned(), "nothing was changed").await?;
     }
-    Ok(Some(names.len() + stranded.invitations.len()))
+    Ok(Some(locked_out.len() + stranded.invitations.len()))
+}
+
+async fn warn_if_unresolved(issuer: &OidcIssuerUrl, context: &Context) {
+    let host = issuer.host();
+    let lookup = timeout(LOOKUP_TIMEOUT, lookup_host((host, issuer.port()))).await;
+    if !matches!(lookup, Ok(Ok(_))) {
+        let warning = format!("{host} does not resolve on this host");
+        context.out.warn(&warning);
+    }
 }
 
 pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandResult {
@@ -120,7 +126,8 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
             Ok(()) => format!("invited {name}"),
             Err(why) => format!("{name} was not invited: {why}"),
         };
-        let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": invited.as_ref().err().map_or("", String::as_str) });
+        let error = invited.as_ref().err().map_or("", String::as_str);
+        let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": error });
         context.out.result(&json, escape(&text))?;
         if invited.is_err() {
             failed_count += 1;
@@ -137,10 +144,12 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         return Ok(());
     }
     for user in &stranded.locked_out {
+        // The inner error concerns only this user. The outer one ends the command.
         let invited = user.invite_again(&context.client).await?;
         report(&user.login_name, invited.map_err(|why| why.to_string()))?;
     }
     for resent in stranded.resend_invitations(&context.client).await? {
+        // `skipped` is the reason why the invitation was not resent, if any.
         let invited = if resent.skipped.is_empty() {
             Ok(())
         } else {

@@ -98,11 +98,12 @@ pub(crate) struct AppRecord {
 }
 
 /// Returns the feature level, which determines an app's default flows. It is read from a server's
-/// status, which requires neither a role nor a quorum. If no server responds, returns the most
-/// permissive level, so that no flow is hidden.
+/// status, which requires neither a role nor a quorum. All servers are asked, and the first answer
+/// counts. If none responds, returns the oldest level: it allows the most flows, so none is hidden.
 pub(crate) async fn feature_level(client: &Client) -> FeatureLevel {
     let client = client.with_deadline(Duration::from_secs(5));
     let addresses = client.known_servers();
+    // Ask for no digest of the state, and for no minimum revision.
     let mut answers: FuturesUnordered<_> = addresses
         .iter()
         .map(|address| client.server_status(address, false, 0))
@@ -116,7 +117,8 @@ pub(crate) async fn feature_level(client: &Client) -> FeatureLevel {
 }
 
 impl AppRecord {
-    /// `apis` has the APIs that the app calls.
+    /// `access` resolves the groups that grant access, roles and scopes. `apis` has the APIs that
+    /// the app calls. `level` determines its default flows.
     pub(crate) fn new(
         account: Account,
         access: &AppGroups,
@@ -135,9 +137,13 @@ impl AppRecord {
         let claims = read_claims(CLAIM);
         let staff_claims = read_claims(STAFF_CLAIM);
         let open_to = access.open_to(&account);
+        // The same account as a directory object, to which the server's own rules can be applied.
         let service = to_service(&account);
         let mut flags = Flags::read(&service);
         flags.set(NEEDS_PKCE, client::needs_pkce(&service));
+        // Users have access only to an app, an API, or a migrated client that will become an app.
+        let has_users =
+            is_app(&service) || is_api(&service) || client::awaits_redirect_uri(&service);
         let tried = |kind: AddressKind| {
             kind.pending_addresses(&service)
                 .map(str::to_owned)
@@ -181,8 +187,7 @@ impl AppRecord {
             tried_redirect_uris: tried(AddressKind::Login),
             tried_logout_uris: tried(AddressKind::Logout),
             groups: open_to.groups().to_vec(),
-            everybody: open_to == OpenTo::Everybody
-                && (is_app(&service) || is_api(&service) || client::awaits_redirect_uri(&service)),
+            everybody: open_to == OpenTo::Everybody && has_users,
             kinds: client::kinds(&service).collect(),
             flows: client::flows(&service, level).map(Flow::as_str).collect(),
             grants,
@@ -192,7 +197,8 @@ impl AppRecord {
         }
     }
 
-    /// Explains how to allow the rejected URIs that the app has tried, if there are any.
+    /// Explains how to allow the rejected URIs that requests for this app contained, if there are
+    /// any.
     pub(crate) fn tried_uri_advice(&self) -> Option<String> {
         let name = &self.name;
         let tried = [&self.tried_redirect_uris, &self.tried_logout_uris];
@@ -221,6 +227,7 @@ impl AppRecord {
         if self.redirect_uris.is_empty() && self.api.is_empty() {
             return "nobody: an M2M app".to_owned();
         }
+        // At this point, an account without redirect URIs is an API only.
         let needs_scope = self.redirect_uris.is_empty() && !self.grants.api_scopes.is_empty();
         open_to(self.everybody, &self.groups, needs_scope)
     }
@@ -288,6 +295,7 @@ impl AppRecord {
         rows
     }
 
+    /// Adds a row for each boolean option of these sections that is on.
     fn add_flags(&self, rows: &mut Fields, sections: &[Section]) {
         for (option, flag) in flags().filter(|(option, _)| sections.contains(&option.section)) {
             if self.flags.get(option.attribute) == Some(true) {

@@ -1,7 +1,9 @@
 //! Configuration file of a newly installed server.
 //!
 //! A server that joins a cluster copies its settings from an existing one, the *other server*. The
-//! *counterpart* of that server's listen address is the address that matches it on this host.
+//! *counterpart* of one of its listen addresses is the same kind of address on this host: loopback
+//! and wildcard addresses stay, and any other becomes this host's IP address. The *reachable*
+//! counterpart, for the client and peer ports, also replaces a loopback address.
 
 use std::path::Path;
 
@@ -47,6 +49,7 @@ impl LocalServerInstallation {
         let client_port = self.options.client_port();
         let peer_port = self.options.peer_port;
         // All fields are listed, so that a new setting does not compile until it is handled.
+        // Those marked `_` are handled by the functions called below, or are not for this file.
         let SharedSettings {
             access,
             self_rename,
@@ -76,26 +79,28 @@ impl LocalServerInstallation {
         let peer_listen = quoted(&listen.reachable_counterpart(peer_listen, peer_port));
         let timing = timing(shared);
         let password = password_table(shared);
-        let url = match url.as_str() {
-            "" => URL_EXAMPLE.to_owned(),
-            // The URL is written to the `[fallback]` table instead.
-            _ if fallback.url.is_some() => URL_EXAMPLE.to_owned(),
-            url => format!("url = {}\n", quoted(url)),
+        // If the URL is a fallback, it goes into the `[fallback]` table instead.
+        let url = if url.is_empty() || fallback.url.is_some() {
+            URL_EXAMPLE.to_owned()
+        } else {
+            format!("url = {}\n", quoted(url))
         };
         let language = match language.as_str() {
             "" | "en" => "# language = \"de\"\n".to_owned(),
             tag => format!("language = {}\n", quoted(tag)),
         };
-        let public_cert_lines = match self.options.files.public_cert {
-            Some(_) => format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n"),
-            None => String::new(),
+        let has_public_cert = self.options.files.public_cert.is_some();
+        let public_cert_lines = if has_public_cert {
+            format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n")
+        } else {
+            String::new()
         };
         // With a public certificate, there is no proxy in front of the client port, so only this
         // host may read the metrics.
-        let metrics = if public_cert_lines.is_empty() {
-            ""
-        } else {
+        let metrics = if has_public_cert {
             "metrics_from = [\"127.0.0.0/8\", \"::1\"]\n"
+        } else {
+            ""
         };
         // The fallbacks have a table of their own, so that a script can add the regular keys
         // without creating duplicates.
@@ -161,27 +166,28 @@ impl LocalServerInstallation {
             (Some((host, _)), Some(port)) => format!("{host}:{port}"),
             _ => shared.http_listen.clone(),
         };
-        match http_listen.as_str() {
-            "" => HTTP_EXAMPLE.to_owned(),
-            // This port has no TLS, so never expose it to more networks than the other server does.
-            theirs if listen.would_widen(theirs) => format!(
-                "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
-                 http_listen = {}\n# http_proxies = {}\n",
-                quoted(theirs),
-                toml::Value::from(shared.http_proxies.clone())
-            ),
-            theirs => format!(
-                "http_listen = {}\nhttp_proxies = {}\n",
-                quoted(&listen.counterpart(theirs)),
-                toml::Value::from(shared.http_proxies.clone())
-            ),
+        if http_listen.is_empty() {
+            return HTTP_EXAMPLE.to_owned();
         }
+        let proxies = toml::Value::from(shared.http_proxies.clone());
+        // This port has no TLS, so never expose it to more networks than the other server does.
+        // That would happen if this host's IP address is unknown, leaving only the wildcard.
+        if listen.would_widen(&http_listen) {
+            return format!(
+                "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
+                 http_listen = {}\n# http_proxies = {proxies}\n",
+                quoted(&http_listen)
+            );
+        }
+        let http_listen = quoted(&listen.counterpart(&http_listen));
+        format!("http_listen = {http_listen}\nhttp_proxies = {proxies}\n")
     }
 
     /// Returns the `[mail]` table, commented out if a missing file would prevent the server from
     /// starting.
     fn email_table(&self, email: &SharedMailSettings) -> String {
-        let password_file = if email.user.is_empty() {
+        // A login needs a secret: a password, or an OAuth client secret. Both use the same file.
+        let secret_file = if email.user.is_empty() {
             ""
         } else {
             EMAIL_PASSWORD
@@ -205,7 +211,7 @@ impl LocalServerInstallation {
             ("token_address", &email.token_address),
             ("client_id", &email.client_id),
             ("scope", &email.scope),
-            (secret_key, password_file),
+            (secret_key, secret_file),
             ("authorities", &email.authorities),
         ] {
             // Skip values with control characters: in a table that is commented out, a line break
@@ -217,6 +223,7 @@ impl LocalServerInstallation {
         table
     }
 
+    /// Whether the settings need a secret file or a CA file that this host does not have.
     fn is_email_file_missing(&self, email: &SharedMailSettings) -> bool {
         (!email.user.is_empty() && self.options.files.mail_password_file.is_none())
             || (!email.authorities.is_empty() && !Path::new(&email.authorities).is_file())
@@ -274,8 +281,8 @@ fn quoted(text: &str) -> String {
 /// set one.
 fn password_table(shared: &SharedSettings) -> String {
     match shared.password_length_min {
-        // 0 means unset. A server of version 0.5 sends its default of 8 even if it is not
-        // configured.
+        // Without `has_password_length_min`, two values mean unset: 0, and the default of 8, which
+        // a server of version 0.5 sends even if it is not configured.
         0 | 8 if !shared.has_password_length_min => String::new(),
         length_min => format!("\n[password]\nlength_min = {length_min}\n"),
     }

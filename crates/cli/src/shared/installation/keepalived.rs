@@ -10,7 +10,7 @@ use std::{
 use quorid_net::certs::write_file;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::start::{has_systemd, systemctl};
+use super::start::{current_binary, has_systemd, systemctl};
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const CONFIG: &str = "/etc/keepalived/keepalived.conf";
@@ -39,12 +39,13 @@ impl FloatingIp {
         Ok(Self { address, interface })
     }
 
-    /// Returns the configuration for the server with this configuration file.
+    /// Returns keepalived's configuration. Its health check reads `server_config`, the
+    /// configuration file of the Quorid server.
     pub(crate) fn configuration(&self, server_config: &Path) -> CommandResult<String> {
-        let program =
-            env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
+        let program = current_binary()?;
         let Self { address, interface } = self;
-        let [program, server_config] = [&program, server_config].map(|path| path.to_string_lossy());
+        let program = program.to_string_lossy();
+        let server_config = server_config.to_string_lossy();
         // These values go into the configuration without escaping, and root runs the script.
         for word in [&*program, &server_config, interface] {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:@".contains(c);
@@ -122,6 +123,7 @@ vrrp_instance quorid {{
             systemctl(["enable", "keepalived"])?;
             return systemctl(["reload-or-restart", "keepalived"]);
         }
+        // Without systemd, reload a running daemon with SIGHUP, or else start one.
         if let Some(pid) = running_daemon() {
             return kill_process(pid, Signal::HUP)
                 .or_failure(CommandFailure::io, "cannot reload keepalived");
@@ -140,6 +142,7 @@ vrrp_instance quorid {{
     }
 }
 
+/// Process ID of keepalived. Checks the process name, because the PID file may be stale.
 fn running_daemon() -> Option<Pid> {
     let pid: i32 = fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()?;
     let name = fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
@@ -160,8 +163,9 @@ fn interface_of(address: Ipv4Addr, routes: &str) -> Option<String> {
         let network = number(1)?;
         let gateway = number(2)?;
         let mask = number(7)?;
-        (gateway == 0 && mask != 0 && address & mask == network)
-            .then(|| (mask.count_ones(), fields[0]))
+        let is_direct = gateway == 0 && mask != 0;
+        let prefix_length = mask.count_ones();
+        (is_direct && address & mask == network).then(|| (prefix_length, fields[0]))
     });
     direct.max().map(|(_, interface)| interface.to_owned())
 }

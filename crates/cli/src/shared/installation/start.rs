@@ -22,7 +22,7 @@ use rustix::thread::{
     set_capabilities, set_capabilities_secure_bits,
 };
 
-use super::{LocalServerInstallation, SYSTEM_DIR, local_addresses};
+use super::{LocalServerInstallation, local_addresses};
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 const UNIT: &str = include_str!("../../../../../deploy/hosts/quorid.service");
@@ -74,16 +74,19 @@ impl LaunchMethod {
 }
 
 /// Whether systemd runs the installed server.
-pub(super) fn is_service(installed: &LocalServerInstallation) -> bool {
-    installed.options.dir == Path::new(SYSTEM_DIR)
-        && !installed.options.is_temporary
-        && has_systemd()
+pub(super) fn uses_systemd(installed: &LocalServerInstallation) -> bool {
+    installed.options.is_system_install() && has_systemd()
 }
 
 pub(super) fn has_systemd() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }
 
+pub(super) fn current_binary() -> CommandResult<PathBuf> {
+    env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")
+}
+
+/// Log of a server that systemd does not run: a file next to the data directory.
 fn log_path(installed: &LocalServerInstallation) -> PathBuf {
     installed.data_dir().with_extension("log")
 }
@@ -95,7 +98,7 @@ impl LocalServerInstallation {
         if self.is_running {
             return Ok(LaunchMethod::AlreadyRunning);
         }
-        let started = if is_service(self) {
+        let started = if uses_systemd(self) {
             start_service().map(|()| LaunchMethod::Service)
         } else {
             start_process(self).map(LaunchMethod::Process)
@@ -105,7 +108,7 @@ impl LocalServerInstallation {
 
     /// Command that shows the last log lines of a server that did not start or has ended.
     pub(crate) fn log_command(&self) -> String {
-        if is_service(self) {
+        if uses_systemd(self) {
             "journalctl -u quorid -n 20".to_owned()
         } else {
             format!("tail {}", log_path(self).display())
@@ -116,9 +119,7 @@ impl LocalServerInstallation {
 fn start_service() -> CommandResult {
     // Write the unit file only if systemd does not know the unit yet, for example from a package.
     if systemctl(["cat", "quorid"]).is_err() {
-        let program =
-            env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
-        let unit = UNIT.replace(UNIT_PROGRAM, &program.to_string_lossy());
+        let unit = UNIT.replace(UNIT_PROGRAM, &current_binary()?.to_string_lossy());
         write_file(Path::new(UNIT_FILE), &unit, 0o644, true)?;
         systemctl(["daemon-reload"])?;
     }
@@ -150,9 +151,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
             .or_failure(CommandFailure::io, log_path.display())?
             .into())
     };
-    let program =
-        env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
-    let mut command = Command::new(program);
+    let mut command = Command::new(current_binary()?);
     command
         .args([OsStr::new("serve"), OsStr::new("--config"), installed.config().as_os_str()])
         .current_dir("/")
@@ -171,9 +170,19 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     let mut server = command
         .spawn()
         .or_failure(CommandFailure::io, "cannot start the server")?;
-    // Wait until the server accepts connections on its client port.
+    wait_until_listening(installed, &mut server, &addresses)?;
+    Ok(server)
+}
+
+/// Waits until one of `addresses` accepts connections. Fails with the last lines of the log if the
+/// server exits or takes too long.
+fn wait_until_listening(
+    installed: &LocalServerInstallation,
+    server: &mut Child,
+    addresses: &[SocketAddr],
+) -> CommandResult {
     let deadline = Instant::now() + START_TIMEOUT;
-    while TcpStream::connect(addresses.as_slice()).is_err() {
+    while TcpStream::connect(addresses).is_err() {
         let exit_status = server
             .try_wait()
             .or_failure(CommandFailure::io, "cannot check the server's process")?;
@@ -181,7 +190,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
         // already uses the data directory. That server is running, so this is not a failure.
         let has_died = exit_status.is_some() && !is_in_use(installed.data_dir());
         if has_died || Instant::now() >= deadline {
-            let log_text = fs::read_to_string(&log_path).unwrap_or_default();
+            let log_text = fs::read_to_string(log_path(installed)).unwrap_or_default();
             let mut last_lines: Vec<_> = log_text.lines().rev().take(3).collect();
             last_lines.reverse();
             let why = format!("the server did not start:\n{}", last_lines.join("\n"));
@@ -189,7 +198,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
         }
         sleep(Duration::from_millis(50));
     }
-    Ok(server)
+    Ok(())
 }
 
 /// Returns the addresses at which this host reaches the server's client port.
@@ -206,6 +215,7 @@ fn client_addresses(installed: &LocalServerInstallation) -> CommandResult<Vec<So
 /// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as.
 /// LDAP needs such ports.
 fn allow_privileged_ports() -> rustix::io::Result<()> {
+    // A child process inherits the ambient set, which accepts only inheritable capabilities.
     let mut sets = capabilities(None)?;
     sets.inheritable |= CapabilitySet::NET_BIND_SERVICE;
     set_capabilities(None, sets)?;

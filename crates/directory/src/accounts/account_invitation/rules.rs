@@ -3,6 +3,9 @@
 //! An invitation is an email with a *link*: a token with which a user sets their first password. A
 //! client requests it, which *queues* it. A server then issues a link, sends the email and reports
 //! the result. The invitation is *answered* once the user has a credential.
+//!
+//! A queued invitation is in the stage `Waiting`, or `Deferred` after an attempt that is to be
+//! retried. A step silently skips the accounts to which it does not apply.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -176,6 +179,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             address: account.text(MAIL).to_owned(),
             requested: self.stamp.clone(),
             revision: self.revision,
+            // The links of earlier emails stay valid.
             links: earlier
                 .map(|invitation| invitation.links)
                 .unwrap_or_default(),
@@ -187,9 +191,12 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     fn cancel_invitation(&self, account: &DirectoryObject) -> Events<V> {
         let obstacle = cancellation_obstacle(self.view, self.stamp.time, self.principal, account)?;
-        let (None, Some(invitation)) = (obstacle, self.view.invitation(&account.id)?) else {
+        let Some(invitation) = self.view.invitation(&account.id)? else {
             return Ok(Vec::new());
         };
+        if obstacle.is_some() {
+            return Ok(Vec::new());
+        }
         let links = stored_links(self.view, &invitation)?;
         let mut events: Vec<_> = links.iter().map(AccountToken::removal).collect();
         let account = account.id;
@@ -197,8 +204,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(events)
     }
 
-    /// Stores a link if the author of the request could still make it, and fails the invitation
-    /// otherwise.
+    /// Stores a link for a queued invitation. Fails the invitation instead if the account can no
+    /// longer be invited at its address, or else if the inviter has lost the permission.
     fn issue_link(&self, link: &InvitationLink) -> Events<V> {
         let view = self.view;
         let time = self.stamp.time;
@@ -221,10 +228,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         // Remove the expired links, and as many of the oldest as needed to make room for this one.
         let (mut to_remove, mut valid): (Vec<_>, Vec<_>) = stored_links(view, &invitation)?
             .into_iter()
-            .partition(|link| link.is_expired(time));
+            .partition(|token| token.is_expired(time));
         let excess = (valid.len() + 1).saturating_sub(AccountInvitation::LINKS_MAX);
         to_remove.extend(valid.drain(..excess));
-        invitation.links = valid.iter().map(|link| link.id).chain([link.id]).collect();
+        invitation.links = valid.iter().map(|token| token.id).collect();
+        invitation.links.push(link.id);
         let token = link_token(link, &invitation.requested, time);
         let mut events: Vec<_> = to_remove.iter().map(AccountToken::removal).collect();
         events.push(token.into_event());
@@ -244,24 +252,18 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let time = self.stamp.time;
         let token = self.view.token(&delivery.link)?;
-        let deferred = |reason: &String| InvitationState::Deferred {
-            time,
-            reason: reason.clone(),
-        };
-        // Keep the link whenever the email may have arrived.
-        let (state, keeps_link) = match &delivery.outcome {
+        let state = match &delivery.outcome {
             DeliveryOutcome::Accepted => {
                 let expires = token
                     .as_ref()
                     .and_then(|token| token.expires)
                     .unwrap_or(time);
-                (InvitationState::Sent { time, expires }, true)
+                InvitationState::Sent { time, expires }
             }
             DeliveryOutcome::Refused(error) => {
                 let reason = InvitationFailure::Refused(error.clone());
-                (InvitationState::Failed { time, reason }, false)
+                InvitationState::Failed { time, reason }
             }
-            DeliveryOutcome::Deferred(error) => (deferred(error), false),
             DeliveryOutcome::Unknown(error)
                 if reached_unconfirmed_limit(self.view, &invitation)? =>
             {
@@ -269,12 +271,19 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let reason = InvitationFailure::Refused(format!(
                     "the mail server has confirmed none of {emails} mails, which may have arrived: {error}"
                 ));
-                (InvitationState::Failed { time, reason }, true)
+                InvitationState::Failed { time, reason }
             }
-            DeliveryOutcome::Unknown(error) => (deferred(error), true),
+            DeliveryOutcome::Deferred(error) | DeliveryOutcome::Unknown(error) => {
+                let reason = error.clone();
+                InvitationState::Deferred { time, reason }
+            }
+        };
+        let may_have_arrived = match delivery.outcome {
+            DeliveryOutcome::Accepted | DeliveryOutcome::Unknown(_) => true,
+            DeliveryOutcome::Refused(_) | DeliveryOutcome::Deferred(_) => false,
         };
         let mut events = Vec::new();
-        if !keeps_link {
+        if !may_have_arrived {
             invitation.links.retain(|id| *id != delivery.link);
             events.extend(token.as_ref().map(AccountToken::removal));
         }
@@ -287,9 +296,10 @@ fn is_queued(invitation: &AccountInvitation) -> bool {
     InvitationStage::QUEUED.contains(&invitation.state.stage())
 }
 
-/// Whether a queued invitation has reached the limit of emails with an unknown outcome. While it is
-/// queued, only those emails keep their links, so it is enough to count the links that were created
-/// since the request.
+/// Whether a queued invitation has reached the limit of emails with an unknown outcome.
+///
+/// It is enough to count the links created since the request: an email that is known to be
+/// undelivered loses its link, and one that is known to be delivered ends the queued stage.
 fn reached_unconfirmed_limit<V: StateView>(
     view: &V,
     invitation: &AccountInvitation,
