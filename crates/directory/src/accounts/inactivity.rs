@@ -1,7 +1,7 @@
 //! Inactive accounts: users who have not logged in for the time in the setting `dormant_after`.
 //!
-//! A warning stores `dormancy_deadline`, and the account is disabled at that time. Each step
-//! removes or sets that attribute, so an account that somebody enables again gets a new warning.
+//! A warning stores `dormancy_deadline`, and the account is disabled at that time. Disabling it
+//! removes the deadline, so an account that somebody enables again gets a new warning first.
 //!
 //! **Invariant:** the leader only proposes accounts that may be inactive, and proposes none if
 //! there are too many. The state machine decides on each one. No account is disabled without a
@@ -54,12 +54,12 @@ impl InactivityState {
         after_ms: u64,
         now: Time,
     ) -> Result<Self, V::Error> {
+        // An admin (`Role::Operator`) is exempt unless an active admin without an expiry remains.
         let is_active = |admin: &DirectoryObject| Ok(!is_unused(view, admin, after_ms, now)?);
-        // An admin (`Role::Operator`) counts as inactive only if another admin is active and has no
-        // expiry.
-        let is_inactive = is_unused(view, account, after_ms, now)?
-            && (!roles_of(view, &account.id)?.contains(&Role::Operator)
-                || has_permanent_admin(view, now, is_active)?);
+        let mut is_inactive = is_unused(view, account, after_ms, now)?;
+        if is_inactive && roles_of(view, &account.id)?.contains(&Role::Operator) {
+            is_inactive = has_permanent_admin(view, now, is_active)?;
+        }
         let deadline = match account.inactivity_deadline() {
             Some(deadline) => deadline,
             None if is_inactive => return Ok(Self::NeedsWarning),
@@ -102,6 +102,7 @@ fn is_unused<V: StateView>(
         return Ok(false);
     }
     let valid_from = account.texts(VALID_FROM).find_map(unix_ms).map(Time);
+    // The latest of the last login, `valid_from` and the creation. The first two may be missing.
     let last_use = view
         .last_login(&account.id)?
         .max(valid_from)
@@ -137,6 +138,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             InactivityState::Due if view.level()? >= FeatureLevel::HOLDS => {
                 vec![clear_warning, Hold::Inactivity.add()]
             }
+            // Older feature levels have no holds, and set `disabled` directly.
             InactivityState::Due => vec![
                 clear_warning,
                 AttributeEdit::set(DISABLED, AttributeValue::Text("true".to_owned())),

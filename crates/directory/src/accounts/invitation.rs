@@ -42,17 +42,19 @@ pub fn is_unused_invitation<V: StateView>(
             .iter()
             .all(|token| token.purpose == TokenPurpose::PasswordLink && token.is_expired(now))
     };
-    // The last two conditions read the history: the latest change of the account is not a restore,
-    // and its password was set by the change that created it.
-    Ok(is_link_unusable
-        && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
-        && view.last_login(&account.id)?.is_none()
-        && view
-            .change(account.version)?
-            .is_none_or(|change| change.change_kind != ObjectChangeKind::Restored)
-        && view
-            .change(password_version)?
-            .is_some_and(|change| change.change_kind == ObjectChangeKind::Created))
+    if !is_link_unusable
+        || view.level()? < FeatureLevel::UNUSED_INVITATIONS
+        || view.last_login(&account.id)?.is_some()
+    {
+        return Ok(false);
+    }
+    let latest_change = view.change(account.version)?;
+    if latest_change.is_some_and(|change| change.change_kind == ObjectChangeKind::Restored) {
+        return Ok(false);
+    }
+    // The password is the initial one if the change that set it also created the account.
+    let password_change = view.change(password_version)?;
+    Ok(password_change.is_some_and(|change| change.change_kind == ObjectChangeKind::Created))
 }
 
 /// Whether an account still has the names with which it was created for a new admin.

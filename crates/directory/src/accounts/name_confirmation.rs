@@ -1,13 +1,12 @@
-//! Usernames that a stranger has chosen, at an identity provider or in an open directory. Hosts may
-//! have a local account with such a name, so it gets no SSH keys until a manager has confirmed it.
-//! Nor does it get access to apps that identify users by name.
+//! Confirmation of usernames that a *stranger* has chosen: a user whom an identity provider created
+//! at their first login, or an unauthenticated client of an *open directory*, where anyone may
+//! create accounts.
+//!
+//! Hosts may have a local account with such a name. So the account gets no SSH keys, and no access
+//! to apps that identify users by name, until an admin or a user manager has confirmed the name.
 //!
 //! The attribute `confirmed_login_name` contains the confirmed name, so a confirmation does not
 //! carry over to a new name.
-//!
-//! A *stranger* is someone whom no admin or user manager has vetted: a user whom a provider created
-//! at their first login, or an unauthenticated client of an *open directory*, where anyone may
-//! create accounts.
 
 use std::borrow::Cow;
 
@@ -100,6 +99,7 @@ pub(crate) fn confirm_rename<'a, O: ObjectView>(
     if is_manager
         && has_key_or_confirmation
         && let Some(confirmation) = confirmation(edits)
+        // Setting the current username again is not a rename.
         && confirmation.action.values() != account.values(LOGIN_NAME)
         && needs_confirmation(objects, account)?
     {
@@ -121,25 +121,22 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
     if keys.is_empty() || objects.level()? < FeatureLevel::CONFIRMED_NAMES {
         return Ok(());
     }
-    // The previous version, if the change neither renames the account nor adds a key. Such a change
-    // is rejected only if it is what makes the name unconfirmed.
-    let before_with_same_name_and_keys = before.filter(|before| {
-        before.username() == after.username()
-            && keys
-                .iter()
-                .all(|key| before.values(SSH_PUBLIC_KEY).contains(key))
-    });
-    let is_rejected = match before_with_same_name_and_keys {
-        Some(before) => {
+    let keeps_name_and_adds_no_key = |before: &DirectoryObject| {
+        let old_keys = before.values(SSH_PUBLIC_KEY);
+        before.username() == after.username() && keys.iter().all(|key| old_keys.contains(key))
+    };
+    let is_rejected = match before {
+        // Rejected only if this change is what makes the name unconfirmed.
+        Some(before) if keeps_name_and_adds_no_key(before) => {
             has_unconfirmed_name(objects, after)? && !has_unconfirmed_name(objects, before)?
         }
-        // In an open directory, a stranger can also edit an account without a password, which does
-        // not set `is_vouched`.
-        None if before.is_some() && *author == ChangeAuthor::Unauthenticated => {
+        // In an open directory, a stranger can also edit an account without a password. That does
+        // not set `is_vouched`, so `has_unconfirmed_name` would miss it.
+        Some(_) if *author == ChangeAuthor::Unauthenticated => {
             after.text(CONFIRMED_LOGIN_NAME) != after.username()
         }
-        // Any other creation, rename or new key needs a confirmed name.
-        None => has_unconfirmed_name(objects, after)?,
+        // Any other rename or new key, or a new account.
+        Some(_) | None => has_unconfirmed_name(objects, after)?,
     };
     if is_rejected {
         return reject(Rejection::Provider(Refusal::UnconfirmedName));

@@ -6,9 +6,9 @@
 //! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it
 //! at each use.
 //!
-//! `check_grant` adds the facts of a stored grant to this decision. For a client from Keycloak,
-//! `entitlements.rs` then decides scopes, roles and audiences; it admits nobody. A new input of the
-//! decision needs its case in `grant/sweep.rs` and in `report.rs`.
+//! `check_grant` adds the facts of a stored grant to this decision. For a client migrated from
+//! Keycloak, `entitlements.rs` then computes scopes, roles and audiences, but has no say in who has
+//! access. A new input of the decision needs its case in `grant/sweep.rs` and in `report.rs`.
 //!
 //! A *service* is the service account that represents an app or an API. An *M2M app* (machine to
 //! machine) gets tokens in its own name, without a user. The *applicant* is the account that wants
@@ -203,7 +203,7 @@ impl Inputs<'_> {
     fn evaluate(&self, target: Target<'_>) -> Result<Admission, Refusal> {
         match target {
             Target::App { app, login, .. } => {
-                self.check_client(app)?;
+                self.check_client_and_account(app)?;
                 let mut admission = self.admit()?;
                 self.check_login(login)?;
                 self.add_roles(&mut admission);
@@ -217,11 +217,12 @@ impl Inputs<'_> {
                 scopes,
                 ..
             } => {
-                self.check_client(client)?;
+                self.check_client_and_account(client)?;
                 let is_called = is_api(api) && called_apis(client).any(|id| id == api.id);
                 require(is_called, Refusal::NotCalled)?;
                 require(api.may_log_in(self.now), Refusal::ApiDisabled)?;
                 let mut admission = self.admit()?;
+                // Without a login, an M2M app is asking in its own name.
                 if let Some(login) = login {
                     let is_user = self.applicant.account.kind == ObjectKind::User;
                     require(is_user, Refusal::NoUser)?;
@@ -233,7 +234,8 @@ impl Inputs<'_> {
                 Ok(admission)
             }
             Target::Machine => {
-                self.check_client(self.service)?;
+                self.check_client_and_account(self.service)?;
+                // Without tokens of its own, a client must name an API that it calls.
                 require(has_own_tokens(self.service), Refusal::NotCalled)?;
                 require(!self.applicant.is_stranger, Refusal::Stranger)?;
                 let mut admission = Admission::UNLIMITED;
@@ -256,8 +258,9 @@ impl Inputs<'_> {
         block.map_or(Ok(()), |block| Err(Refusal::Blocked(block)))
     }
 
-    /// Checks that the client may act for the account at all.
-    fn check_client(&self, client: &DirectoryObject) -> Result<(), Refusal> {
+    /// Checks that both the client and the account may log in, and that the client may use the
+    /// flow.
+    fn check_client_and_account(&self, client: &DirectoryObject) -> Result<(), Refusal> {
         require(client.may_log_in(self.now), Refusal::ClientDisabled)?;
         self.check_account()?;
         Ok(self.flow_check?)
@@ -292,12 +295,11 @@ impl Inputs<'_> {
     /// Adds the account's roles, each valid until the last membership that grants it expires.
     /// Grants of API scopes are not roles.
     fn add_roles(&self, admission: &mut Admission) {
-        let app = self.service;
+        let service = self.service;
         let mut roles = BTreeMap::new();
-        for (name, until) in self.applicant.grants_at(app) {
-            let is_scope = app
-                .texts(API_SCOPE)
-                .any(|scope| grants_scope(app, name, scope));
+        for (name, until) in self.applicant.grants_at(service) {
+            let mut scopes = service.texts(API_SCOPE);
+            let is_scope = scopes.any(|scope| grants_scope(service, name, scope));
             if !is_scope {
                 let latest_expiry = roles.entry(name).or_insert(until);
                 *latest_expiry = until.max(*latest_expiry);
@@ -341,16 +343,20 @@ impl Admission {
         until: Time::NEVER,
     };
 
-    /// Requires membership in one of `groups`, which must be sorted.
+    /// Requires membership in one of `groups`, which must be sorted. Records the paths to them, and
+    /// limits the admission to the membership that lasts longest.
     fn require_membership(
         &mut self,
         applicant: &Applicant,
         groups: &[ObjectId],
     ) -> Result<(), Refusal> {
         let memberships = applicant.memberships_in(groups);
-        let latest_expiry = memberships.clone().map(|reach| reach.until).max();
-        self.end_by(latest_expiry.ok_or(Refusal::NotInGroup)?);
-        self.paths = memberships.map(|reach| applicant.path(reach)).collect();
+        let expiries = memberships.clone().map(|membership| membership.until);
+        let latest_expiry = expiries.max().ok_or(Refusal::NotInGroup)?;
+        self.end_by(latest_expiry);
+        self.paths = memberships
+            .map(|membership| applicant.path(membership))
+            .collect();
         Ok(())
     }
 

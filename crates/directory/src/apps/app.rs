@@ -105,17 +105,15 @@ impl<'a> App<'a> {
         }
     }
 
-    /// The kinds whose options an admin can edit: at least one. A service that still needs its
-    /// first redirect URI counts as an app.
+    /// The kinds whose options an admin can edit: at least one. A plain service account, and
+    /// a migrated client that still needs its first exact redirect URI, count as apps.
     pub fn kinds(&self) -> &'static [Kind] {
         match self.kind {
             Kind::App if self.is_api => &[Kind::App, Kind::Api],
+            Kind::App => &[Kind::App],
             Kind::Api => &[Kind::Api],
-            Kind::Machine if self.is_client && !awaits_redirect_uri(self.service) => {
-                &[Kind::Machine]
-            }
-            // A `Machine` gets here if it is a plain service account or awaits a redirect URI.
-            Kind::App | Kind::Machine => &[Kind::App],
+            Kind::Machine if !self.is_client || awaits_redirect_uri(self.service) => &[Kind::App],
+            Kind::Machine => &[Kind::Machine],
         }
     }
 
@@ -136,8 +134,8 @@ impl<'a> App<'a> {
 
     /// Whether a built-in attribute has a value. A flag that is `false` counts as absent.
     pub(super) fn has(&self, attribute: AttributeNumber) -> bool {
-        let row = Schema::builtin().by_number(attribute);
-        if row.is_some_and(|row| row.syntax == AttributeSyntax::Flag) {
+        let definition = Schema::builtin().by_number(attribute);
+        if definition.is_some_and(|definition| definition.syntax == AttributeSyntax::Flag) {
             self.service.is_set(attribute)
         } else {
             self.service.has(attribute)

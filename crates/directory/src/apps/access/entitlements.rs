@@ -60,6 +60,7 @@ impl Entitlements {
             .map(str::to_owned)
             .collect();
 
+        // The account's roles that pass the filter, and the fixed ones, which it need not have.
         let has_scope = |scope: &str| scopes.contains(scope);
         let filter: Vec<_> = applicable_values(client.texts(ROLE_FILTER), has_scope).collect();
         let passes_filter = |role: &&str| filter.contains(&ALL_ROLES) || filter.contains(role);
@@ -74,6 +75,7 @@ impl Entitlements {
         let mut audiences: BTreeSet<_> = applicable_values(client.texts(TOKEN_AUDIENCE), has_scope)
             .map(str::to_owned)
             .collect();
+        // Replace the placeholder with the other clients to which the token's roles belong.
         if audiences.remove(ROLE_OWNERS) {
             let owners = roles.iter().filter_map(|role| role.client.clone());
             audiences.extend(owners.filter(|id| id != primary_id(client)));
@@ -87,6 +89,7 @@ impl Entitlements {
 
     /// Computes the entitlements for a request with all optional scopes.
     pub(super) fn widest(applicant: &Applicant, client: &DirectoryObject) -> Self {
+        // Only strip the conditions here. `new` checks them.
         let optional = applicable_values(client.texts(OPTIONAL_SCOPE), |_| true);
         let requested: Vec<_> = optional.map(str::to_owned).collect();
         Self::new(applicant, client, &requested)

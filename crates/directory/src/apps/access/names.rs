@@ -59,6 +59,15 @@ pub fn check_name<O: ObjectView>(
 
 /// Whether an account is denied access because its username is unconfirmed. `may_adopt` means that
 /// the app's SCIM target would take over an account of that name.
+///
+/// The first rule that applies decides, from the strictest to the most lenient:
+///
+/// 1. An app that explicitly requires confirmed names allows no exception.
+/// 2. A takeover allows only a name that matches the user's email address in the organization's
+///    domain.
+/// 3. Otherwise [`check_name`] decides, which also exempts users with an earlier login.
+///
+/// The last two apply from feature level 16 (`SAFE_DEFAULTS`) on.
 pub(super) fn is_denied<O: ObjectView>(
     view: &O,
     app: &DirectoryObject,

@@ -33,6 +33,8 @@ use crate::{
 pub const EVERYBODY: &str = "everybody";
 /// Value of `open_to` for a service that only the members of its groups may open.
 pub const GROUPS: &str = "groups";
+/// The text that a service without `open_to` has for it.
+const UNSET: &str = "";
 
 /// The accounts to which an app or an API is open.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,8 +99,7 @@ pub(crate) fn keep_edited_app_closed<V: StateView>(
         && view.level()? >= FeatureLevel::SAFE_DEFAULTS
         && assigned_groups(view, &after.id)?.is_empty()
     {
-        // An unrestricted service has no `open_to`.
-        close(after, "");
+        close_if(after, UNSET);
     }
     Ok(())
 }
@@ -125,24 +126,24 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     let [before, after] = [&change.before, &change.after]
         .map(|apps| apps.iter().filter_map(referenced).collect::<BTreeSet<_>>());
     for &id in before.symmetric_difference(&after) {
-        // Close the service only if its `open_to` has this value. A service that the group now
-        // lists is closed if it was explicitly open to everybody. One that loses its only group is
-        // closed if it has no `open_to`, because it would then be open by default.
         let open_value = if after.contains(&id) {
+            // The group now lists the service, which `open_to=everybody` would override.
             EVERYBODY
         } else if assigned_groups(view, &id)? == [record.id] {
-            ""
+            // The service loses its only group (`view` is the state before the change). Without
+            // `open_to`, it would then be open by default.
+            UNSET
         } else {
             continue;
         };
         if let Some(mut app) = view.object(&id)? {
-            if let Some(closed) = close(&mut app, open_value) {
+            if let Some(closed) = close_if(&mut app, open_value) {
                 record.closed_apps.push(closed);
                 app.set_version(revision, record.stamp.clone());
                 events.push(StateChangeEvent::ObjectStored(app));
             }
         } else if let Some(mut tombstone) = view.tombstone(&id)?
-            && close(&mut tombstone.object, open_value).is_some()
+            && close_if(&mut tombstone.object, open_value).is_some()
         {
             events.push(StateChangeEvent::TombstoneRemoved { id });
             events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone)));
@@ -151,9 +152,9 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     Ok(events)
 }
 
-/// Sets `open_to=groups` if `app` is a service whose `open_to` is `open_value`; an empty text
-/// stands for no value. Returns the entry for the history record if it did.
-fn close(app: &mut DirectoryObject, open_value: &str) -> Option<ClosedApp> {
+/// Sets `open_to=groups` if `app` is a service whose `open_to` is `open_value`. Returns the entry
+/// for the history record if it did.
+fn close_if(app: &mut DirectoryObject, open_value: &str) -> Option<ClosedApp> {
     if app.kind != ObjectKind::Service || app.text(OPEN_TO) != open_value {
         return None;
     }

@@ -127,7 +127,7 @@ pub struct Candidates {
 
 impl<'a, V: StateView> Report<'a, V> {
     /// Resolves a query for the period between two moments of one timeline. For a single moment,
-    /// both are equal.
+    /// both are equal. The outer error means that the state could not be read.
     pub fn new(
         query: Query,
         first: Moment<'a, V>,
@@ -139,13 +139,13 @@ impl<'a, V: StateView> Report<'a, V> {
         let find = |selector: Option<&ObjectSelector>| {
             selector.map_or(Ok(Ok(Vec::new())), |selector| period.find(selector))
         };
-        let (account, resource_versions) = match (
-            find(query.account.as_ref())?,
-            find(query.resource.as_ref())?,
-        ) {
-            (Ok(account), Ok(resource)) => (account.first().map(|account| account.id), resource),
+        let found_account = find(query.account.as_ref())?;
+        let found_resource = find(query.resource.as_ref())?;
+        let (account_versions, resource_versions) = match (found_account, found_resource) {
+            (Ok(account), Ok(resource)) => (account, resource),
             (Err(obstacle), _) | (_, Err(obstacle)) => return Ok(Err(obstacle)),
         };
+        let account = account_versions.first().map(|account| account.id);
         // A report about an API needs all services, because any of them may be its client.
         let (scope, services) = match resource_versions.last() {
             None => (Scope::All, first.timeline.services().clone()),
@@ -169,9 +169,10 @@ impl<'a, V: StateView> Report<'a, V> {
             services,
             catalog,
         };
-        Ok(report
-            .unknown_group(&resource_versions)?
-            .map_or(Ok(report), Err))
+        if let Some(obstacle) = report.deleted_group_obstacle(&resource_versions)? {
+            return Ok(Err(obstacle));
+        }
+        Ok(Ok(report))
     }
 
     /// Finds the accounts to examine.
@@ -191,12 +192,12 @@ impl<'a, V: StateView> Report<'a, V> {
         };
         let mut purged = Vec::new();
         for (id, deletion) in timeline.deletions() {
+            if !deletion.is_purged() {
+                continue;
+            }
             // A purged account cannot be examined, so it moves from `accounts` to `purged`.
-            let is_purged = deletion.name.is_empty();
-            if is_purged
-                && (accounts.remove(id) || self.services.contains(id))
-                && !self.period.versions(id)?.is_empty()
-            {
+            let was_candidate = accounts.remove(id);
+            if (was_candidate || self.services.contains(id)) && self.period.has_object(id)? {
                 purged.push(*id);
             }
         }
@@ -218,9 +219,10 @@ impl<'a, V: StateView> Report<'a, V> {
         let with_unassigned = with_refused && self.account.is_some();
         let mut entries = self.catalog.entries(account, with_unassigned)?;
         let is_role = |entry: &Entry| entry.resource.kind == ResourceKind::Role;
-        // A privileged account without a role can get one, so add an entry that says so.
+        // An account without a role is privileged because it may join or owns a privileged group.
+        // Add an entry that says so.
         if self.query.only_privileged && self.scope == Scope::All && !entries.iter().any(is_role) {
-            entries.extend(self.catalog.reachable_role(account)?);
+            entries.extend(self.catalog.potential_role_entry(account)?);
         }
         entries.retain(|entry| with_refused || entry.decision.is_ok());
         let is_user_at_app = |entry: &Entry| {
@@ -244,7 +246,10 @@ impl<'a, V: StateView> Report<'a, V> {
 
     /// Finds the most recently deleted group that the report depends on and whose attributes or
     /// members are no longer known.
-    fn unknown_group(&self, resource: &[DirectoryObject]) -> Result<Option<Obstacle>, V::Error> {
+    fn deleted_group_obstacle(
+        &self,
+        resource: &[DirectoryObject],
+    ) -> Result<Option<Obstacle>, V::Error> {
         let timeline = self.period.first.timeline;
         let mut groups: Vec<_> = timeline
             .deletions()
@@ -253,34 +258,36 @@ impl<'a, V: StateView> Report<'a, V> {
             .collect();
         groups.sort_by_key(|(_, deletion)| deletion.time);
         for (&id, deletion) in groups.into_iter().rev() {
-            if self.period.versions(&id)?.is_empty() {
+            if !self.period.has_object(&id)? {
                 continue;
             }
             if deletion.lacks_permissions {
                 return Ok(Some(deletion.obstacle(id)));
             }
-            if !deletion.lacks_members {
-                continue;
-            }
-            // The members of this group are unknown. That matters if the report depends on the
-            // group, or on one that contains it.
-            for outer in timeline.outer_groups(&id)?.iter().chain([&id]) {
-                let versions = self.period.versions(outer)?;
-                if versions
-                    .iter()
-                    .any(|group| self.depends_on(group, resource))
-                {
-                    let group = if deletion.name.is_empty() {
-                        purged_name(&id)
-                    } else {
-                        deletion.name.clone()
-                    };
-                    let deleted = deletion.time;
-                    return Ok(Some(Obstacle::MembersUnknown { group, deleted }));
-                }
+            if deletion.lacks_members && self.needs_members(id, resource)? {
+                let group = if deletion.is_purged() {
+                    purged_name(&id)
+                } else {
+                    deletion.name.clone()
+                };
+                let deleted = deletion.time;
+                return Ok(Some(Obstacle::MembersUnknown { group, deleted }));
             }
         }
         Ok(None)
+    }
+
+    /// Whether the report depends on any version of a group, or of one that contains it.
+    fn needs_members(&self, id: ObjectId, resource: &[DirectoryObject]) -> Result<bool, V::Error> {
+        let timeline = self.period.first.timeline;
+        for group in timeline.outer_groups(&id)?.iter().chain([&id]) {
+            for version in self.period.versions(group)? {
+                if self.depends_on(&version, resource) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Whether membership in `group` can affect this report. `resource` has the versions of the
@@ -329,6 +336,11 @@ impl<'a, V: StateView> Period<'a, V> {
             .collect()
     }
 
+    /// Whether an object existed at any time in the period.
+    fn has_object(&self, id: &ObjectId) -> Result<bool, V::Error> {
+        Ok(!self.versions(id)?.is_empty())
+    }
+
     /// The versions of the object that a selector means, at least one.
     fn find(
         &self,
@@ -341,6 +353,7 @@ impl<'a, V: StateView> Period<'a, V> {
             {
                 return Ok(Err(deletion.obstacle(id)));
             }
+            // An account and a group may have had the same name, so check the kind too.
             let versions = self.versions(&id)?;
             if versions
                 .iter()
@@ -349,13 +362,13 @@ impl<'a, V: StateView> Period<'a, V> {
                 return Ok(Ok(versions));
             }
         }
+        // Nothing matched during the period. The present tells which obstacle to report.
         let present = timeline.present;
-        Ok(Err(
-            match selector.find_in(present, |id| present.object(id))? {
-                Ok(object) => Obstacle::Absent(object.name().to_owned()),
-                Err(_) => Obstacle::Missing(selector.clone()),
-            },
-        ))
+        let obstacle = match selector.find_in(present, |id| present.object(id))? {
+            Ok(object) => Obstacle::Absent(object.name().to_owned()),
+            Err(_) => Obstacle::Missing(selector.clone()),
+        };
+        Ok(Err(obstacle))
     }
 
     /// Everyone that a service was open to at any time in the period.

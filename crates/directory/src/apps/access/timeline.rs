@@ -36,13 +36,15 @@ pub struct Index {
     /// which groups are assigned to it. Changes of a group's members alone are left out.
     edits: Vec<(ObjectId, Revision)>,
     memberships: Events,
-    /// For each attribute value, the groups that had it before a change.
+    /// For each attribute value, the groups that had it before a change. The search index of the
+    /// present may no longer find them by it.
     former_values: BTreeMap<SearchKey, BTreeSet<ObjectId>>,
     /// The services that the records changed. `Timeline::new` adds the present apps and APIs.
     services: BTreeSet<ObjectId>,
     deletions: BTreeMap<ObjectId, Deletion>,
+    /// The changes of settings, in the order of their revisions.
     settings: Vec<(Revision, SettingDiff)>,
-    /// The level before each raise.
+    /// Each revision that raised the feature level, with the level before it.
     levels: Vec<(Revision, FeatureLevel)>,
 }
 
@@ -58,13 +60,18 @@ pub(super) struct Deletion {
     pub(super) lacks_permissions: bool,
     /// The members that the last deletion has recorded.
     last_members: Option<Vec<GroupMemberChange>>,
-    /// Whether some former members of this group are in neither the state nor the history.
+    /// Whether some former members of this group are in neither the state nor the history. Set by
+    /// `Events::complete`.
     pub(super) lacks_members: bool,
     /// The revisions of all its deletions in the index, in ascending order.
     revisions: Vec<Revision>,
 }
 
 impl Deletion {
+    pub(super) fn is_purged(&self) -> bool {
+        self.name.is_empty()
+    }
+
     /// The reason why a report that needs this purged object is impossible.
     pub(super) fn obstacle(&self, id: ObjectId) -> Obstacle {
         Obstacle::Purged {
@@ -103,7 +110,8 @@ impl Index {
     }
 
     fn add_change(&mut self, revision: Revision, record: &ChangeRecord) {
-        self.memberships.add(revision, record, |_, _| true);
+        self.memberships
+            .add(revision, record, |_member, _group| true);
         let changes_only_members = !record.kind.is_account()
             && record.change_kind == ObjectChangeKind::Changed
             && record.attributes.is_empty();
@@ -134,7 +142,10 @@ impl Index {
             }
         }
         if record.change_kind == ObjectChangeKind::Deleted {
-            let earlier = self.deletions.remove(&record.id).into_iter();
+            // An object can be deleted again after a restore. Keep the earlier revisions.
+            let earlier = self.deletions.remove(&record.id);
+            let mut revisions = earlier.map(|earlier| earlier.revisions).unwrap_or_default();
+            revisions.push(revision);
             let deletion = Deletion {
                 kind: record.kind,
                 name: record.name.clone(),
@@ -142,10 +153,7 @@ impl Index {
                 lacks_permissions: record.origin.is_none(),
                 last_members: record.last_members.clone(),
                 lacks_members: false,
-                revisions: earlier
-                    .flat_map(|earlier| earlier.revisions)
-                    .chain([revision])
-                    .collect(),
+                revisions,
             };
             self.deletions.insert(record.id, deletion);
         }

@@ -11,13 +11,13 @@ use super::{Catalog, Entry, Holder, Report, Resource, ResourceKind};
 use crate::{
     apps::access::timeline::Moment,
     engine::view::StateView,
-    history::change_record::ChangeRecord,
+    history::{change_record::ChangeRecord, recorded::HistoryRecord},
     model::{ChangeAuthor, ChangeMetadata, Revision, Time, id::ObjectId, schema::MEMBER_RULE},
     permissions::is_privileged,
 };
 
 /// Maximum number of a group's records that are read to find the author of its rule.
-const SEARCHED_STEPS_MAX: usize = 2_000;
+const RULE_RECORDS_MAX: usize = 2_000;
 
 /// The difference between two entries of an account for the same resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,55 +114,28 @@ impl<V: StateView> Report<'_, V> {
                 .present
                 .recorded(revision)?
                 .expect("the index was made from this state");
-            let stamp = record.stamp().clone();
+            let time = record.stamp().time;
             // The state just before the record, but at the record's time. It differs from the
             // moment after the record only by the record's own effect.
-            let before = timeline.at(Revision(revision.0 - 1), stamp.time);
+            let before = timeline.at(Revision(revision.0 - 1), time);
             let after_record = entries_at(Moment { revision, ..before })?;
-            let differences = |before: &[Entry], cause: Option<&Cause>| {
-                let mut changes = compare(before, &after_record, cause);
-                if self.query.with_renewals {
-                    changes.extend(renewals(before, &after_record, cause));
-                }
-                changes
-            };
-            if !differences(&previous_entries, None).is_empty() {
-                // Report expiries and other effects of time since the previous record separately,
-                // so that they are not attributed to this record's author.
+            let unattributed = self.differences(&previous_entries, &after_record, None);
+            if !unattributed.is_empty() {
+                // Split the differences by cause: first the expiries and other effects of time
+                // since the previous record, then what this record's author did.
                 let before_record = entries_at(before)?;
-                let by_time = Cause::Time(stamp.time);
+                let by_time = Cause::Time(time);
                 changes.extend(compare(&previous_entries, &before_record, Some(&by_time)));
-                let record = record.into_object();
-                let mut stamp = stamp;
-                // The server applies the membership rule of a group. Attribute the change to
-                // whoever set the rule.
-                if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {
-                    stamp.actor = self.rule_author(step)?.unwrap_or(stamp.actor);
-                }
-                let author = match &stamp.actor {
-                    ChangeAuthor::Account(id) => before.cached(id)?,
-                    ChangeAuthor::Admin(_) | ChangeAuthor::Unauthenticated => None,
-                };
-                let cause = Cause::Record {
-                    revision,
-                    stamp,
-                    author_name: author
-                        .map(|author| author.name().to_owned())
-                        .unwrap_or_default(),
-                    reason: record.map(|record| record.reason).unwrap_or_default(),
-                };
-                changes.extend(differences(&before_record, Some(&cause)));
+                let by_record = self.record_cause(revision, record, before)?;
+                changes.extend(self.differences(&before_record, &after_record, Some(&by_record)));
             }
             previous_entries = after_record;
         }
         // Add the effects of time between the last record and the end of the period.
         let last = self.period.last;
         let by_time = Cause::Time(last.time);
-        changes.extend(compare(
-            &previous_entries,
-            &entries_at(last)?,
-            Some(&by_time),
-        ));
+        let last_entries = entries_at(last)?;
+        changes.extend(compare(&previous_entries, &last_entries, Some(&by_time)));
         // With `only_privileged`, omit an account that was privileged at neither end of the period,
         // unless one of its roles changed in between.
         let concerns_role = |change: &Change| change.resource.kind == ResourceKind::Role;
@@ -176,12 +149,48 @@ impl<V: StateView> Report<'_, V> {
         Ok(changes)
     }
 
+    /// Like [`compare`], with renewals if the query asks for them.
+    fn differences(&self, before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Change> {
+        let mut changes = compare(before, after, cause);
+        if self.query.with_renewals {
+            changes.extend(renewals(before, after, cause));
+        }
+        changes
+    }
+
+    /// Describes the record at `revision` as a cause. Its author is named as of `before`.
+    fn record_cause(
+        &self,
+        revision: Revision,
+        record: HistoryRecord,
+        before: Moment<'_, V>,
+    ) -> Result<Cause, V::Error> {
+        let mut stamp = record.stamp().clone();
+        let record = record.into_object();
+        // If the server applied a group's membership rule, attribute the change to whoever set the
+        // rule.
+        if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {
+            stamp.actor = self.rule_author(step)?.unwrap_or(stamp.actor);
+        }
+        let author = match &stamp.actor {
+            ChangeAuthor::Account(id) => before.cached(id)?,
+            ChangeAuthor::Admin(_) | ChangeAuthor::Unauthenticated => None,
+        };
+        let author_name = author.map(|author| author.name().to_owned());
+        Ok(Cause::Record {
+            revision,
+            stamp,
+            author_name: author_name.unwrap_or_default(),
+            reason: record.map(|record| record.reason).unwrap_or_default(),
+        })
+    }
+
     /// Who last set the membership rule that the server applied in the record `step`. `None` if the
     /// group's recent history does not show it.
     fn rule_author(&self, step: &ChangeRecord) -> Result<Option<ChangeAuthor>, V::Error> {
         let history = self.period.first.timeline.present;
         let mut next = step.previous;
-        for _ in 0..SEARCHED_STEPS_MAX {
+        for _ in 0..RULE_RECORDS_MAX {
             let Some(revision) = next else { break };
             let Some(record) = history.change(revision)? else {
                 break;
@@ -221,10 +230,11 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
             lost: old.difference(new).cloned().collect(),
             ..Change::new(entry, direction, cause)
         };
+    // `None` if there is no access: the resource has no entry, or its entry is a denial.
     let permissions_in = |entries: &[Entry], resource| {
         entries
             .iter()
-            .find(|entry| entry.resource.is(resource))
+            .find(|entry| entry.resource.is_same(resource))
             .and_then(permissions)
     };
     let none = BTreeSet::new();
@@ -249,7 +259,9 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
 /// The entries whose access ends later than before, and is otherwise the same.
 fn renewals(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Change> {
     let renewal = |entry: &Entry| {
-        let old = before.iter().find(|old| old.resource.is(&entry.resource))?;
+        let old = before
+            .iter()
+            .find(|old| old.resource.is_same(&entry.resource))?;
         let until = expiry(entry)?;
         let is_renewed = until > expiry(old)? && permissions(old) == permissions(entry);
         is_renewed.then(|| Change::new(entry, Direction::Renewed, cause))

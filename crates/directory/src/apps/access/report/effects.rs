@@ -38,14 +38,16 @@ pub fn effects<V: StateView>(
 ) -> Result<(), V::Error> {
     let changed = ChangedObjects::in_draft(draft)?;
     setup.services.extend(&changed.services);
-    // A timeline with an empty index undoes no changes, so any revision shows its view as it is.
+    // Entries are computed from moments, so wrap both views in timelines. With an empty index, a
+    // timeline undoes no changes, and any revision shows its view as it is.
     let revision = Revision(0);
     let present = Timeline::new(draft.base(), setup.clone(), revision, Index::default())?;
     let future = Timeline::new(draft, setup.clone(), revision, Index::default())?;
     let before = Catalog::new(present.at(revision, now), Scope::All, &setup.services)?;
     let after = Catalog::new(future.at(revision, now), Scope::All, &setup.services)?;
-    let mut accounts = changed.affected_accounts(before.moment)?;
-    accounts.extend(changed.affected_accounts(after.moment)?);
+    let mut accounts = changed.indirectly_affected(before.moment)?;
+    accounts.extend(changed.indirectly_affected(after.moment)?);
+    accounts.extend(&changed.accounts);
     for account in &accounts {
         let old = before.assigned_entries(account)?;
         let new = after.assigned_entries(account)?;
@@ -69,6 +71,7 @@ impl ChangedObjects {
             {
                 continue;
             }
+            // A service also counts as changed if a group is assigned to it or unassigned from it.
             let old = assigned_apps(before.as_ref());
             let new = assigned_apps(after.as_ref());
             changed.services.extend(old.symmetric_difference(&new));
@@ -90,9 +93,8 @@ impl ChangedObjects {
         }
     }
 
-    /// The changed accounts, the members of the changed groups, and everyone with access to the
-    /// changed services.
-    fn affected_accounts<V: StateView>(
+    /// The members of the changed groups, and the accounts to which the changed services are open.
+    fn indirectly_affected<V: StateView>(
         &self,
         moment: Moment<'_, V>,
     ) -> Result<BTreeSet<ObjectId>, V::Error> {
@@ -103,11 +105,11 @@ impl ChangedObjects {
         let mut groups = self.groups.clone();
         for service in &self.services {
             match period.open_to(service)? {
-                OpenTo::Everybody => return Ok(&moment.timeline.accounts()? | &self.accounts),
+                OpenTo::Everybody => return moment.timeline.accounts(),
                 OpenTo::Groups(assigned) => groups.extend(assigned),
             }
         }
-        Ok(&moment.timeline.accounts_within(groups, moment.revision)? | &self.accounts)
+        moment.timeline.accounts_within(groups, moment.revision)
     }
 }
 

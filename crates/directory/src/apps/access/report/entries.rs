@@ -105,8 +105,9 @@ impl Resource {
         }
     }
 
-    /// Whether both are the same resource, which may have been renamed.
-    pub(super) fn is(&self, other: &Self) -> bool {
+    /// Whether both are the same resource, which may have been renamed. Roles have no id, and are
+    /// compared by name.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
         self.kind == other.kind
             && self.id == other.id
             && (self.id.is_some() || self.name == other.name)
@@ -128,7 +129,7 @@ struct Call<'a> {
     flow: Flow,
     /// The account's access to the client itself. It limits the expiry of the client's tokens, and
     /// their scopes in a token exchange.
-    source: Admission,
+    client_access: Admission,
 }
 
 impl<'a, V: StateView> Catalog<'a, V> {
@@ -191,7 +192,10 @@ impl<'a, V: StateView> Catalog<'a, V> {
     }
 
     /// The entry of a privileged account that has no role at this moment.
-    pub(super) fn reachable_role(&self, account: &ObjectId) -> Result<Option<Entry>, V::Error> {
+    pub(super) fn potential_role_entry(
+        &self,
+        account: &ObjectId,
+    ) -> Result<Option<Entry>, V::Error> {
         let resource = Resource::role("(may join or owns a privileged group)");
         let account = self
             .moment
@@ -216,7 +220,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         let mut calls = vec![Call {
             client: account,
             flow: Flow::ClientCredentials,
-            source: Admission::UNLIMITED,
+            client_access: Admission::UNLIMITED,
         }];
         let mut apis = Vec::new();
         for (service, open_to) in self.services.values() {
@@ -227,30 +231,21 @@ impl<'a, V: StateView> Catalog<'a, V> {
             {
                 continue;
             }
-            apis.extend(is_api(service).then_some(service));
-            // Skip service accounts without a password: they cannot get a session.
+            if is_api(service) {
+                apis.push(service);
+            }
+            // The rest is about logins to apps. A service account without a password cannot get
+            // a session.
             if !is_app(service) || (!is_user && account.password_version.is_none()) {
                 continue;
             }
             let flow = Flow::for_login(service);
-            let target = Target::App {
-                app: service,
-                flow,
-                login: STRONGEST_LOGIN,
-            };
-            let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
-            if let Ok(admission) = &mut decision {
-                // Add the roles that a client from Keycloak would get with all optional scopes.
-                let entitled_roles = Entitlements::widest(applicant, service).roles;
-                admission
-                    .roles
-                    .extend(entitled_roles.iter().map(|role| role.text()));
-            }
-            if is_user && let Ok(source) = decision.clone() {
+            let decision = self.decide_login(applicant, service, flow)?;
+            if is_user && let Ok(client_access) = decision.clone() {
                 calls.push(Call {
                     client: service,
                     flow,
-                    source,
+                    client_access,
                 });
             }
             let resource = Resource::new(ResourceKind::App, service);
@@ -272,6 +267,24 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(entries)
     }
 
+    /// Decides the access to an app, assuming the strongest login method.
+    fn decide_login(
+        &self,
+        applicant: &Applicant,
+        app: &DirectoryObject,
+        flow: Flow,
+    ) -> Result<Result<Admission, Refusal>, V::Error> {
+        let login = STRONGEST_LOGIN;
+        let target = Target::App { app, flow, login };
+        let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
+        if let Ok(admission) = &mut decision {
+            // Add the roles that a client from Keycloak would get with all optional scopes.
+            let roles = Entitlements::widest(applicant, app).roles;
+            admission.roles.extend(roles.iter().map(|role| role.text()));
+        }
+        Ok(decision)
+    }
+
     /// Decides the access to each API that the clients in `calls` call, and then to each API for
     /// which those APIs can exchange their tokens, and so on. All ways to one API are merged into
     /// one entry.
@@ -285,10 +298,10 @@ impl<'a, V: StateView> Catalog<'a, V> {
         let mut seen_tokens = BTreeSet::new();
         while let Some(call) = calls.pop() {
             let Call { client, flow, .. } = call;
-            let source = call.source;
+            let client_access = call.client_access;
             for (api, _) in called_apis(client).filter_map(|id| self.services.get(&id)) {
                 let scopes = if flow == Flow::TokenExchange {
-                    exchangeable_scopes(client, &source.scopes, api)
+                    exchangeable_scopes(client, &client_access.scopes, api)
                 } else {
                     api.texts(API_SCOPE).map(str::to_owned).collect()
                 };
@@ -301,19 +314,16 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 };
                 let mut decision = decide(&self.moment, applicant, target, self.moment.time)?;
                 if let Ok(admission) = &mut decision {
-                    admission.end_by(source.until);
-                    admission.needs_factor |= source.needs_factor;
+                    admission.end_by(client_access.until);
+                    admission.needs_factor |= client_access.needs_factor;
                     // APIs may call each other in a cycle, so follow each distinct token once.
-                    if seen_tokens.insert((
-                        api.id,
-                        admission.scopes.clone(),
-                        admission.until,
-                        admission.needs_factor,
-                    )) {
+                    let scopes = admission.scopes.clone();
+                    let token = (api.id, scopes, admission.until, admission.needs_factor);
+                    if seen_tokens.insert(token) {
                         calls.push(Call {
                             client: api,
                             flow: Flow::TokenExchange,
-                            source: admission.clone(),
+                            client_access: admission.clone(),
                         });
                     }
                 }
@@ -364,6 +374,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         }
         admission.needs_factor =
             LoginRequirement::SecondFactor.applies_to(&self.moment, &account.id)?;
+        // Build the entry from the admission first, so that a blocked account keeps its paths.
         let mut entry = self.entry(account, resource, Ok(admission))?;
         if let Some(block) = account.login_block(self.moment.time) {
             entry.decision = Err(Refusal::Blocked(block));
@@ -381,6 +392,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         ] {
             for id in group.referenced_ids(attribute) {
                 if let Some(owner) = self.moment.cached(&id)? {
+                    // A purged group already has a placeholder name; a purged account has none.
                     let name = match (owner.kind, owner.name()) {
                         (ObjectKind::Group, name) if name == purged_name(&id) => name.to_owned(),
                         (ObjectKind::Group, name) => format!("group:{name}"),

@@ -31,9 +31,9 @@ pub(super) struct Events {
     all: Vec<Event>,
     /// Positions in `all`, sorted by group.
     by_group: Vec<u32>,
-    /// The expiry before and after a change. Stored separately to keep events small, as most have
-    /// no expiry.
-    ends: Vec<[Time; 2]>,
+    /// The expiries of the `Timed` steps. Stored separately to keep events small, as most have no
+    /// expiry.
+    ends: Vec<Expiries>,
     /// The members that are groups.
     groups: BTreeSet<ObjectId>,
 }
@@ -55,6 +55,20 @@ enum Step {
     Deleted,
     /// A restore has brought the membership back, or would do so.
     Restored,
+}
+
+/// The expiry of a membership before and after a change.
+#[derive(Clone, Copy)]
+struct Expiries {
+    before: Time,
+    after: Time,
+}
+
+/// One version of an object.
+struct Version {
+    revision: Revision,
+    /// The time of the change, if it restored the object after a deletion.
+    restored_at: Option<Time>,
 }
 
 impl Events {
@@ -81,15 +95,16 @@ impl Events {
             // none, it is permanent.
             let timed = Step::Timed(self.ends.len() as u32);
             let untimed = steps.insert((change.member, record.id), timed);
-            let [before, after] = untimed
-                .and_then(|step| self.recorded_expiries(step))
-                .unwrap_or([Time::NEVER; 2]);
-            self.ends.push([
-                change.before.unwrap_or(before),
-                change.after.unwrap_or(after),
-            ]);
+            let implied = untimed.and_then(|step| self.recorded_expiries(step));
+            let before = implied.map_or(Time::NEVER, |ends| ends.before);
+            let after = implied.map_or(Time::NEVER, |ends| ends.after);
+            self.ends.push(Expiries {
+                before: change.before.unwrap_or(before),
+                after: change.after.unwrap_or(after),
+            });
         }
-        // The groups that the changed object itself joined or left.
+        // The groups that the changed object itself joined or left: by its deletion, by its
+        // restore, or else by the groups' rules.
         for change in &record.groups {
             self.note_kind(record.id, record.kind);
             let step = match record.change_kind {
@@ -134,18 +149,19 @@ impl Events {
                 related_revisions.insert(revision);
                 next = record.previous_version(id);
             }
-            // If the object can no longer be restored, its members are known only from the list in
-            // its deletion record, or from its complete history. `next` is still set if the chain
-            // of versions broke off before its creation.
+            // A complete chain ends at the object's creation, which has no previous version.
+            let is_history_incomplete = next.is_some();
             let is_unrestorable = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
-            let members = deletion.last_members.take();
-            let members = if is_unrestorable { members } else { None };
-            deletion.lacks_members = deletion.kind == ObjectKind::Group
-                && next.is_some()
-                && is_unrestorable
-                && members.is_none();
-            for last in members.into_iter().flatten() {
-                self.add_at_deletion(last.member, last.kind, *id);
+            let last_members = deletion.last_members.take();
+            if is_unrestorable {
+                // The state no longer has the members. They are known only from the list in the
+                // deletion record, or from a complete history.
+                deletion.lacks_members = deletion.kind == ObjectKind::Group
+                    && is_history_incomplete
+                    && last_members.is_none();
+                for last in last_members.into_iter().flatten() {
+                    self.add_at_deletion(last.member, last.kind, *id);
+                }
             }
         }
         // Records after `start` are in the index already. Add the earlier ones.
@@ -202,13 +218,14 @@ impl Events {
     }
 
     /// The expiry before and after a step, if its record gives them.
-    fn recorded_expiries(&self, step: Step) -> Option<[Time; 2]> {
-        match step {
-            Step::Added => Some([ABSENT, Time::NEVER]),
-            Step::Removed => Some([Time::NEVER, ABSENT]),
-            Step::Timed(at) => Some(self.ends[at as usize]),
-            Step::Deleted | Step::Restored => None,
-        }
+    fn recorded_expiries(&self, step: Step) -> Option<Expiries> {
+        let (before, after) = match step {
+            Step::Added => (ABSENT, Time::NEVER),
+            Step::Removed => (Time::NEVER, ABSENT),
+            Step::Timed(at) => return Some(self.ends[at as usize]),
+            Step::Deleted | Step::Restored => return None,
+        };
+        Some(Expiries { before, after })
     }
 
     fn for_member(&self, member: &ObjectId) -> &[Event] {
@@ -225,7 +242,8 @@ impl Events {
 
 impl<V: StateView> Timeline<'_, V> {
     /// The expiry that a membership had after `revision`, at which both the member and the group
-    /// existed. `None` if it has not changed since.
+    /// existed: [`ABSENT`] if there was no such membership. `None` if it has not changed since, so
+    /// that the present state applies.
     pub(super) fn former_end(
         &self,
         member: &ObjectId,
@@ -236,12 +254,17 @@ impl<V: StateView> Timeline<'_, V> {
         let events = equal_range(index.for_member(member), group, |event| event.group);
         let (earlier, later) =
             events.split_at(events.partition_point(|event| event.revision <= revision));
-        let before = |event: &Event| {
-            index
-                .recorded_expiries(event.step)
-                .map(|[before, _]| before)
+        let end_before = |event: &Event| Some(index.recorded_expiries(event.step)?.before);
+        let end_after = |event: &Event| Some(index.recorded_expiries(event.step)?.after);
+        // For an event that shows that the membership existed, but not its expiry: take the expiry
+        // from the nearest record that gives one, or else from the present.
+        let nearest_end = || -> Result<Time, V::Error> {
+            let recorded = earlier.iter().rev().find_map(end_after);
+            let recorded = recorded.or_else(|| later.iter().find_map(end_before));
+            let end = recorded.or(self.present.membership_end(group, member)?);
+            Ok(end.filter(|end| *end != ABSENT).unwrap_or(Time::NEVER))
         };
-        let after = |event: &Event| index.recorded_expiries(event.step).map(|[_, after]| after);
+
         let mut deletions = self
             .deletions()
             .get(group)
@@ -252,46 +275,34 @@ impl<V: StateView> Timeline<'_, V> {
         let is_group_deleted_first = deletions.any(|deleted| {
             revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
         });
-        let recorded_expiry = match (earlier.last(), later.first()) {
-            // The deletion hides the state, so use the last earlier event, unless the member has
-            // silently left the group since.
-            (Some(last), _)
-                if is_group_deleted_first && self.was_restored_without_group(last, revision)? =>
-            {
-                Some(ABSENT)
+        if is_group_deleted_first && let Some(last) = earlier.last() {
+            // The last earlier event applies, unless a restore has since dropped the membership,
+            // which leaves no record either.
+            if self.was_restored_without_group(last, revision)? {
+                return Ok(Some(ABSENT));
             }
-            (Some(last), _) if is_group_deleted_first => after(last),
-            (_, None) => return Ok(None),
-            // The next event brings the membership back, so it did not exist until then.
-            (_, Some(next)) if !is_group_deleted_first && matches!(next.step, Step::Restored) => {
-                Some(ABSENT)
+            let end = end_after(last).map_or_else(nearest_end, Ok)?;
+            if self.expired_while_deleted(last, end, revision)? {
+                return Ok(Some(ABSENT));
             }
-            (_, Some(next)) => before(next),
+            return Ok(Some(end));
+        }
+
+        // Otherwise the next event tells the state before it.
+        let Some(next) = later.first() else {
+            return Ok(None);
         };
-        let end = match recorded_expiry {
-            Some(end) => end,
-            // The membership existed. Take its expiry from the nearest record that gives one.
-            None => earlier
-                .iter()
-                .rev()
-                .find_map(after)
-                .or_else(|| later.iter().find_map(before))
-                .or(self.present.membership_end(group, member)?)
-                .filter(|end| *end != ABSENT)
-                .unwrap_or(Time::NEVER),
-        };
-        // A restore does not bring back a membership that has expired meanwhile.
-        if is_group_deleted_first
-            && let Some(last) = earlier.last()
-            && self.expired_while_deleted(last, end, revision)?
-        {
+        // A membership that the next event brings back did not exist at `revision`, unless the
+        // group was deleted only after that.
+        if matches!(next.step, Step::Restored) && !is_group_deleted_first {
             return Ok(Some(ABSENT));
         }
-        Ok(Some(end))
+        end_before(next).map_or_else(nearest_end, Ok).map(Some)
     }
 
     /// Whether the member or its deleted group was restored after the membership had expired,
-    /// between `last` and `until`. No record shows the removal of such a membership.
+    /// between `last` and `until`. A restore does not bring such a membership back, and no record
+    /// shows its removal.
     fn expired_while_deleted(
         &self,
         last: &Event,
@@ -303,8 +314,9 @@ impl<V: StateView> Timeline<'_, V> {
             return Ok(false);
         }
         for id in [&last.member, &last.group] {
-            for (revision, restored_at) in self.versions_after(id, last.revision)? {
-                if revision <= until && restored_at >= Some(end) {
+            for version in self.versions_after(id, last.revision)? {
+                let is_late_restore = version.restored_at.is_some_and(|time| time >= end);
+                if version.revision <= until && is_late_restore {
                     return Ok(true);
                 }
             }
@@ -318,28 +330,22 @@ impl<V: StateView> Timeline<'_, V> {
         if self.index.memberships.groups.contains(&last.member) {
             return Ok(false);
         }
-        for (revision, restored_at) in self.versions_after(&last.member, last.revision)? {
-            // The group existed then if its next version is not a restore.
-            if restored_at.is_some()
-                && revision <= until
-                && matches!(
-                    self.versions_after(&last.group, revision)?.last(),
-                    Some((_, None))
-                )
-            {
+        for version in self.versions_after(&last.member, last.revision)? {
+            if version.restored_at.is_none() || version.revision > until {
+                continue;
+            }
+            // The group existed then if its next version, the oldest listed, is not a restore.
+            let group_versions = self.versions_after(&last.group, version.revision)?;
+            let next = group_versions.last();
+            if next.is_some_and(|next| next.restored_at.is_none()) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// The later versions of an object, the newest first, each with its time if it is a
-    /// restoration.
-    fn versions_after(
-        &self,
-        id: &ObjectId,
-        after: Revision,
-    ) -> Result<Vec<(Revision, Option<Time>)>, V::Error> {
+    /// The versions of an object after a revision, the newest first.
+    fn versions_after(&self, id: &ObjectId, after: Revision) -> Result<Vec<Version>, V::Error> {
         let mut next = match self.present.object(id)? {
             Some(object) => Some(object.version),
             None => self
@@ -353,7 +359,10 @@ impl<V: StateView> Timeline<'_, V> {
         {
             let is_restoration =
                 record.id == *id && record.change_kind == ObjectChangeKind::Restored;
-            versions.push((revision, is_restoration.then_some(record.stamp.time)));
+            versions.push(Version {
+                revision,
+                restored_at: is_restoration.then_some(record.stamp.time),
+            });
             next = record.previous_version(id);
         }
         Ok(versions)
@@ -402,12 +411,12 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(recorded.chain(self.present.nested_groups(group)?).collect())
     }
 
-    /// A superset of the accounts that were in these groups between the start and `end`, at any
+    /// A superset of the accounts that were in these groups between the start and `until`, at any
     /// depth.
     pub(in crate::apps::access) fn accounts_within(
         &self,
         mut groups: Vec<ObjectId>,
-        end: Revision,
+        until: Revision,
     ) -> Result<BTreeSet<ObjectId>, V::Error> {
         let index = &self.index.memberships;
         let mut accounts = BTreeSet::new();
@@ -420,9 +429,10 @@ impl<V: StateView> Timeline<'_, V> {
             accounts.extend(direct_accounts(self.present, &group)?);
             let is_account = |event: &&Event| !index.groups.contains(&event.member);
             for event in index.for_group(&group).filter(is_account) {
-                // A member whose event comes after `end` counts only if it may have been in the
-                // group before.
-                if event.revision <= end
+                // A member whose event comes after `until` counts only if it may have been in the
+                // group before: the group was deleted, which hides its members, or the membership
+                // is not known to have been absent at the start.
+                if event.revision <= until
                     || self.deletions().contains_key(&group)
                     || self.former_end(&event.member, &group, self.start)? != Some(ABSENT)
                 {

@@ -73,6 +73,8 @@ impl<K, T> Default for Memo<K, T> {
 }
 
 impl<K: Ord, T: Clone> Memo<K, T> {
+    /// Returns the cached value, or calls `read` and caches its result. The map is not borrowed
+    /// during `read`, which may use the cache too.
     fn get<E>(&self, key: K, read: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         if let Some(known) = self.0.borrow().get(&key) {
             return Ok(known.clone());
@@ -131,14 +133,14 @@ impl<V: StateView> Moment<'_, V> {
         &self,
         id: &ObjectId,
     ) -> Result<Option<Rc<DirectoryObject>>, V::Error> {
-        let next = self
+        let next_change = self
             .timeline
             .edits(id)
             .find(|revision| *revision > self.revision);
         self.timeline
             .cache
             .objects
-            .get((*id, next), || Ok(self.read(id)?.map(Rc::new)))
+            .get((*id, next_change), || Ok(self.read(id)?.map(Rc::new)))
     }
 
     /// The direct groups of a member. As in the stored state, an expired membership is included
@@ -156,6 +158,7 @@ impl<V: StateView> Moment<'_, V> {
                     Some(end) => (end != ABSENT).then_some(end),
                     None => present.get(&group).copied(),
                 };
+                // Leave out a group that did not exist at this moment.
                 if let Some(end) = end
                     && self.cached(&group)?.is_some()
                 {
@@ -251,6 +254,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
 
 impl<V: StateView> Memberships for Moment<'_, V> {
     fn has_ends(&self) -> Result<bool, V::Error> {
+        // Whether any membership had an expiry at this moment is not tracked, so assume it.
         Ok(true)
     }
 
