@@ -1,5 +1,7 @@
 //! The data of an account that an app or an API gets in its tokens, by its attributes `subject`,
 //! `claim` and `group_filter`.
+//!
+//! Apps and APIs are both stored as service accounts, so a parameter `service` is either.
 
 use crate::{
     engine::{
@@ -97,53 +99,57 @@ pub(crate) fn check_former_subject<O: ObjectView>(
     } else {
         (MACHINE_SUBJECT, FORMER_SUBJECT)
     };
-    if edits.iter().any(|edit| edit.attribute == own_attribute)
-        && let [value] = account.values(own_attribute)
-        && view.level()? >= FeatureLevel::STATED_ACCESS
-    {
-        // The attribute is already unique by itself. The value can still collide with the other
-        // attribute, or with the id of another object, which is its `sub` by default.
-        let syntax = view
-            .schema()
-            .by_number(other_attribute)
-            .expect("it is built in")
-            .syntax;
-        let holder = view.unique_value_owner(&UniqueValueKey {
-            attribute: other_attribute,
-            key: syntax.key(value),
-        })?;
-        let Some(id) = holder.or(referenced(value)).filter(|id| *id != account.id) else {
-            return Ok(());
-        };
-        let (kind, ownership) = match (view.object(&id)?, view.tombstone(&id)?) {
-            (Some(holder), _) => (holder.kind, OwnershipReason::Current),
-            (None, Some(tombstone)) => (tombstone.object.kind, OwnershipReason::Deleted),
-            (None, None) => return Ok(()),
-        };
-        return reject(Rejection::ValueTaken {
-            attribute: view.schema().name(own_attribute),
-            value: value.clone(),
-            kind,
-            holder: id,
-            ownership,
-        });
+    let is_edited = edits.iter().any(|edit| edit.attribute == own_attribute);
+    let [value] = account.values(own_attribute) else {
+        return Ok(());
+    };
+    if !is_edited || view.level()? < FeatureLevel::STATED_ACCESS {
+        return Ok(());
     }
-    Ok(())
+    // Each attribute is already unique by itself. That leaves two collisions: another account has
+    // the value in the other attribute, or the value is an object's id, which is its default `sub`.
+    let syntax = view
+        .schema()
+        .by_number(other_attribute)
+        .expect("it is built in")
+        .syntax;
+    let holder_by_attribute = view.unique_value_owner(&UniqueValueKey {
+        attribute: other_attribute,
+        key: syntax.key(value),
+    })?;
+    let holder_by_id = referenced(value);
+    let holder = holder_by_attribute.or(holder_by_id);
+    let Some(holder) = holder.filter(|id| *id != account.id) else {
+        return Ok(());
+    };
+    let (kind, ownership) = match (view.object(&holder)?, view.tombstone(&holder)?) {
+        (Some(object), _) => (object.kind, OwnershipReason::Current),
+        (None, Some(tombstone)) => (tombstone.object.kind, OwnershipReason::Deleted),
+        // No object has this id.
+        (None, None) => return Ok(()),
+    };
+    reject(Rejection::ValueTaken {
+        attribute: view.schema().name(own_attribute),
+        value: value.clone(),
+        kind,
+        holder,
+        ownership,
+    })
 }
 
 /// Data that a placeholder in braces can name in a template (see [`fill_template`]), in addition to
-/// the service's own claims. *Shared roles* are Keycloak's realm roles and client roles.
+/// the service's own claims. Each is read from the account for which a token is issued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source<'a> {
-    /// The shared roles of the whole site.
+    /// Keycloak's realm roles: those that are not specific to a client.
     RealmRoles,
-    /// The shared roles of the client with this id, or of all clients.
+    /// Keycloak's client roles: those of the client with this id, or of all clients.
     ClientRoles(Option<&'a str>),
     /// An object with a member `{"roles": […]}` for each client.
     ResourceAccess,
     /// The paths of the direct groups.
     GroupPaths,
-    /// The last names in these paths.
+    /// The last segment of each of these paths.
     DirectGroups,
     /// The client id of an M2M app.
     Machine,
@@ -156,7 +162,7 @@ pub enum Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Parses the text between the braces.
+    /// Parses the text between the braces: `NAME`, or `NAME:ARGUMENT` as in `first:mail`.
     pub fn parse(text: &'a str) -> Option<Self> {
         Some(match text.split_once(':').unwrap_or((text, "")) {
             ("realm_roles", "") => Self::RealmRoles,
@@ -165,6 +171,7 @@ impl<'a> Source<'a> {
             ("group_paths", "") => Self::GroupPaths,
             ("direct_groups", "") => Self::DirectGroups,
             ("machine", "") => Self::Machine,
+            // The remaining sources need an argument.
             (_, "") => return None,
             ("first", attribute) => Self::First(attribute),
             ("all", attribute) => Self::All(attribute),
@@ -200,7 +207,7 @@ pub fn claim_path(name: &str) -> Vec<String> {
 }
 
 /// Fills in a template with at most one claim in braces, once for each value that `values` returns
-/// for that claim.
+/// for that claim. A template without a claim is returned as it is.
 pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -> Vec<String> {
     match template.split(['{', '}']).collect::<Vec<_>>()[..] {
         [before, claim, after] => {
@@ -215,13 +222,14 @@ pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -
 
 /// Removes the group names that do not match the `group_filter` of an app or an API.
 pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
-    let patterns: Vec<_> = service.texts(GROUP_FILTER).map(pattern).collect();
+    let patterns: Vec<_> = service.texts(GROUP_FILTER).map(parse_glob).collect();
     if !patterns.is_empty() {
         names.retain(|name| patterns.iter().any(|pattern| pattern.matches(name)));
     }
 }
 
-fn pattern(text: &str) -> WildcardTextPattern {
+/// Parses a pattern in which `*` matches any text.
+fn parse_glob(text: &str) -> WildcardTextPattern {
     match text.split('*').collect::<Vec<_>>()[..] {
         [prefix, ref middle @ .., suffix] => WildcardTextPattern::new(prefix, middle, suffix),
         _ => WildcardTextPattern::exactly(text),
@@ -248,12 +256,14 @@ fn parse_claim<'a>(
     value: &'a AttributeValue,
 ) -> Result<(&'a str, &'a SchemaAttribute), SchemaViolation> {
     let parts = value.as_text().and_then(|text| text.split_once('='));
-    let (name, attribute) = parts.ok_or(SchemaViolation::Value)?;
-    let row = schema.by_name(attribute).ok();
-    let row = row.filter(|row| row.kinds.iter().any(|kind| kind.is_account()));
-    let row = row.ok_or(SchemaViolation::ClaimWithoutSource)?;
-    if row.read_by == ReadAccess::Staff && list != STAFF_CLAIM {
+    let (name, attribute_name) = parts.ok_or(SchemaViolation::Value)?;
+    let attribute = schema
+        .by_name(attribute_name)
+        .ok()
+        .filter(|attribute| attribute.kinds.iter().any(|kind| kind.is_account()))
+        .ok_or(SchemaViolation::ClaimWithoutSource)?;
+    if attribute.read_by == ReadAccess::Staff && list != STAFF_CLAIM {
         return Err(SchemaViolation::ClaimForStaff);
     }
-    Ok((name, row))
+    Ok((name, attribute))
 }

@@ -1,7 +1,13 @@
 //! Clients of OAuth, and the flows that each may use.
 //!
-//! An *agent* is an app that represents third-party clients; see [`is_agent`]. A *migrated* client
-//! was imported from Keycloak.
+//! A client is a service account. Its attributes determine its kinds, and it can have several:
+//!
+//! - An *app* has a redirect URI, so users can log in to it.
+//! - An *agent* is an app that represents third-party clients; see [`is_agent`].
+//! - An *API* accepts access tokens.
+//! - An *M2M app*, or *machine*, gets tokens in its own name.
+//!
+//! A *migrated* client was imported from Keycloak.
 
 mod rules;
 mod tried;
@@ -98,9 +104,24 @@ impl Flow {
             .is_ok()
     }
 
-    /// Checks that a client may use this flow: it has the required attributes, and lists it in
-    /// `client_flow` or has it by default. The attribute means nothing for SAML.
+    /// Checks that a client may use this flow: it is set up for the flow, and an admin or the
+    /// defaults of this feature level allow it.
     pub fn check(self, client: &DirectoryObject, level: FeatureLevel) -> Result<(), FlowRefusal> {
+        self.check_prerequisites(client)?;
+        // A SAML app always has the defaults, whatever `client_flow` lists.
+        let is_allowed = if client.has(CLIENT_FLOW) && !uses_saml(client) {
+            self.is_listed(client)
+        } else {
+            self.is_default(client, level)
+        };
+        if !is_allowed {
+            return Err(FlowRefusal::NotAllowed(self));
+        }
+        Ok(())
+    }
+
+    /// Checks that a client has the attributes without which this flow cannot work.
+    fn check_prerequisites(self, client: &DirectoryObject) -> Result<(), FlowRefusal> {
         match self {
             Self::AuthorizationCode | Self::RefreshToken | Self::DeviceCode => {
                 if !is_app(client) {
@@ -111,26 +132,22 @@ impl Flow {
                 }
             }
             Self::ClientCredentials | Self::TokenExchange => {
-                let has_target = client.has(CALLS_API)
+                // A token needs an audience: an API, or else the client itself.
+                let has_audience = client.has(CALLS_API)
                     || (self == Self::ClientCredentials && has_own_tokens(client));
-                if is_public(client) || !has_target {
+                if is_public(client) || !has_audience {
                     return Err(FlowRefusal::NoMachine);
                 }
             }
         }
-        let is_allowed = if !client.has(CLIENT_FLOW) || uses_saml(client) {
-            self.is_default(client, level)
-        } else {
-            client.texts(CLIENT_FLOW).any(|name| name == self.as_str())
-        };
-        if !is_allowed {
-            return Err(FlowRefusal::NotAllowed(self));
-        }
         Ok(())
     }
 
-    /// Like [`check`](Self::check), at the directory's level. A lower level never allows less, so
-    /// the level is read only after a denial.
+    /// Like [`check`](Self::check), at the directory's feature level. The outer error is a failure
+    /// to read that level.
+    ///
+    /// A flow that the newest level allows is allowed at every level, so the level is read only
+    /// after a denial.
     pub fn check_in<O: ObjectView>(
         self,
         view: &O,
@@ -142,13 +159,17 @@ impl Flow {
         Ok(self.check(client, view.level()?))
     }
 
-    /// Whether a client that lists no flows may use this one. From `SAFE_DEFAULTS` on, an app has
-    /// only the browser flows. Before, everything was allowed except client credentials for an
-    /// agent.
+    fn is_listed(self, client: &DirectoryObject) -> bool {
+        client.texts(CLIENT_FLOW).any(|name| name == self.as_str())
+    }
+
+    /// Whether a client that lists no flows may use this one.
     fn is_default(self, client: &DirectoryObject, level: FeatureLevel) -> bool {
         if level < FeatureLevel::SAFE_DEFAULTS {
+            // Everything is allowed, except client credentials for an agent.
             return self != Self::ClientCredentials || !is_agent(client);
         }
+        // An app has only the browser flows. Other clients are not restricted.
         !is_app(client) || Self::BROWSER_FLOWS.contains(&self)
     }
 }
@@ -191,11 +212,10 @@ pub fn has_keycloak_format(client: &DirectoryObject) -> bool {
     client.text(TOKEN_FORMAT) == KEYCLOAK
 }
 
-/// Whether a client gets tokens for itself that name no API. It must list the client credentials
-/// flow explicitly.
+/// Whether a client can use the client credentials flow without naming an API, as in Keycloak. It
+/// must have Keycloak's token format, and list the flow explicitly.
 pub fn has_own_tokens(client: &DirectoryObject) -> bool {
-    let flow = Flow::ClientCredentials.as_str();
-    has_keycloak_format(client) && client.texts(CLIENT_FLOW).any(|name| name == flow)
+    has_keycloak_format(client) && Flow::ClientCredentials.is_listed(client)
 }
 
 /// Whether a migrated client has only wildcard patterns for redirect URIs. It becomes an app once
@@ -212,8 +232,8 @@ pub fn primary_id(client: &DirectoryObject) -> &str {
         .unwrap_or(client.username())
 }
 
-/// Whether an app represents third-party clients: it has a metadata document, or allows
-/// registration.
+/// Whether an app represents third-party clients: one of its client ids is the URL of a client
+/// metadata document, or it allows dynamic client registration.
 pub fn is_agent(app: &DirectoryObject) -> bool {
     let has_document = app
         .texts(CLIENT_ALIAS)

@@ -3,6 +3,8 @@
 //!
 //! **Invariant:** a request that names only known levels gets a login that meets one, or an error.
 
+use std::cmp::Reverse;
+
 use strum::EnumString;
 
 use crate::model::{object::DirectoryObject, schema::ACR_LEVEL};
@@ -58,7 +60,8 @@ pub struct Level<'a> {
 }
 
 impl Strength {
-    /// The strength of a login with these values of the claim `amr`.
+    /// The strength of a login with these values of the claim `amr` (RFC 8176), where `hwk` stands
+    /// for a hardware key.
     pub fn from_amr(amr: &[&str]) -> Self {
         match (amr.contains(&"mfa"), amr.contains(&"hwk")) {
             (true, true) => Self::Passkey,
@@ -130,8 +133,11 @@ impl<'a> Level<'a> {
     /// Whether the claim `acr` should be the generic `pwd` or `mfa` instead of `name`, the
     /// requested level that the login meets.
     ///
-    /// APIs compare `acr` with these two values, so they are preferred. That is possible if `name`
-    /// is built in, and either any login meets it or `requested` also has `pwd` or `mfa`.
+    /// APIs compare `acr` with these two values, so they are preferred. They replace only a
+    /// built-in level, and only in two cases:
+    ///
+    /// - `requested` also has `pwd` or `mfa`, so the app accepts a generic value.
+    /// - Every login meets the level, so its name tells the app nothing.
     pub fn has_plain_acr(name: &str, requested: &[String]) -> bool {
         let accepts_plain = requested.iter().any(|name| name == "pwd" || name == "mfa");
         BUILT_IN.into_iter().any(|(built_in, strength)| {
@@ -139,9 +145,10 @@ impl<'a> Level<'a> {
         })
     }
 
-    /// Orders levels from the least demanding: by strength, and then by a shorter maximum age.
-    fn rank(&self) -> (Strength, u64) {
-        (self.strength, u64::MAX - self.max_age_s.unwrap_or(u64::MAX))
+    /// Orders levels from the least demanding. Among equally strong ones, a shorter maximum age is
+    /// more demanding.
+    fn rank(&self) -> (Strength, Reverse<u64>) {
+        (self.strength, Reverse(self.max_age_s.unwrap_or(u64::MAX)))
     }
 }
 

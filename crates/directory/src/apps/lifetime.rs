@@ -15,7 +15,8 @@ use crate::{
 /// signature accepts the token for up to this long after a logout.
 pub const DEFAULT_ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
 
-/// Lifetime of an access token in ms. `services` are its client and its API.
+/// Lifetime of an access token in ms. `services` are its client and its API. The site's limit
+/// caps the lifetimes that they set, but not the default.
 pub fn access_token_ms<O: ObjectView>(
     view: &O,
     services: &[&DirectoryObject],
@@ -31,7 +32,7 @@ pub fn access_token_ms<O: ObjectView>(
 
 /// Time after a login for which its tokens can be refreshed, in ms; `None` if there is no limit.
 /// `services` are the app and the APIs of the login. `is_offline` says that the login outlives its
-/// session.
+/// session. Then a service's offline lifetime, if it has one, replaces its refresh lifetime.
 pub fn refresh_token_ms<O: ObjectView>(
     view: &O,
     services: &[&DirectoryObject],

@@ -2,6 +2,9 @@
 //!
 //! A change is rejected only if it adds a violation. Earlier versions accepted such combinations,
 //! and an app that has one must remain editable.
+//!
+//! [`App`] describes any service account. It is a *client* if it is set up as an app (users log in
+//! to it), an API, or an M2M app (it only gets tokens in its own name).
 
 use super::{
     app::{App, Protocol},
@@ -92,6 +95,7 @@ impl App<'_> {
         if self.has(NEEDS_PUSHED_REQUESTS) && !self.has_login_options {
             violations.push(Violation::PushedWithoutLogin);
         }
+        // These options need an *audience*: an app or an API, for which tokens are issued.
         for attribute in [MAPPED_CLAIM, REFRESH_TOKEN_LIFETIME] {
             if self.has(attribute) && !self.is_audience() {
                 violations.push(Violation::AudienceOption(attribute));
@@ -126,20 +130,18 @@ impl App<'_> {
     /// The claims that a template in `saml_attribute` or `mapped_claim` can name, apart from those
     /// of [`Source`].
     pub fn template_claims(&self, attribute: AttributeNumber) -> Vec<&str> {
-        let extra = if attribute == SAML_ATTRIBUTE {
+        let protocol_claim = if attribute == SAML_ATTRIBUTE {
             "account_id"
         } else {
             "phone_number"
         };
         let mut claims = STANDARD_CLAIMS.to_vec();
-        claims.push(extra);
-        // Add the app's custom claims, whose names are the parts before `=`.
-        for pair in self
-            .service
-            .texts(CLAIM)
-            .chain(self.service.texts(STAFF_CLAIM))
-        {
-            claims.push(pair.split_once('=').map_or(pair, |(name, _)| name));
+        claims.push(protocol_claim);
+        // Add the app's custom claims, which are stored as `NAME=ATTRIBUTE`.
+        for list in [CLAIM, STAFF_CLAIM] {
+            for pair in self.service.texts(list) {
+                claims.push(pair.split_once('=').map_or(pair, |(name, _)| name));
+            }
         }
         claims
     }

@@ -111,8 +111,8 @@ impl LoginPageAppearance {
     }
 }
 
-/// A *notice* that tells an app that a user's single sign-on session has ended. Servers store the
-/// notice until the app has received it.
+/// A back-channel logout, or *notice*, which tells an app that a user's single sign-on session has
+/// ended. Servers store the notice until the app has received it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackchannelLogout {
     /// Id of the single sign-on session that has ended.
@@ -130,7 +130,7 @@ pub struct BackchannelLogout {
 /// The claim `sub` of a back-channel logout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoticeSubject {
-    /// The notice was stored below feature level 14.
+    /// The notice was stored without a subject, as all are below feature level 14.
     Unrecorded,
     /// The subject that the app got in the session.
     Known(String),
@@ -188,18 +188,19 @@ impl SsoConfiguration {
         {
             return Some(SigningKeyRotationStep::Remove);
         }
-        let signs_from = self.signing_key(algorithm).and_then(|key| key.signs_from);
+        let current_since = self.signing_key(algorithm).and_then(|key| key.signs_from);
         match self.keys_for(algorithm).next_back() {
             // The newest key is published, but does not sign yet.
             Some(next) if next.signs_from.is_none() => {
                 let is_known_to_apps = has_elapsed(next.published, Self::PUBLISHED_FOR_MS);
-                let is_needed = signs_from.is_none_or(|from| has_elapsed(from, Self::SIGNS_FOR_MS));
+                let is_needed =
+                    current_since.is_none_or(|since| has_elapsed(since, Self::SIGNS_FOR_MS));
                 (is_known_to_apps && is_needed).then_some(SigningKeyRotationStep::Activate)
             }
             // No key is waiting. Publish the next one early enough for apps to know it in time.
             _ => {
                 let publish_after_ms = Self::SIGNS_FOR_MS - Self::PUBLISHED_FOR_MS;
-                let is_due = signs_from.is_none_or(|from| has_elapsed(from, publish_after_ms));
+                let is_due = current_since.is_none_or(|since| has_elapsed(since, publish_after_ms));
                 is_due.then_some(SigningKeyRotationStep::Publish)
             }
         }
@@ -222,6 +223,7 @@ impl SsoConfiguration {
         if let Some(newest) = keys.next_back() {
             newest.signs_from.get_or_insert(now);
         }
+        // Only the older keys are left in `keys`.
         for key in keys {
             key.replaced.get_or_insert(now);
         }
@@ -238,6 +240,16 @@ impl SsoConfiguration {
         self.keys
             .iter()
             .filter(move |key| key.algorithm == algorithm)
+    }
+
+    /// Whether the two configurations differ in nothing but their signing `keys` and `version`.
+    fn differs_only_in_keys(&self, other: &Self) -> bool {
+        self.issuer == other.issuer
+            && self.secret == other.secret
+            && self.appearance == other.appearance
+            && self.earlier_secrets == other.earlier_secrets
+            && self.saml_keys == other.saml_keys
+            && self.site == other.site
     }
 
     fn is_within_limits(&self) -> bool {
@@ -278,13 +290,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
         let stored = self.view.sso_configuration()?;
         // Servers rotate the signing keys by themselves. All other changes need an admin.
-        let only_rotates = stored.as_ref().is_some_and(|config| {
-            (&config.issuer, &config.secret, &config.appearance)
-                == (&new.issuer, &new.secret, &new.appearance)
-                && config.earlier_secrets == new.earlier_secrets
-                && config.saml_keys == new.saml_keys
-                && config.site == new.site
-        });
+        let only_rotates = stored
+            .as_ref()
+            .is_some_and(|config| config.differs_only_in_keys(new));
         if !only_rotates {
             self.check_permissions(Action::Operate)?;
         }
@@ -292,17 +300,18 @@ impl<V: StateView> OperationExecution<'_, V> {
             .as_ref()
             .is_some_and(|config| config.secret != new.secret)
             && self.view.level()? >= FeatureLevel::GRANT_STATES;
-        let (version, site) = stored
+        // `new` carries the version on which it is based; the first one has the default version.
+        let (stored_version, stored_site) = stored
             .map(|stored| (stored.version, stored.site))
             .unwrap_or_default();
         // A configuration that is outdated or too large is ignored, not rejected.
-        if version != new.version || !new.is_within_limits() {
+        if stored_version != new.version || !new.is_within_limits() {
             return Ok(self.no_change());
         }
         let change = DirectoryWideChange::SsoConfigured {
             issuer: new.issuer.clone(),
             keys: new.keys.len(),
-            settings: new.site.changed_since(&site),
+            settings: new.site.changed_since(&stored_site),
         };
         let event = StateChangeEvent::SsoConfigured(Box::new(SsoConfiguration {
             version: self.revision,
@@ -313,12 +322,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(Some(change), events))
     }
 
-    /// Removes back-channel logouts that were delivered to their apps or cannot be delivered.
+    /// Removes back-channel logouts that were delivered to their apps or cannot be delivered. Each
+    /// is identified by its session and its app.
     pub(crate) fn forget_backchannel_logouts(
         self,
         notices: &[(TokenId, ObjectId)],
     ) -> RuleResult<V> {
         let mut events = Vec::new();
+        // The set drops duplicates, so that no notice is removed twice.
         for (session, app) in notices.iter().copied().collect::<BTreeSet<_>>() {
             if self.view.backchannel_logout(&session, &app)?.is_some() {
                 events.push(StateChangeEvent::BackchannelLogoutRemoved { session, app });
@@ -329,7 +340,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 }
 
 /// The back-channel logouts to send to apps when tokens of an account end: one for each app and
-/// session in which the user logged in to it.
+/// session in which the user logged in to it. `view` must still have the `ended` tokens.
 pub(crate) fn backchannel_logouts<V: StateView>(
     view: &V,
     now: Time,
@@ -341,7 +352,7 @@ pub(crate) fn backchannel_logouts<V: StateView>(
         return Ok(Vec::new());
     }
     // Below this feature level, a back-channel logout is stored without its subject.
-    let has_subjects = view.level()? >= FeatureLevel::STATED_ACCESS;
+    let stores_subjects = view.level()? >= FeatureLevel::STATED_ACCESS;
     let mut notices = BTreeMap::new();
     for token in view.tokens_of(account)? {
         let Some(grant) = token.grant else { continue };
@@ -357,11 +368,12 @@ pub(crate) fn backchannel_logouts<V: StateView>(
             subject: NoticeSubject::Unrecorded,
         };
         let key = (grant.session, grant.app);
-        if has_subjects {
+        if stores_subjects {
+            // A grant without a subject has used the account's id.
             notice.subject =
                 NoticeSubject::Known(grant.subject.unwrap_or_else(|| account.to_string()));
-            // Only one notice is stored per session and app. If this one replaces a notice with
-            // another subject, it can name neither subject.
+            // Only one notice is stored per session and app. This one replaces any earlier one,
+            // from this loop or from the state. If their subjects differ, it can name neither.
             let replaced = notices
                 .remove(&key)
                 .or(view.backchannel_logout(&grant.session, &grant.app)?);

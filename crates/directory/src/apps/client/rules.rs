@@ -1,8 +1,8 @@
 //! Rules that keep client ids unique, keep a client from being an identity provider too, and
 //! require TLS for its URLs.
 //!
-//! They reject only violations that a change adds, so a service that broke them below feature level
-//! 14 can still be edited.
+//! They reject only violations that a change adds, so a service that broke them before they
+//! applied can still be edited.
 
 use core::net::IpAddr;
 
@@ -27,7 +27,10 @@ use crate::{
     providers::is_provider,
 };
 
-/// Checks the kind, the URLs and the client ids of a service. `before` is `None` if it is restored.
+/// Checks the kind, the URLs and the client ids of a service.
+///
+/// `before` is `None` if a deleted service is restored. Then only its client ids are checked,
+/// because another client may have taken one meanwhile.
 pub(crate) fn check_change<O: ObjectView>(
     view: &O,
     before: Option<&DirectoryObject>,
@@ -36,38 +39,41 @@ pub(crate) fn check_change<O: ObjectView>(
     if after.kind != ObjectKind::Service || view.level()? < FeatureLevel::STATED_ACCESS {
         return Ok(());
     }
-    let is_provider_and_client = |service| is_provider(service) && is_oauth_client(service);
-    if is_provider_and_client(after) && before.is_some_and(|before| !is_provider_and_client(before))
-    {
-        return reject_violation(
-            view.schema(),
-            PROVIDER_ISSUER,
-            SchemaViolation::ProviderAndClient,
-        );
-    }
     if let Some(before) = before {
+        let is_provider_and_client = |service| is_provider(service) && is_oauth_client(service);
+        if is_provider_and_client(after) && !is_provider_and_client(before) {
+            let violation = SchemaViolation::ProviderAndClient;
+            return reject_violation(view.schema(), PROVIDER_ISSUER, violation);
+        }
         check_transport(view, before, after)?;
     }
-    // A client id is the username of a client, or one of its aliases. A new one must not identify
-    // another client.
+    check_client_ids(view, before, after)
+}
+
+/// Rejects a new client id (a username or an alias) that already identifies another client.
+fn check_client_ids<O: ObjectView>(
+    view: &O,
+    before: Option<&DirectoryObject>,
+    after: &DirectoryObject,
+) -> Result<(), ExecutionError<O::Error>> {
     let former_ids: Vec<_> = before.into_iter().flat_map(client_ids).collect();
     for (attribute, id) in client_ids(after).filter(|id| !former_ids.contains(id)) {
-        // Each attribute is already unique by itself, so check only the other one.
-        let other = if attribute == LOGIN_NAME {
+        // Usernames are already unique, and so are aliases. Only an alias and a username can clash.
+        let other_attribute = if attribute == LOGIN_NAME {
             CLIENT_ALIAS
         } else {
             LOGIN_NAME
         };
         let key = UniqueValueKey {
-            attribute: other,
+            attribute: other_attribute,
             key: id.into(),
         };
-        // The owner of the value conflicts only if it uses the value as a client ID: the username
+        // The holder of the value conflicts only if it uses the value as a client id: the username
         // of an account that is not a client does not count.
-        if let Some(holder) = view.unique_value_owner(&key)?
-            && holder != after.id
-            && let Some(holder) = view.object(&holder)?
-            && client_ids(&holder).any(|client_id| client_id == (other, id))
+        if let Some(holder_id) = view.unique_value_owner(&key)?
+            && holder_id != after.id
+            && let Some(holder) = view.object(&holder_id)?
+            && client_ids(&holder).any(|client_id| client_id == (other_attribute, id))
         {
             return reject(Rejection::ValueTaken {
                 attribute: view.schema().name(CLIENT_ALIAS),
@@ -129,7 +135,8 @@ pub fn is_plain_http(url: &str) -> bool {
     authority.contains('@') || !host.is_some_and(is_loopback)
 }
 
-/// The aliases of a service, and the username of a client.
+/// The client ids of a service, each with the attribute that holds it: its aliases and, if it is an
+/// OAuth client, its username.
 fn client_ids(service: &DirectoryObject) -> impl Iterator<Item = (AttributeNumber, &str)> {
     let name = is_oauth_client(service).then(|| (LOGIN_NAME, service.username()));
     service

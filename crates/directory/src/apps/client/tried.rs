@@ -1,10 +1,11 @@
-//! Unregistered URLs that a migrated app has sent, and that match a pattern from its previous
-//! identity server.
+//! *Tried addresses*: unregistered redirect and logout URLs that an app from Keycloak has sent.
+//!
+//! Keycloak accepts URLs by wildcard patterns, which an imported app keeps. Here a URL that matches
+//! only such a pattern is rejected, but is added to a list in the app's attributes, so that an
+//! admin can register it.
 //!
 //! **Invariant:** a pattern never makes a URL valid. It only decides which rejected URLs are listed
 //! for admins.
-//!
-//! Such a URL is called a *tried address*. An admin can then register it.
 
 use crate::{
     engine::{
@@ -30,7 +31,7 @@ const ADDRESS_BYTES_MAX: usize = 512;
 /// The request in which an app sends an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressKind {
-    /// A redirect URI, or the consumer of a SAML app.
+    /// A redirect URI, or the assertion consumer service (ACS) URL of a SAML app.
     Login,
     /// The address after a logout.
     Logout,
@@ -67,7 +68,7 @@ impl AddressKind {
         }
     }
 
-    /// The tried addresses that no admin has accepted yet.
+    /// The tried addresses that no admin has registered yet.
     pub fn pending_addresses(self, app: &DirectoryObject) -> impl Iterator<Item = &str> {
         app.texts(self.tried_attribute()).filter(move |tried| {
             app.texts(self.registered_attribute())
@@ -75,7 +76,7 @@ impl AddressKind {
         })
     }
 
-    /// Whether an earlier identity server would have accepted the address.
+    /// Whether Keycloak would have accepted the address, by the app's imported patterns.
     pub fn was_accepted(self, app: &DirectoryObject, address: &str) -> bool {
         let patterns = match self {
             Self::Login => REDIRECT_PATTERN,
@@ -95,13 +96,13 @@ impl TriedAddress {
     pub fn should_be_listed(&self, app: &DirectoryObject) -> bool {
         let Self { kind, address, .. } = self;
         let parsed = AttributeSyntax::RedirectUri.parse(address);
-        let mut known = app
+        let mut known_addresses = app
             .texts(kind.registered_attribute())
             .chain(app.texts(kind.tried_attribute()));
         kind.was_accepted(app, address)
             && address.len() <= ADDRESS_BYTES_MAX
             && parsed.is_ok_and(|value| value.as_text() == Some(address))
-            && known.all(|known| known != address)
+            && known_addresses.all(|known| known != address)
             && kind.pending_addresses(app).count() < Self::LISTED_MAX
     }
 }
@@ -126,23 +127,27 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Whether an address matches a pattern by Keycloak's rules. A pattern that begins with `/` is
-/// relative to Keycloak's own host. The export does not name that host, so any host matches.
+/// Whether an address matches a pattern by Keycloak's rules.
 fn matches(pattern: &str, address: &str) -> bool {
     let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     let is_web = ["http", "https"].contains(&scheme);
+    // Such a pattern is relative to Keycloak's own host. Keycloak's export does not name that host,
+    // so any host matches.
     if pattern.starts_with('/') {
         return is_web && matches_wildcard(pattern, path);
     }
-    // A loopback address also matches a pattern without its port.
+    // A custom scheme matches only a pattern that names a scheme, so `*` does not match it.
+    let is_scheme_allowed = is_web || pattern.contains(':');
+    if is_scheme_allowed && matches_wildcard(pattern, address) {
+        return true;
+    }
+    // A loopback address gets a second try without its port.
     let host = authority
         .rsplit_once(':')
-        .map_or(authority, |(host, _)| host);
+        .map_or(authority, |(host, _port)| host);
     let is_loopback = scheme == "http" && ["localhost", "127.0.0.1", "[::1]"].contains(&host);
-    // A custom scheme matches only a pattern that names a scheme, so `*` does not match it.
-    let matches_as_sent = (is_web || pattern.contains(':')) && matches_wildcard(pattern, address);
-    matches_as_sent || (is_loopback && matches_wildcard(pattern, &format!("http://{host}{path}")))
+    is_loopback && matches_wildcard(pattern, &format!("http://{host}{path}"))
 }
 
 /// Compares exactly, unless the pattern ends in `*` and has no query. Such a pattern matches by

@@ -1,15 +1,18 @@
 //! Revocation and expiry of sessions and grants, and the resulting back-channel logouts.
 //!
-//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as a
-//! record that the app must be notified, until another grant serves that purpose. Removing a
-//! session sends a back-channel logout to each app that has a grant from it, in any state.
+//! A *session* is a user's login in a browser, and a *grant* is their login to an app from such a
+//! session. Both are stored as tokens of the account, and together they are its *logins*. Each is
+//! valid only in the *epoch* in which it began. A new epoch starts when an admin replaces the keys
+//! of single sign-on.
+//!
+//! An app keeps a session of its own, which outlasts its grant. So a grant that has *ended* (it is
+//! in a final state) stays stored as a record that the app must be notified, until another grant
+//! serves that purpose. Removing a session sends a back-channel logout to each app that has a grant
+//! from it, in any state.
 //!
 //! An idle session stays stored until its lifetime expires. It gives no access, but the user may be
 //! working in an app that never contacts the server, and a back-channel logout would sign them out
 //! there.
-//!
-//! *Logins* are an account's sessions and grants. Each is valid only in the *epoch* in which it
-//! began. A new epoch starts when an admin replaces the keys of single sign-on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,7 +88,8 @@ pub(crate) struct Logins<'a, V> {
     tokens: BTreeMap<TokenId, AccountToken>,
     /// Removed sessions and grants whose apps get a back-channel logout.
     to_notify: Vec<AccountToken>,
-    /// Whether the grants of some apps were not read. Then no session may be removed.
+    /// Whether [`for_new`](Self::for_new) has left the grants of some apps unread. Then no session
+    /// may be removed, because the unread grants would not end with it.
     is_partial: bool,
 }
 
@@ -98,14 +102,16 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(Self::new(view, now, *account, view.tokens_of(account)?))
     }
 
-    /// Reads only what [`add`](Self::add) needs in order to add `new`, given the account's
-    /// `sessions`: the grants of its app, if it has one. If a session will be removed or continued,
-    /// all grants are read, because they depend on it.
+    /// Prepares to [`add`](Self::add) `new`. The caller has read the account's `sessions`.
+    ///
+    /// Usually this reads only the grants of the app for which `new` is a grant, if it is one. It
+    /// reads all grants if they may be affected: if a session will be removed, or if `new`
+    /// *continues* a session, that is, replaces the one with the same id.
     pub(crate) fn for_new(
         view: &'a V,
         now: Time,
         new: &AccountToken,
-        mut sessions: Vec<AccountToken>,
+        sessions: Vec<AccountToken>,
     ) -> Result<Self, V::Error> {
         let evicts_session = new.grant.is_none() && sessions.len() >= DirectoryLimit::Tokens.max();
         let is_continued_or_finished =
@@ -116,12 +122,13 @@ impl<'a, V: StateView> Logins<'a, V> {
         {
             return Self::for_account(view, now, &new.account);
         }
+        let mut tokens = sessions;
         if let Some(app) = new.app() {
-            sessions.extend(view.tokens_at(&new.account, Some(app))?);
+            tokens.extend(view.tokens_at(&new.account, Some(app))?);
         }
         Ok(Self {
             is_partial: true,
-            ..Self::new(view, now, new.account, sessions)
+            ..Self::new(view, now, new.account, tokens)
         })
     }
 
@@ -145,14 +152,14 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.expire(new.epoch);
         // Sessions count towards one limit. Grants count separately for each app, and separately
         // with and without offline access.
-        let kind = |token: &AccountToken| {
+        let limit_key = |token: &AccountToken| {
             token
                 .grant
                 .as_ref()
                 .map(|grant| (grant.app, grant.outlives_session()))
         };
         let shares_limit = |token: &&AccountToken| {
-            token.id != new.id && kind(token) == kind(&new) && !token.is_ended_grant()
+            token.id != new.id && limit_key(token) == limit_key(&new) && !token.is_ended_grant()
         };
         let same_kind: Vec<_> = self.tokens.values().filter(shares_limit).collect();
         if same_kind.len() >= DirectoryLimit::Tokens.max()
@@ -173,12 +180,14 @@ impl<'a, V: StateView> Logins<'a, V> {
             self.end_finished_sessions(epoch);
         }
         let has_expired = |token: &AccountToken| token.is_expired(self.now) || token.epoch != epoch;
-        let has_no_session = |grant: &OauthAppGrant| {
+        let has_lost_session = |grant: &OauthAppGrant| {
             !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(has_expired)
         };
-        for id in
-            self.ids(|token| has_expired(token) || token.grant.as_ref().is_some_and(has_no_session))
-        {
+        let is_expired_grant = |token: &AccountToken| {
+            let grant = token.grant.as_ref();
+            grant.is_some_and(|grant| has_expired(token) || has_lost_session(grant))
+        };
+        for id in self.ids(is_expired_grant) {
             self.end_grant(&id, GrantState::Expired);
         }
     }
@@ -221,14 +230,15 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
     }
 
-    /// Removes the sessions whose lifetime or epoch is over, and the idle ones without apps.
+    /// Removes the sessions whose lifetime or epoch is over, and the idle ones without grants.
     fn end_finished_sessions(&mut self, epoch: Revision) {
-        let with_apps: BTreeSet<_> = self.grants().map(|(_, grant)| grant.session).collect();
-        let is_finished = |token: &AccountToken| {
+        let with_grants: BTreeSet<_> = self.grants().map(|(_, grant)| grant.session).collect();
+        // Unlike `is_finished`, `is_expired` also covers the idle timeout.
+        let is_removable = |token: &AccountToken| {
             token.is_finished(epoch, self.now)
-                || (token.is_expired(self.now) && !with_apps.contains(&token.id))
+                || (token.is_expired(self.now) && !with_grants.contains(&token.id))
         };
-        for id in self.ids(|token| token.purpose == TokenPurpose::Session && is_finished(token)) {
+        for id in self.ids(|token| token.purpose == TokenPurpose::Session && is_removable(token)) {
             self.end_session(&id, GrantState::Expired);
         }
     }
@@ -258,30 +268,39 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.into_events()
     }
 
-    /// Returns the grants whose user has lost access. If the app has a valid grant in the same
-    /// session, a denied grant is revoked silently instead: a back-channel logout would end both.
+    /// Returns the grants whose user has lost access, for the caller to revoke and notify.
+    ///
+    /// The exception is a denied grant whose app has a valid grant in the same session, because a
+    /// back-channel logout would end both. It is revoked here, silently, and is not returned.
     fn grants_without_access(&mut self, user: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
-        let revokes_on_any_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
         let mut lost = BTreeSet::new();
-        let mut valid = BTreeSet::new();
+        if self.view.level()? < FeatureLevel::STATED_ACCESS {
+            for (token, grant) in self.grants() {
+                if self.is_out_of_scope(user, &grant.app)? {
+                    lost.insert(token.id);
+                }
+            }
+            return Ok(lost);
+        }
+        let mut with_valid_grant = BTreeSet::new();
         let mut denied = Vec::new();
         for (token, grant) in self.grants() {
-            if !revokes_on_any_loss {
-                lost.extend(self.is_out_of_scope(user, &grant.app)?.then_some(token.id));
-                continue;
-            }
             // A back-channel logout addresses one app in one session.
             let app_session = (grant.app, grant.session);
             match check_grant(self.view, user, token, self.now)? {
                 Ok(_) => {
-                    valid.insert(app_session);
+                    with_valid_grant.insert(app_session);
                 }
                 Err(InvalidGrant::Refused(_)) => denied.push((token.id, app_session)),
-                Err(invalid) => lost.extend(invalid.is_loss().then_some(token.id)),
+                Err(invalid) if invalid.is_loss() => {
+                    lost.insert(token.id);
+                }
+                // The grant has only ended or timed out, so the app's own session may continue.
+                Err(_) => {}
             }
         }
         for (id, app_session) in denied {
-            if valid.contains(&app_session) {
+            if with_valid_grant.contains(&app_session) {
                 self.end_grant(&id, GrantState::Revoked);
             } else {
                 lost.insert(id);
@@ -291,13 +310,15 @@ impl<'a, V: StateView> Logins<'a, V> {
     }
 
     /// Whether the user would not be provisioned to the app. This is the only loss of access for
-    /// which servers of feature level 13 revoke a grant.
+    /// which a grant is revoked below `STATED_ACCESS`.
     fn is_out_of_scope(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
         if let Some(app) = self.view.object(app)? {
             let target = Target::Provisioning(&app);
             return Ok(access::decide(self.view, user, target, self.now)?.is_err());
         }
-        // The app no longer exists, so decide by the groups that still list it.
+        // The app no longer exists, so decide by the groups that still list it; if there are none,
+        // it counts as open to all. A *stranger*, an account that an unauthenticated client may
+        // control, is out of scope in any case.
         let groups = access::assigned_groups(self.view, app)?;
         Ok(user.is_stranger
             || (!groups.is_empty() && user.memberships_in(&groups).next().is_none()))
@@ -305,7 +326,7 @@ impl<'a, V: StateView> Logins<'a, V> {
 
     /// The back-channel logouts, and the events that store the changes.
     pub(crate) fn into_events(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
-        self.prune();
+        self.remove_redundant_grants();
         let mut events = backchannel_logouts(self.view, self.now, &self.account, &self.to_notify)?;
         if self.view.level()? >= FeatureLevel::BOUNDED_WORK {
             // Update the stored deadlines of the sessions to match the working copy.
@@ -331,10 +352,13 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(events)
     }
 
-    /// Removes the ended grants that no back-channel logout needs. Each app keeps one for each
-    /// stored session. If an app has no other grant, it keeps the last one until that expires, so
-    /// that disabling the account still notifies the app.
-    fn prune(&mut self) {
+    /// Removes the ended grants that no back-channel logout needs. An ended grant stays if:
+    ///
+    /// - no better grant represents its app in its session, and that session is stored, so that
+    ///   the end of the session notifies the app; or
+    /// - no better grant represents its app at all, and it has not expired, so that disabling the
+    ///   account still notifies the app.
+    fn remove_redundant_grants(&mut self) {
         let mut grants: Vec<_> = self.grants().collect();
         let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);
         // Rank the grants: active ones are best, then those whose session exists, then the most
@@ -351,9 +375,10 @@ impl<'a, V: StateView> Logins<'a, V> {
         let mut app_sessions = BTreeSet::new();
         let mut redundant = Vec::new();
         for (token, grant) in grants.into_iter().rev() {
-            let represents_app = apps.insert(grant.app) && !token.is_expired(self.now);
-            let represents_session =
-                app_sessions.insert((grant.app, grant.session)) && has_session(grant);
+            let is_best_of_app = apps.insert(grant.app);
+            let is_best_of_session = app_sessions.insert((grant.app, grant.session));
+            let represents_app = is_best_of_app && !token.is_expired(self.now);
+            let represents_session = is_best_of_session && has_session(grant);
             if grant.state.is_final() && !represents_app && !represents_session {
                 redundant.push(token.id);
             }

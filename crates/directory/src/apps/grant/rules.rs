@@ -1,11 +1,11 @@
 //! Rules for the steps that an app takes with a grant.
 //!
 //! A grant is the stored token for one login of a user to an app. Its secret is the app's refresh
-//! token.
+//! token. The parent module shows the states through which these steps lead.
 
 use super::{
     GrantState, Logins, OauthAppGrant,
-    validity::{Login, is_grant_valid},
+    validity::{RequiredAccess, is_grant_valid},
 };
 use crate::{
     accounts::last_login::login_event,
@@ -44,6 +44,9 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// Rotates the refresh token of an app. Apart from a retry, the use of a replaced token shows
     /// that it was copied, and revokes the grant (RFC 9700, section 4.14.2).
+    ///
+    /// Below `GRANT_STATES`, rotations are not recorded in the grant's state, so a retry has no
+    /// time limit, and a revoked grant is just removed.
     pub(crate) fn replace_refresh_token(
         self,
         id: &TokenId,
@@ -53,22 +56,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         let now = self.stamp.time;
         let has_grant_states = self.view.level()? >= FeatureLevel::GRANT_STATES;
         let (mut token, mut grant) = self.valid_grant(id)?;
+        // A device has no refresh token until it has redeemed its grant.
         if grant.state == GrantState::Approved {
             return reject(Rejection::TokenEnded { token: *id });
         }
-        // The app is retrying if the grant already has the result of this very rotation.
-        let is_repeated = grant.previous_digest == Some(*presented) && token.digest == *next;
-        let events = if token.digest == *presented {
-            // The app has presented its current token. The first refresh of a day counts as a login
-            // to the app.
-            let mut events = Vec::new();
-            if token.last_use().day() != now.day()
-                && self.view.level()? >= FeatureLevel::LIFECYCLE
-                && let Some(account) = self.view.object(&token.account)?
-            {
-                events.extend(note_login(self.view, &account, grant.app, now)?);
-                events.extend(login_event(self.view, account.id, now)?);
-            }
+        if token.digest == *presented {
+            let mut events = self.daily_login_events(&token, &grant)?;
             token.digest = *next;
             token.used_at = Some(token.rounded_use_time(now));
             grant.previous_digest = Some(*presented);
@@ -76,18 +69,40 @@ impl<V: StateView> OperationExecution<'_, V> {
                 grant.enter(GrantState::Rotated, now);
             }
             events.push(store_grant(token, grant));
-            events
-        } else if is_repeated && (!has_grant_states || token.allows_retry(GrantState::Rotated, now))
-        {
-            Vec::new()
-        } else if has_grant_states {
-            // A replaced token was used again, so revoke the grant and notify its app.
+            return Ok(self.without_record(events));
+        }
+        // The presented token is not the current one. The app is retrying if the grant already has
+        // the result of this very rotation.
+        let is_repeated = grant.previous_digest == Some(*presented) && token.digest == *next;
+        if is_repeated && (!has_grant_states || token.allows_retry(GrantState::Rotated, now)) {
+            return Ok(self.without_record(Vec::new()));
+        }
+        // A replaced token was used again, so revoke the grant.
+        let events = if has_grant_states {
             let account = token.account;
             revocation_events(self.view, now, &account, &[token])?
         } else {
             vec![StateChangeEvent::TokenRemoved { id: *id }]
         };
         Ok(self.without_record(events))
+    }
+
+    /// The events that record the first refresh of a day as a login of the user to the app.
+    fn daily_login_events(
+        &self,
+        token: &AccountToken,
+        grant: &OauthAppGrant,
+    ) -> RuleResult<V, Vec<StateChangeEvent>> {
+        let now = self.stamp.time;
+        let mut events = Vec::new();
+        if token.last_use().day() != now.day()
+            && self.view.level()? >= FeatureLevel::LIFECYCLE
+            && let Some(account) = self.view.object(&token.account)?
+        {
+            events.extend(note_login(self.view, &account, grant.app, now)?);
+            events.extend(login_event(self.view, account.id, now)?);
+        }
+        Ok(events)
     }
 
     /// Revokes a grant at the request of its app. The app gets no back-channel logout now: that
@@ -121,9 +136,11 @@ fn store_grant(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Checks a new OAuth grant for an app: the client must be authenticated by the session that
-    /// the grant names, and its account must have access to the app. The login of a device must
-    /// still be pending.
+    /// Checks a new OAuth grant for an app:
+    ///
+    /// - The command's principal is the session that the grant names.
+    /// - If the grant is for a device, the device's login is still pending.
+    /// - The session's user has access to the app, and to `api` if the app has asked for one.
     pub(crate) fn check_new_grant(
         &self,
         grant: &OauthAppGrant,
@@ -145,8 +162,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         };
         if let Some(token) = grant.device {
+            // A pending login has no user yet, so it is stored as a token of the app.
             let is_pending =
-                |token: AccountToken| token.account == grant.app && token.is_pending_login(now);
+                |login: AccountToken| login.account == grant.app && login.is_pending_login(now);
             if !view.token(&token)?.is_some_and(is_pending) {
                 return reject(Rejection::TokenEnded { token });
             }
@@ -154,8 +172,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let app = find_account(view, grant.app)?;
         let user = Applicant::read(view, find_account(view, account)?, now)?;
         let method = view.token(&grant.session)?.map(|session| session.login);
-        let login = Login::new(view, &app, grant, api, method.unwrap_or_default())?;
-        match login.decide(view, &user, now)? {
+        let required = RequiredAccess::new(view, &app, grant, api, method.unwrap_or_default())?;
+        match required.decide(view, &user, now)? {
             Ok(_) => Ok(()),
             Err(Refusal::SecondFactor) => reject(Rejection::SecondFactorNeeded { account }),
             Err(_) => reject(Rejection::AppNotOpen { app: app.id }),

@@ -21,7 +21,8 @@ use crate::{
     },
 };
 
-/// Progress of the leader's search, from which the next leader continues.
+/// Progress of the leader's search, from which the next leader continues. A change that affects
+/// everybody needs a *pass*: a visit to every account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SweepCursor {
     /// All accounts and groups affected by changes up to this revision have been visited.
@@ -66,23 +67,14 @@ pub fn affected_accounts<O: ObjectView>(
     let affects_everybody = match record {
         HistoryRecord::Object(record) => match record.kind {
             ObjectKind::Group => return affected_by_group(view, record),
+            // No login can depend on a new account yet.
             ObjectKind::User | ObjectKind::Service
                 if record.change_kind == ObjectChangeKind::Created =>
             {
                 false
             }
             ObjectKind::User => return Ok(vec![AffectedAccounts::Account(record.id)]),
-            // A service may be an app, an API or a provider, so its change may affect any user. Two
-            // changes end no login: one of its secrets, which are tokens, and one of its lists of
-            // rejected redirect URIs (`TRIED_*`).
-            ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
-            ObjectKind::Service => {
-                let tried = [TRIED_REDIRECT_URI, TRIED_LOGOUT_URI];
-                record
-                    .attributes
-                    .keys()
-                    .any(|number| !tried.contains(number))
-            }
+            ObjectKind::Service => may_affect_users(record),
         },
         HistoryRecord::Directory(record) => match record.change {
             DirectoryWideChange::Settings(_) | DirectoryWideChange::LevelRaised { .. } => true,
@@ -96,6 +88,20 @@ pub fn affected_accounts<O: ObjectView>(
     };
     let everybody = affects_everybody.then_some(AffectedAccounts::Everybody);
     Ok(everybody.into_iter().collect())
+}
+
+/// Whether the change of a service may end logins. A service may be an app, an API or an identity
+/// provider, so every change may, with two exceptions.
+fn may_affect_users(record: &ChangeRecord) -> bool {
+    if record.attributes.is_empty() {
+        // The first is a change of only its secrets, which are stored as tokens.
+        let changes_secrets = !record.tokens.is_empty();
+        return !changes_secrets;
+    }
+    // The second is a change of only its lists of rejected URLs, which just inform admins.
+    let rejected_urls = [TRIED_REDIRECT_URI, TRIED_LOGOUT_URI];
+    let mut changed = record.attributes.keys();
+    changed.any(|attribute| !rejected_urls.contains(attribute))
 }
 
 /// Returns the accounts that the change of a group affects. That includes added members, who lose
@@ -112,7 +118,8 @@ fn affected_by_group<O: ObjectView>(
     if !record.attributes.is_empty() {
         affected.push(AffectedAccounts::Members(record.id));
     }
-    // Assigning an app to its first group denies access to all users outside that group.
+    // `OPENS_APP` lists the apps to which the group is assigned. Assigning an app to its first
+    // group denies access to all users outside that group.
     let apps = record.attributes.get(&OPENS_APP);
     let lists_new_app =
         apps.is_some_and(|apps| apps.after.iter().any(|app| !apps.before.contains(app)));
@@ -120,7 +127,8 @@ fn affected_by_group<O: ObjectView>(
     // After a purge, the record no longer tells what access the group gave, or to whom.
     let is_erased = record.is_redacted() || (is_deleted && view.tombstone(&record.id)?.is_none());
     // The timed memberships of a deleted group end without a record, so its list of members may be
-    // incomplete by now.
+    // incomplete by now. That matters if it gave access: by its apps, by its `grants`, or as a
+    // member of other groups.
     let gave_access =
         apps.is_some() || record.attributes.contains_key(&GRANTS) || !record.groups.is_empty();
     if lists_new_app || is_erased || (is_deleted && gave_access) {

@@ -60,7 +60,8 @@ pub enum InvalidGrant {
 }
 
 impl InvalidGrant {
-    /// Whether the user has lost the access, so that the app must end its own session.
+    /// Whether the user has lost the access, so that the app must end its own session. After a
+    /// grant has merely ended or timed out, that session may continue.
     pub const fn is_loss(self) -> bool {
         match self {
             Self::Ended | Self::TimedOut => false,
@@ -74,7 +75,8 @@ impl InvalidGrant {
 }
 
 /// Checks a grant of this user. A [loss](InvalidGrant::is_loss) takes precedence over other
-/// reasons, because the app's own session outlasts its grant.
+/// reasons, because the app's own session outlasts its grant: the app must be told of a loss even
+/// if the grant has ended. The outer error is a failure to read the state.
 pub fn check_grant<O: ObjectView>(
     view: &O,
     user: &Applicant,
@@ -99,10 +101,11 @@ pub fn check_grant<O: ObjectView>(
     } else {
         token.api.as_ref()
     };
-    let login = Login::new(view, &app, grant, api, token.login)?;
-    let flow = login.flow;
+    let required = RequiredAccess::new(view, &app, grant, api, token.login)?;
+    let flow = required.flow;
+    // Only the simulation switches this bug on, to prove that it finds it.
     let is_bug_planted = is_planted(PlantedBug::AppLoginUnchecked);
-    let (admission, admitted_until) = match login.decide(view, user, now)? {
+    let (admission, admitted_until) = match required.decide(view, user, now)? {
         Ok(admitted) => admitted,
         Err(_) if is_bug_planted => (Admission::UNLIMITED, Time::NEVER),
         Err(refusal) => return Ok(Err(InvalidGrant::Refused(refusal))),
@@ -148,18 +151,19 @@ pub fn is_grant_valid<V: StateView>(
 }
 
 /// The access that a new or stored grant needs.
-pub(super) struct Login<'a> {
+pub(super) struct RequiredAccess<'a> {
     app: &'a DirectoryObject,
     flow: Flow,
     /// The API that the app has asked for.
     api: Option<&'a ApiAccess>,
+    /// How the user logged in to the session.
     method: LoginMethod,
 }
 
-impl<'a> Login<'a> {
+impl<'a> RequiredAccess<'a> {
     /// Describes the access that `grant` needs. An optional API is left out, because the grant
-    /// stays valid without it. Below feature level 14, a grant depends neither on its flow nor on
-    /// its API.
+    /// stays valid without it. Below `STATED_ACCESS`, every grant is checked as one of the
+    /// authorization code flow without an API.
     pub(super) fn new<O: ObjectView>(
         view: &O,
         app: &'a DirectoryObject,
@@ -204,6 +208,7 @@ impl<'a> Login<'a> {
             return Ok(Ok((admission, until)));
         };
         let Some(api) = view.object(&api_access.api)? else {
+            // A deleted API is denied like one that the app may not call.
             return Ok(Err(Refusal::NotCalled));
         };
         let target = Target::Api {

@@ -1,8 +1,11 @@
 //! Rules for adding and removing second factors.
 //!
-//! Passkeys and authenticator apps are *reusable* factors, unlike recovery codes. A [`Remedy`] is
-//! an event, such as a first factor, that revokes some of the user's sessions and tokens. A factor
-//! is stored as a token. It is *unconfirmed* if a stolen password would have been enough to add it.
+//! Each factor is stored as a token of the account. Passkeys and authenticator apps are *reusable*
+//! factors, unlike recovery codes. A factor is *unconfirmed* if a stolen password would have been
+//! enough to add it.
+//!
+//! A change of factors may revoke some of the user's sessions and tokens. The rules here only name
+//! the event, as a [`Remedy`], which selects what to revoke.
 
 use std::collections::BTreeSet;
 
@@ -47,6 +50,7 @@ pub fn check_factor_change(
     (logged_in, method): (Time, LoginMethod),
     now: Time,
 ) -> Result<(), Rejection> {
+    // A *silent* login is one for which an identity provider may just have remembered the user.
     let is_recent = now < logged_in.after(CHANGE_WITHIN_MS) && !method.is_silent();
     if is_recent && (method.used_factor() || !has_second_factor(account)) {
         Ok(())
@@ -84,10 +88,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_duplicate =
             |new: &NewSecondFactor| tokens.iter().any(|known| known.digest == new.digest);
         let first_reusable = factors.iter().find(|factor| is_reusable(factor.kind));
-        // A form that is sent twice adds nothing, and recovery codes alone do not count as MFA.
-        if factors.iter().any(is_duplicate)
-            || (first_reusable.is_none() && !has_second_factor(&account))
-        {
+        let enables_mfa = !has_second_factor(&account);
+        // A form that is sent twice adds nothing, and recovery codes alone cannot enable MFA.
+        if factors.iter().any(is_duplicate) || (enables_mfa && first_reusable.is_none()) {
             return Ok(Execution::unchanged(account));
         }
         // Passkeys accumulate. A new factor of another kind replaces the existing ones of its kind.
@@ -95,12 +98,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             |kind| kind != SecondFactorKind::Passkey && factors.iter().any(|new| new.kind == kind);
         let is_replaced_token =
             |token: &AccountToken| token.second_factor().is_some_and(is_replaced_kind);
-        let is_first = !has_second_factor(&account);
-        let replaces_totp = tokens.iter().any(|token| {
-            is_replaced_token(token) && token.second_factor().is_some_and(is_reusable)
-        });
+        let is_totp = |token: &AccountToken| token.second_factor() == Some(SecondFactorKind::Totp);
+        let replaces_totp = is_replaced_kind(SecondFactorKind::Totp) && tokens.iter().any(is_totp);
         // A first factor or a replaced authenticator app revokes the user's other logins.
-        let mut events = if is_first {
+        let mut events = if enables_mfa {
             Remedy::MfaAdded.apply(view, self.stamp.time, &account.id, Some(session))?
         } else if replaces_totp {
             Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, Some(session))?
@@ -108,8 +109,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             Vec::new()
         };
         // The session in which the first factor is added has just proved that factor.
-        let own_session = tokens.iter().find(|token| token.id == session);
-        if is_first && let Some((own_session, first_reusable)) = own_session.zip(first_reusable) {
+        if enables_mfa
+            && let Some(own_session) = tokens.iter().find(|token| token.id == session)
+            && let Some(first_reusable) = first_reusable
+        {
             let mut own_session = own_session.clone();
             own_session.login = if own_session.login.is_by_provider() {
                 LoginMethod::ProviderAnd(first_reusable.kind)
@@ -134,8 +137,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.replace_factors(account, &kept, &removed, added, events))
     }
 
-    /// Removes one second factor of an account, or resets all of them, and ends the account's other
-    /// logins. Recovery codes end with the last other factor.
+    /// Removes one second factor of an account, or all of them if `factor_id` is `None`, and
+    /// revokes the account's other logins. Recovery codes are removed with the last other factor.
     pub(crate) fn remove_factors(
         self,
         account: &ObjectSelector,
@@ -143,11 +146,11 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let view = self.view;
         let account = find(view, account)?;
-        if self.principal.account() == Some(account.id) {
+        let is_own_account = self.principal.account() == Some(account.id);
+        if is_own_account {
             check_own_change(view, self.stamp.time, self.principal, &account)?;
         } else {
-            let action = Action::ChangeFactors(&account);
-            self.check_permissions(action)?;
+            self.check_permissions(Action::ChangeFactors(&account))?;
         }
         let mut factors = view.tokens_of(&account.id)?;
         factors.retain(|token| token.second_factor().is_some());
@@ -161,7 +164,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         // Users must not lock themselves out: without a password and a usable identity provider,
         // they cannot remove their last passkey.
-        if self.principal.account() == Some(account.id)
+        if is_own_account
             && account.password_version.is_none()
             && !reusable_kinds(&kept).contains(&SecondFactorKind::Passkey)
             && view.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
@@ -177,14 +180,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         // Removing one factor keeps the caller's own session. A reset of all factors keeps none.
         let kept_session = match self.principal {
-            Principal::Token { id, .. } => factor_id.and(Some(*id)),
+            Principal::Token { id, .. } => factor_id.is_some().then_some(*id),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
         };
         let events = Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, kept_session)?;
         Ok(self.replace_factors(account, &kept, &removed, Vec::new(), events))
     }
 
-    /// The result of a change of an account's second factors, whose events follow `events`.
+    /// Stores the account with its `kept` and `added` factors. `events` has the changes of its
+    /// sessions and other tokens, which are applied first.
     fn replace_factors(
         self,
         before: DirectoryObject,
@@ -268,7 +272,8 @@ pub(super) fn check_passkey_limit<'a, E>(
     check_limit(DirectoryLimit::Passkeys, passkeys.count())
 }
 
-/// Completes the change of an account: removes and stores factors after `events`, and records both.
+/// Completes the change of an account: appends the events for the `removed` and `added` factors to
+/// `events`, and lists them in the history record. `events` must already store `after`.
 pub(super) fn factor_result(
     before: &DirectoryObject,
     after: DirectoryObject,

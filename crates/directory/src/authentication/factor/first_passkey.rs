@@ -44,11 +44,13 @@ pub fn is_newcomer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
 ) -> Result<bool, O::Error> {
-    Ok(account.kind == ObjectKind::User
-        && !has_second_factor(account)
-        && !has_link(account)
-        && (account.password_version.is_none()
-            || (has_placeholder_names(account) && objects.last_login(&account.id)?.is_none())))
+    if account.kind != ObjectKind::User || has_second_factor(account) || has_link(account) {
+        return Ok(false);
+    }
+    if account.password_version.is_none() {
+        return Ok(true);
+    }
+    Ok(has_placeholder_names(account) && objects.last_login(&account.id)?.is_none())
 }
 
 /// Whether a session can replace a password confirmation: its account has no password, and it began
@@ -88,6 +90,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_password_link = view
             .token(id)?
             .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
+        // The link must not be used to add another kind of factor, or to get another kind of token.
         if !is_password_link
             || first.passkey.kind != SecondFactorKind::Passkey
             || first.session.purpose != TokenPurpose::Session
@@ -100,13 +103,16 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         // A passkey must not bypass an identity provider through which the user has to log in.
+        // `None` says that this login uses no provider.
         check_binding(view, &account, None)?;
         let method = LoginMethod::Passkey;
         let mut token_events = self.new_token_events(&account, &first.session, method)?;
         let passkey = factor_token(&first.passkey, account.id, &self.stamp);
-        let effect = TokenEffect::creation(&passkey);
+        let passkey_creation = TokenEffect::creation(&passkey);
         token_events.push(passkey.into_event());
 
+        // One change of the account applies the user's edits, lists the passkey, and removes the
+        // password hash (the `verifier`).
         let kind = AttributeValue::Text(SecondFactorKind::Passkey.as_str().to_owned());
         let mut edits = first.edits.clone();
         edits.push(AttributeEdit::set(SECOND_FACTORS, kind));
@@ -117,7 +123,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut executed = self.change(account, &changes)?;
         if let Some(record) = executed.record_mut() {
-            record.tokens.push(effect);
+            record.tokens.push(passkey_creation);
         }
         // `change` and `new_token_events` both remove expired password links, so drop the duplicate
         // events: a token can be removed only once.

@@ -74,6 +74,7 @@ pub struct ImportedCredentials {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
+    /// Creates a user with imported credentials, or replaces those of an existing user.
     pub(crate) fn import(self, import: &Import) -> RuleResult<V> {
         let credentials = &import.credentials;
         self.check_permissions(Action::Operate)?;
@@ -120,38 +121,39 @@ impl<V: StateView> OperationExecution<'_, V> {
         // Keep the factors that the user has added here. Also keep the stored token of an unchanged
         // imported factor, so that used codes cannot be replayed.
         let is_kept = |token: &AccountToken| {
-            token.created.actor == ChangeAuthor::Account(id)
-                || credentials
-                    .factors
-                    .iter()
-                    .any(|factor| factor.digest == token.digest)
+            let is_added_by_user = token.created.actor == ChangeAuthor::Account(id);
+            let mut imported = credentials.factors.iter();
+            is_added_by_user || imported.any(|factor| factor.digest == token.digest)
         };
-        let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_kept);
+        let (kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_kept);
         // A user has at most one authenticator app, so one that is kept wins over an imported one.
         let has_totp = reusable_kinds(&kept).contains(&SecondFactorKind::Totp);
-        let is_new = |new: &&NewSecondFactor| {
-            kept.iter().all(|factor| factor.digest != new.digest)
-                && (!has_totp || new.kind != SecondFactorKind::Totp)
+        let should_add = |new: &&NewSecondFactor| {
+            let is_stored = kept.iter().any(|factor| factor.digest == new.digest);
+            let is_second_totp = has_totp && new.kind == SecondFactorKind::Totp;
+            !is_stored && !is_second_totp
         };
         let added: Vec<_> = credentials
             .factors
             .iter()
-            .filter(is_new)
+            .filter(should_add)
             .map(|factor| factor_token(factor, id, &self.stamp))
             .collect();
-        kept.extend(added.iter().cloned());
+        let mut factors_after = kept;
+        factors_after.extend(added.iter().cloned());
         // If no passkey or authenticator app is left, the recovery codes are removed too.
-        if reusable_kinds(&kept).is_empty() {
-            removed.append(&mut kept);
+        if reusable_kinds(&factors_after).is_empty() {
+            removed.append(&mut factors_after);
         }
         let mut after = before.clone();
-        set_credential_attributes(&mut after, &kept, credentials);
+        set_credential_attributes(&mut after, &factors_after, credentials);
         if after == before && added.is_empty() && removed.is_empty() {
             return Ok(Execution::unchanged(before));
         }
-        check_limits(&after, &kept)?;
+        check_limits(&after, &factors_after)?;
         let loses_link = links(&before).any(|old| links(&after).all(|new| new.key() != old.key()));
-        // Every change revokes logins. The remedy determines which credentials are revoked.
+        // Every change revokes logins. The remedy names the event, and so selects what is revoked.
+        // A new link alone counts as `MfaAdded` too.
         let remedy = if !removed.is_empty() {
             Remedy::MfaRemoved
         } else if loses_link {
