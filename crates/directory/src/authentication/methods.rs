@@ -63,20 +63,22 @@ impl WorkingMethods {
         user: &DirectoryObject,
         support: LoginSupport<'_>,
     ) -> Result<Self, V::Error> {
-        let has_source = PasswordSource::find(view, user)?.is_some();
-        let password = has_source || has_matchable_password(view, user)?;
+        let has_password_source = PasswordSource::find(view, user)?.is_some();
+        let password = has_password_source || has_matchable_password(view, user)?;
         // A user who is bound to an identity provider and has no password must log in through it.
         let sole_provider = match bound_to(view, user)? {
             Some(provider) if user.password_version.is_none() => Some(provider),
             _ => None,
         };
+        // Each link is an account of the user at an identity provider.
         let allowed = links(user).filter(|link| sole_provider.is_none_or(|id| id == link.provider));
         let provider = has_usable_link(view, now, allowed)?;
-        let request = Action::CreateToken(user, TokenPurpose::PasswordLink);
-        // Ask the rules whether an unauthenticated client may request the link. Below
+
+        // Ask the rules whether an unauthenticated client may request a password reset link. Below
         // `SAFE_DEFAULTS`, they create none for a user whose password an LDAP source checks.
+        let request = Action::CreateToken(user, TokenPurpose::PasswordLink);
         let reset_email = support.sends_email
-            && (!has_source || view.level()? >= FeatureLevel::SAFE_DEFAULTS)
+            && (!has_password_source || view.level()? >= FeatureLevel::SAFE_DEFAULTS)
             && authorize(view, now, &Principal::Unauthenticated, request)?.is_ok();
         // Codes are only a second step, so they are useless unless one of these comes first.
         let has_first_step = password || provider || reset_email;
@@ -98,7 +100,8 @@ impl WorkingMethods {
                 .sso_configuration()?
                 .map(|sso| sso.site)
                 .unwrap_or_default();
-            // A passkey works only at the host at which it was created.
+            // A passkey works only at the host at which it was created. `former_host_at` is `None`
+            // if the host has not changed since.
             passkeys = stored(SecondFactorKind::Passkey)
                 .filter(|passkey| {
                     site.former_host_at(passkey.created.time)
@@ -109,8 +112,9 @@ impl WorkingMethods {
 
         let gap = if !has_second_factor(user) {
             // An LDAP source or an identity provider has its own way to recover an account.
-            (!reset_email && !has_source && !provider).then_some(RecoveryGap::NoReset)
+            (!reset_email && !has_password_source && !provider).then_some(RecoveryGap::NoReset)
         } else if recovery_codes || passkeys + usize::from(totp) > 1 {
+            // If one MFA method is lost, another one or a recovery code remains.
             None
         } else if has_first_step {
             Some(RecoveryGap::SingleFactor)

@@ -1,4 +1,4 @@
-//! Clear-text passwords, as clients send them.
+//! Clear-text passwords, as clients send them, and the rules for the strength of new ones.
 
 use std::{fmt, sync::LazyLock};
 
@@ -13,7 +13,7 @@ use crate::model::profile::{compose_hangul, rejected_character, until_stable};
 /// wiped when it is dropped. (Temporary copies on the heap from normalising are not wiped.)
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClearTextPassword {
-    /// The normalised password.
+    /// The normalised password. At a login, the typed text if it cannot be normalised.
     normal: Zeroizing<String>,
     /// The password as it was typed at a login, if that differs from `normal`.
     typed: Option<Zeroizing<String>>,
@@ -141,15 +141,11 @@ impl ClearTextPassword {
         let letters = letters(&self.normal);
         let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
         let unit = repeated_unit(&password);
-        let word = repeated_unit(&letters);
-        let is_repetition = unit.len() < password.len()
+        let repeats_weak_unit = unit.len() < password.len()
             && (unit.chars().count() < REPEATED_UNIT_CHARS_MIN || is_common(unit));
-        let is_predictable = is_repetition
-            || SEQUENCES
-                .iter()
-                .any(|sequence| follows_sequence(&password, sequence))
-            || is_common(word);
-        if is_predictable {
+        let is_sequence = |sequence: &&str| follows_sequence(&password, sequence);
+        let spells_common_password = is_common(repeated_unit(&letters));
+        if repeats_weak_unit || SEQUENCES.iter().any(is_sequence) || spells_common_password {
             Err(WeakPasswordReason::Predictable)
         } else {
             Ok(())
@@ -229,6 +225,7 @@ fn letters(text: &str) -> Zeroizing<String> {
 fn repeated_unit(text: &str) -> &str {
     let ends = text.char_indices().skip(1).map(|(end, _)| end);
     let mut ends = ends.take_while(|end| 2 * end <= text.len());
+    // The text repeats its first `end` bytes if it equals itself shifted by that many.
     let end = ends.find(|end| text.starts_with(&text[*end..]));
     &text[..end.unwrap_or(text.len())]
 }
@@ -236,6 +233,7 @@ fn repeated_unit(text: &str) -> &str {
 /// Whether a whole password follows a sequence of characters, forwards or backwards. The sequence
 /// may wrap around.
 fn follows_sequence(password: &str, sequence: &str) -> bool {
+    // One more round for the remainder of the division, and one because it may begin anywhere.
     let forwards = sequence.repeat(password.len() / sequence.len() + 2);
     let backwards: String = forwards.chars().rev().collect();
     forwards.contains(password) || backwards.contains(password)
@@ -328,6 +326,7 @@ fn enforce(text: &str) -> Result<String, MalformedPasswordReason> {
         Some(info) => Err(MalformedPasswordReason::Character {
             position: info.position + 1,
         }),
+        // The profile has only one rule about the text as a whole: it must not be empty.
         None => Err(MalformedPasswordReason::Empty),
     }
 }

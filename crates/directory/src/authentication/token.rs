@@ -1,7 +1,8 @@
 //! Tokens. A token is a secret with which a client acts for an account without the account's
 //! password. Applications use API tokens to log in, sessions of the web console are tokens, and
 //! password reset links contain one. Apps that use single sign-on prove their identity with a
-//! token, and get one for each login of a user.
+//! token, and get one for each login of a user, called a *grant*. Second factors and a few other
+//! secrets are stored as tokens too: see [`TokenPurpose`].
 //!
 //! The secret has 256 random bits. The directory stores only its digest. A fast hash is enough for
 //! the digest, because the secret cannot be guessed. A client with a token has the permissions of
@@ -251,7 +252,7 @@ impl AccountToken {
     /// Time without use after which an app loses its access to a user's data, in ms.
     const GRANT_IDLE_MAX_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
     /// Resolution of `used_at` for sessions, second factors and remembered devices, in ms.
-    const IDLE_STEP_MS: u64 = 5 * 60 * 1_000;
+    const USE_RESOLUTION_MS: u64 = 5 * 60 * 1_000;
 
     /// A read-only token without a label, an expiry, or any data that only some purposes have.
     pub(crate) fn new(
@@ -300,8 +301,9 @@ impl AccountToken {
         Some(kind)
     }
 
-    /// Whether the token has expired, came from an identity provider that is now disabled or
-    /// deleted, or is a login from before the keys of single sign-on were replaced.
+    /// Whether the token is invalid for a wider set of reasons than in
+    /// [`is_expired`](Self::is_expired): it has expired, is a login from before the keys of single
+    /// sign-on were replaced, or came from an identity provider that is now disabled or deleted.
     pub fn has_ended<O: ObjectView>(&self, objects: &O, now: Time) -> Result<bool, O::Error> {
         Ok(self.is_expired(now)
             || (self.purpose.is_login() && self.epoch != objects.login_epoch()?)
@@ -320,7 +322,7 @@ impl AccountToken {
         self.purpose == TokenPurpose::DeviceLogin && self.used_at.is_none() && !self.is_expired(now)
     }
 
-    /// Time of the last stored use or rotation, or of the creation.
+    /// Time of the last stored use or rotation of the refresh token, or else of the creation.
     pub(crate) fn last_use(&self) -> Time {
         let last_use = self.created.time.max(self.used_at.unwrap_or_default());
         match &self.grant {
@@ -331,8 +333,8 @@ impl AccountToken {
         }
     }
 
-    /// Whether the token has expired. The token of a web console session also expires when it is
-    /// unused for too long.
+    /// Whether the token has expired. Sessions and grants also expire when they are unused for too
+    /// long.
     pub fn is_expired(&self, now: Time) -> bool {
         self.end() <= now
     }
@@ -365,8 +367,9 @@ impl AccountToken {
         self.used_at < Some(self.rounded_use_time(now))
     }
 
-    /// Whether to propose a command that stores this use. The creation of a session already counts
-    /// as a use.
+    /// Whether a server should propose a command that stores this use. Unlike
+    /// [`should_store_use`](Self::should_store_use), which decides when that command is applied,
+    /// this counts the creation of a session as a use.
     pub fn should_propose_use(&self, now: Time) -> bool {
         self.should_store_use(now)
             && (self.purpose != TokenPurpose::Session
@@ -385,7 +388,7 @@ impl AccountToken {
             | TokenPurpose::ProviderSecret => now.day(),
             TokenPurpose::Session
             | TokenPurpose::SecondFactor(_)
-            | TokenPurpose::RememberedDevice => Time(now.0 - now.0 % Self::IDLE_STEP_MS),
+            | TokenPurpose::RememberedDevice => Time(now.0 - now.0 % Self::USE_RESOLUTION_MS),
         }
     }
 }

@@ -1,4 +1,6 @@
 //! Commands: the write requests that the Raft log replicates.
+//!
+//! A *verifier* is a password hash. A *grant* is the token of a user's login to an app.
 
 mod fingerprint;
 
@@ -321,8 +323,8 @@ pub struct MembersOnlyChange<'a> {
 }
 
 impl Operation {
-    /// Whether back-pressure may delay the operation. That excludes logins, and every change that
-    /// may revoke access directly.
+    /// Whether back-pressure may delay the operation. Only creations of objects may be delayed, and
+    /// changes that cannot revoke access directly.
     pub fn is_deferrable(&self) -> bool {
         let Self::Change {
             edits,
@@ -404,8 +406,8 @@ impl ObjectSelector {
         }
     }
 
-    /// Whether the object has the id or the name in this selector. The check is needed because the
-    /// index of unique values also leads to former owners of a name.
+    /// Whether an object that was looked up with this selector has the selected name: the index of
+    /// unique values also leads to former owners of a name. A lookup by id needs no such check.
     fn matches(&self, object: &DirectoryObject) -> bool {
         match self {
             Self::AccountId(_) | Self::GroupId(_) => true,
@@ -440,7 +442,8 @@ impl ObjectSelector {
     }
 
     /// Like [`find`](Self::find), but a username also leads to the account that has one of its
-    /// [`aliases`].
+    /// [`aliases`]: another stored spelling that counts as the same name. `object` reads the object
+    /// with an id, so the caller decides whether existing or deleted objects are found.
     pub fn find_in<V: StateView>(
         &self,
         view: &V,
@@ -461,7 +464,7 @@ impl ObjectSelector {
     /// the wrong kind.
     ///
     /// `holder` returns the id of the object that owns a unique value, `object` the object with an
-    /// id.
+    /// id. The outer error is that of a failed read.
     pub fn find<E>(
         &self,
         holder: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
@@ -476,8 +479,6 @@ impl ObjectSelector {
             Some(id) => object(&id)?,
             None => None,
         };
-        // The index of unique values also maps a reserved former username to its last owner, so
-        // check that the object still has the name.
         let found = found.filter(|object| self.matches(object));
         Ok(match found {
             None => Err(Rejection::NotFound {
@@ -493,7 +494,7 @@ impl ObjectSelector {
     }
 }
 
-/// Formats the selector for messages: `account 0189...` or `` username `ana` ``.
+/// Formats the selector for messages: `account 0189...` or `` account named `ana` ``.
 impl fmt::Display for ObjectSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -59,8 +59,8 @@ pub enum DueTask {
     ForgetCopies(Revision),
     /// Removes this session at the end of its lifetime, and notifies its apps.
     EndSession(TokenId),
-    /// Upgrades the tokens after this id to the current feature level, and schedules the expiry of
-    /// sessions.
+    /// Goes through the tokens after this id: schedules the expiry of sessions, and upgrades tokens
+    /// of every purpose to the current feature level.
     ScheduleSessions(TokenId),
     /// Removes this request for membership.
     ExpireRequest(RequestKey),
@@ -106,10 +106,12 @@ pub(crate) fn follow_validity(
     let mut events: Vec<_> = old_deadlines
         .map(StateChangeEvent::DeadlineRemoved)
         .collect();
-    // Reschedule both attributes, because they may have shared a removed deadline. Skip deletions
-    // (only their records have `origin`), where `account` still has its last values.
+    // After a deletion, `account` still has its last values, which must not be scheduled again.
+    // Only the record of a deletion has an `origin`.
     let is_deletion = record.origin.is_some();
     if changed.count() > 0 && !is_deletion {
+        // Schedule both attributes even if only one changed: if their times were equal, they shared
+        // a deadline that is removed above.
         events.extend(schedule(account, record.stamp.time));
     }
     events
@@ -140,7 +142,8 @@ pub(crate) fn session_deadline(token: &AccountToken) -> Option<Deadline> {
 }
 
 /// One step of [`DueTask::ScheduleSessions`]: schedules the expiry of the sessions among the next
-/// tokens after `after`, and converts these tokens to the form that `level` stores.
+/// tokens after `after`, and converts these tokens to the form that `level` stores. From
+/// `SAFE_DEFAULTS` on, it also removes the API tokens that disabled or expired users have kept.
 pub(crate) fn upgrade_tokens<V: StateView>(
     view: &V,
     now: Time,
@@ -197,6 +200,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                         expired.push(membership);
                     }
                 }
+                // `events` is not needed: ending a membership also removes its deadline.
                 return self.end_memberships(group, &expired);
             }
             DueTask::PassValidity(account) => {
@@ -212,6 +216,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 events.extend(last.map(|last| requeue(DueTask::ScheduleAccounts(last.id))));
             }
             DueTask::EndSession(id) => {
+                // This ends all expired sessions and grants of the account, not just this one.
                 if let Some(session) = view.token(&id)? {
                     let mut logins = Logins::for_account(view, now, &session.account)?;
                     logins.expire(view.login_epoch()?);
@@ -239,7 +244,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// Gives an account a new version with the same attributes, so that readers of the history
-    /// learn that it has become valid or has expired.
+    /// learn that it has become valid or has expired. Expiry revokes the same credentials as
+    /// disabling the account.
     fn pass_validity(
         self,
         before: DirectoryObject,

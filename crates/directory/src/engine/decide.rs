@@ -15,7 +15,7 @@ use crate::{
         command::{Command, Operation, RequestFingerprint},
         deadline::follow_validity,
         event::{CommandOutcome, CommandReply, Effect, ObjectChangeSummary, StateChangeEvent},
-        execute::{ExecutionError, OperationExecution},
+        execute::{Execution, ExecutionError, OperationExecution},
         level::FeatureLevel,
         planted::{PlantedBug, has_small_steps, is_planted},
         rejection::Rejection,
@@ -157,9 +157,6 @@ fn execute_new_request<V: StateView>(
         result,
     };
 
-    // Execute the operation. The `follow_*` functions then add the events that keep dependent state
-    // consistent with it: rule-based groups, invitations, deadlines, membership requests and
-    // provisioning.
     let stamp = ChangeMetadata {
         time: now,
         actor: command.principal.actor(),
@@ -172,36 +169,15 @@ fn execute_new_request<V: StateView>(
         principal: &command.principal,
         retention,
     };
-    let mut object = None;
-    let mut recorded = None;
+    // `follow_rules` adds the consequences for rule-based groups, and may reject the operation.
     let executed = execution
         .execute(&command.operation)
         .and_then(|executed| follow_rules(view, &command.principal, &command.operation, executed));
-    let result = match executed {
-        Ok(executed) => {
-            events.extend(executed.events);
-            recorded = executed.record;
-            if let Some(HistoryRecord::Object(record)) = recorded.as_deref_mut() {
-                events.extend(keep_apps_closed(view, revision, record)?);
-            }
-            Ok(match executed.object {
-                None => Effect::Directory,
-                Some((change_kind, changed)) => {
-                    events.extend(follow_account(view, now, revision, change_kind, &changed)?);
-                    if let Some(record) = recorded.as_ref().and_then(|record| record.object())
-                        && view.level()? >= FeatureLevel::DEADLINES
-                    {
-                        events.extend(follow_validity(record, &changed));
-                        events.extend(delegation::follow(view, record, &changed)?);
-                        events.extend(follow_addresses(view, revision, record)?);
-                        events.extend(follow_departure(view, revision, record, &changed, &events)?);
-                        events.extend(follow_rename(view, record, &events)?);
-                    }
-                    let change = ObjectChangeSummary::new(change_kind, &changed);
-                    object = Some(changed);
-                    Effect::Object(change)
-                }
-            })
+    let (result, object, recorded) = match executed {
+        Ok(mut executed) => {
+            let effect = add_events(view, now, revision, &mut executed, &mut events)?;
+            let object = executed.object.map(|(_, object)| object);
+            (Ok(effect), object, executed.record)
         }
         Err(ExecutionError::ReadFailed(error)) => return Err(error),
         // This rejection is not stored as the request's outcome: a retry may succeed, for example
@@ -210,16 +186,20 @@ fn execute_new_request<V: StateView>(
             let outcome = to_outcome(Err(rejection));
             return Ok(Decision::without_execution(outcome, events));
         }
-        Err(ExecutionError::Rejected(rejection)) => Err(rejection),
+        Err(ExecutionError::Rejected(rejection)) => (Err(rejection), None, None),
     };
 
-    // Store the outcome and the history record. Each command that gets here also does a bounded
-    // amount of cleanup, so that no single command has to do all of it.
     let outcome = to_outcome(result);
+
+    // Each command that gets here does a bounded amount of cleanup, so that no single command has
+    // to do all of it: expired tombstones and reserved names, the memberships of deleted large
+    // groups, the origins of memberships, and the history of purged objects.
     remove_expired(view, now, &mut events)?;
     remove_unrestorable(view, &mut events)?;
     events.extend(forget_origins(view, &events)?);
     continue_redaction(view, &mut events)?;
+
+    // Store the outcome and the history record, and remove old ones that need not be kept.
     events.push(StateChangeEvent::OutcomeRecorded {
         request: command.request,
         outcome: outcome.clone(),
@@ -236,6 +216,37 @@ fn execute_new_request<V: StateView>(
         object,
         events,
     })
+}
+
+/// Moves the events of an accepted operation to `events`, and adds those that keep dependent state
+/// consistent with it: access to apps, invitations, deadlines, membership requests and
+/// provisioning. Returns the effect that the client is told.
+fn add_events<V: StateView>(
+    view: &V,
+    now: Time,
+    revision: Revision,
+    executed: &mut Execution,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<Effect, V::Error> {
+    events.append(&mut executed.events);
+    if let Some(record) = executed.record_mut() {
+        events.extend(keep_apps_closed(view, revision, record)?);
+    }
+    let Some((change_kind, changed)) = &executed.object else {
+        return Ok(Effect::Directory);
+    };
+    events.extend(follow_account(view, now, revision, *change_kind, changed)?);
+    if let Some(record) = executed.record.as_deref().and_then(HistoryRecord::object)
+        && view.level()? >= FeatureLevel::DEADLINES
+    {
+        events.extend(follow_validity(record, changed));
+        events.extend(delegation::follow(view, record, changed)?);
+        events.extend(follow_addresses(view, revision, record)?);
+        events.extend(follow_departure(view, revision, record, changed, events)?);
+        events.extend(follow_rename(view, record, events)?);
+    }
+    let summary = ObjectChangeSummary::new(*change_kind, changed);
+    Ok(Effect::Object(summary))
 }
 
 /// Rejects a command whose feature level is above that of the directory. This needs only the
@@ -257,16 +268,13 @@ fn reject_for_level<V: StateView>(
     needed: FeatureLevel,
 ) -> Result<Decision, V::Error> {
     let (_, events) = set_clock(retention, view, time)?;
-    let level = view.level()?;
+    let current = view.level()?;
     let outcome = CommandOutcome {
         // A dummy fingerprint is enough: this rejection is not stored, so no retry is compared with
         // it.
         fingerprint: RequestFingerprint::from_bytes([0; 16]),
         revision,
-        result: Err(Rejection::FeatureLevel {
-            needed,
-            current: level,
-        }),
+        result: Err(Rejection::FeatureLevel { needed, current }),
     };
     Ok(Decision::without_execution(outcome, events))
 }
@@ -304,12 +312,14 @@ fn request_reused(command: &Command) -> Rejection {
 /// another id.
 fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
     let caller_account = command.principal.account();
+    // A new login may reuse the id of a session of the same `owner`, and then continues it.
     let is_token_id_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
         Ok(match view.token(&new.id)? {
             Some(stored) => !continues_session(view, owner, &stored, new)?,
             None => false,
         })
     };
+    // The memberships of a deleted large group can stay stored longer than its tombstone.
     let is_object_id_taken = |id| -> Result<bool, V::Error> {
         Ok(view.object(id)?.is_some()
             || view.tombstone(id)?.is_some()
@@ -324,10 +334,10 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);
             // After a login via a provider, the principal is the provider and not the user.
-            let owner = login
-                .link
-                .as_ref()
-                .map_or(caller_account, |_| Some(login.account));
+            let owner = match login.link {
+                Some(_) => Some(login.account),
+                None => caller_account,
+            };
             Ok(is_token_id_taken(&login.session, owner)? || has_any_token(view, device)?)
         }
         Operation::Import(import) => {

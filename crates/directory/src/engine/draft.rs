@@ -32,11 +32,11 @@ pub struct Draft<'a, V> {
     owners: BTreeMap<UniqueValueKey, Option<ObjectId>>,
     /// The changed memberships: `true` if one was added, `false` if it was removed.
     memberships: BTreeMap<GroupMembership, bool>,
-    /// `memberships`, keyed by member and group.
+    /// A copy of `memberships`, keyed by member and group, to look up the groups of a member.
     groups: BTreeMap<(ObjectId, ObjectId), bool>,
     /// The changed expiry times of memberships, by member and group; `None` for a permanent one.
     ends: BTreeMap<(ObjectId, ObjectId), Option<Time>>,
-    /// The memberships in `ends`.
+    /// The memberships in `ends`, including those that became permanent.
     timed: BTreeSet<GroupMembership>,
     /// The changed origins of memberships (the reasons why they exist), by member and group.
     origins: BTreeMap<(ObjectId, ObjectId), Vec<crate::Origin>>,
@@ -65,7 +65,7 @@ impl<'a, V: StateView> Draft<'a, V> {
     }
 
     /// Adds the changes of a command, unless the rules reject it. A group's new rule is applied to
-    /// all users before this returns.
+    /// all users before this returns. The outer error is that of a failed read.
     pub fn execute(
         &mut self,
         revision: Revision,
@@ -217,10 +217,12 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
         let mut ids = self.index.get(key).cloned().unwrap_or_default();
         ids.extend(self.base.indexed(key)?);
         let has_key = |object: &DirectoryObject| object.index_keys(self.schema()).contains(key);
-        ids.retain(|id| {
-            self.objects
-                .get(id)
-                .is_none_or(|changed| changed.as_ref().is_some_and(has_key))
+        ids.retain(|id| match self.objects.get(id) {
+            Some(Some(changed)) => has_key(changed),
+            // The draft has deleted the object.
+            Some(None) => false,
+            // The object is unchanged, so the index of the base is right.
+            None => true,
         });
         Ok(ids.into_iter().collect())
     }

@@ -178,6 +178,9 @@ pub(crate) type RuleResult<V, T = Execution> = Result<T, ExecutionError<<V as Ob
 impl<V: StateView> OperationExecution<'_, V> {
     /// Checks the client's permissions and computes what the operation changes. The state itself
     /// stays unchanged.
+    ///
+    /// Where an arm does not call `authorize`, its method checks the permissions, or the operation
+    /// is one that only servers propose.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
         let authorize = |action: Action<'_>| {
@@ -210,13 +213,15 @@ impl<V: StateView> OperationExecution<'_, V> {
             } => {
                 let before = find(view, target)?;
                 // A group's owner may change its members without a role, under the rules for
-                // owners.
+                // owners. This operation has neither a duration nor a reason for the memberships.
                 if let Some(change) = operation.as_members_only()
                     && self.acts_as_owner(&before)?
                 {
                     check_version(&before, *expected_version)?;
                     return self.change_as_owner(before, change.members, Term::Default, "");
                 }
+                // Members have a permission of their own. A change of both members and other data
+                // needs both permissions.
                 if operation.as_members_only().is_none() {
                     authorize(Action::Change(&before, edits, verifier.into()))?;
                 }
@@ -385,6 +390,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         check_nested_groups(view, &object, self.retention.deleted_subgroups_max)?;
         let id = object.id;
         let mut events = Vec::new();
+        // Take the object out of staged membership changes. That yields the groups which it has
+        // already left, but without a history record so far.
         let unrecorded_groups = prepare_deletion(view, &object, &mut events)?;
         events.push(StateChangeEvent::ObjectRemoved { id });
         let tombstone = self.tombstone(&object)?;
@@ -398,6 +405,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let ended = self.memberships_of_deleted(&object, is_large, unrecorded_groups)?;
         let mut memberships = ended.memberships;
+        // Remember the memberships, so that a restore can bring them back.
         if tombstone.is_some() {
             for &membership in &memberships {
                 events.push(StateChangeEvent::FormerMembershipStored {
@@ -437,6 +445,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     fn configure(self, changes: &[SettingChange]) -> RuleResult<V> {
+        // One record for each setting: if a setting is changed twice, the last change counts.
         let mut records: BTreeMap<DirectorySetting, SettingDiff> = BTreeMap::new();
         for change in changes {
             let setting = change.setting();
@@ -468,7 +477,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     fn define(self, definition: &Definition) -> RuleResult<V> {
         let schema = self.view.schema();
         // Below `YIELDED_NAMES`, the names of built-in attributes are reserved, because servers of
-        // older versions reject those that they know.
+        // older versions reject those that they know. A `row` is an attribute of the schema.
         let level = self.view.level()?;
         let builtin = schema.by_builtin_name(definition.name());
         let reserved_builtin =
@@ -697,12 +706,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         // A new hash of the same password changes nothing for the account: sessions that were
         // opened with it stay valid, and the history has no record.
-        let keeps_password = matches!(hash_change, HashChange::Rehash(_))
+        let is_rehash = matches!(hash_change, HashChange::Rehash(_));
+        let keeps_password = is_rehash
             && old_verifier.is_some()
             && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
         let verifier_changed = verifier != old_verifier;
         let keeps_members = members.changes.is_empty() && members.ends.is_empty();
-        if after == before && keeps_members && (keeps_password || !verifier_changed) {
+        let needs_password_version = verifier_changed && !keeps_password;
+        if after == before && keeps_members && !needs_password_version {
             // The object keeps its version. At most a new hash of the same password is stored.
             let stored = if verifier_changed { verifier } else { None };
             let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
@@ -712,12 +723,14 @@ impl<V: StateView> OperationExecution<'_, V> {
                 ..Execution::unchanged(before)
             });
         }
+
+        // Something differs, so the object gets a new version.
         after.set_version(revision, stamp);
-        if verifier_changed && !keeps_password {
+        if needs_password_version {
             after.password_version = verifier.as_ref().map(|_| revision);
         }
         // A first passkey, added with a reset link, has the effects of a new password.
-        let is_new_password = verifier_changed && !matches!(hash_change, HashChange::Rehash(_));
+        let is_new_password = verifier_changed && !is_rehash;
         let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
         let credential_changed = is_new_password || is_first_factor;
         // Record whether an unauthenticated client or someone trusted has set the credential.
@@ -741,13 +754,14 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
 
-        events.extend(revocations_for_change(
-            view,
-            &before,
-            &after,
-            credential_changed,
-            changes.password_by,
-        )?);
+        let credential = if !credential_changed {
+            CredentialChange::Unchanged
+        } else if is_own_session(view, changes.password_by, &id)? {
+            CredentialChange::InOwnSession
+        } else {
+            CredentialChange::Elsewhere
+        };
+        events.extend(revocations_for_change(view, &before, &after, credential)?);
         let record = ChangeRecord {
             members: members.changes,
             ends: members.ends,
@@ -757,36 +771,47 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// The events that revoke the sessions and tokens which a change of an object invalidates.
-/// `credential_changed` says whether the password has changed or a first MFA method was added, and
-/// `password_by` is as in [`ObjectEdits`].
+/// Whether a change sets or removes the password or adds a first MFA method, and where it was made.
+#[derive(Clone, Copy)]
+enum CredentialChange {
+    Unchanged,
+    /// The user has set a first credential in their own session.
+    InOwnSession,
+    /// Any other change of the credential, such as by an admin or with a password reset link.
+    Elsewhere,
+}
+
+/// The events that revoke the sessions and tokens which a change of an object invalidates. A
+/// [`Remedy`] revokes the credentials that its table lists for that kind of change.
 fn revocations_for_change<V: StateView>(
     view: &V,
     before: &DirectoryObject,
     after: &DirectoryObject,
-    credential_changed: bool,
-    password_by: Option<&Principal>,
+    credential: CredentialChange,
 ) -> RuleResult<V, Vec<StateChangeEvent>> {
     let id = before.id;
-    let mut events = Vec::new();
     let now = after.changed.time;
-    let keeps_sessions = credential_changed && is_own_session(view, password_by, &id)?;
     let loses_email = before
         .values(MAIL)
         .iter()
         .any(|email| !after.has_address(email));
-    if credential_changed && !keeps_sessions {
-        events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
-    } else if !after.may_log_in(now) {
-        events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
-    } else if keeps_sessions {
-        // The user has set a first credential in their own session. Revoke only the reset
-        // links, which were issued while the account had no password.
-        events.extend(end_tokens(view, now, &id, |token| {
+    let mut events = Vec::new();
+    match credential {
+        CredentialChange::Elsewhere => {
+            events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
+        }
+        CredentialChange::InOwnSession | CredentialChange::Unchanged if !after.may_log_in(now) => {
+            events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
+        }
+        // Revoke only the reset links, which were issued while the account had no password.
+        CredentialChange::InOwnSession => events.extend(end_tokens(view, now, &id, |token| {
             token.purpose == TokenPurpose::PasswordLink
-        })?);
-    } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
-        events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
+        })?),
+        CredentialChange::Unchanged => {
+            if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
+                events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
+            }
+        }
     }
     // Below level 16, `Remedy::PasswordChanged` keeps API tokens. They are revoked only here,
     // when a trusted password replaces one that an unauthenticated client has set.
@@ -823,6 +848,7 @@ fn edit<V: StateView>(
     edits: &[AttributeEdit],
     next_posix_number: Option<&AttributeValue>,
 ) -> Result<(), ExecutionError<V::Error>> {
+    // Replace the names in references to other objects by ids.
     let mut edits = resolve(view, object, edits)?;
     let level = view.level()?;
     if level >= FeatureLevel::SPELLINGS {
@@ -889,6 +915,7 @@ pub(crate) fn unique_value_events<V: StateView>(
         for ownership in [Ok(ownership)].into_iter().chain(spelling_owners) {
             match ownership? {
                 Ownership::Nobody | Ownership::Same => {}
+                // The value is free once these events have removed an obsolete claim to it.
                 Ownership::Ended(events) => assignments.extend(events),
                 Ownership::Other {
                     id,

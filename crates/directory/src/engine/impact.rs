@@ -15,7 +15,8 @@ use crate::{
 /// The effect of a command on the answers of other servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Impact {
-    /// The command was rejected, or is a retry. Its answer may depend on an earlier change.
+    /// The command only yields an answer: it was rejected, or is a retry. That answer may depend on
+    /// an earlier change.
     Answer,
     /// The command begins or uses a login, or records the leader's progress, and revokes nothing.
     Login,
@@ -30,6 +31,7 @@ impl Impact {
         command: &Command,
         decision: &Decision,
     ) -> Result<Self, V::Error> {
+        // A retry of a successful request has a successful result too, but stores no outcome.
         let records_outcome = |event: &_| matches!(event, StateChangeEvent::OutcomeRecorded { .. });
         let is_executed =
             decision.outcome.result.is_ok() && decision.events.iter().any(records_outcome);
@@ -49,6 +51,8 @@ impl Impact {
     }
 }
 
+/// Whether an operation can be an [`Impact::Login`], which includes the records of the leader's
+/// progress. Its events decide whether it is one.
 fn may_be_login(operation: &Operation) -> bool {
     matches!(
         operation,
@@ -77,6 +81,7 @@ fn revokes_nothing<V: StateView>(
 ) -> Result<bool, V::Error> {
     Ok(match event {
         StateChangeEvent::TokenStored(token) => match view.token(&token.id)? {
+            // The token is new.
             None => token.purpose.is_login() || token.purpose == TokenPurpose::RememberedDevice,
             Some(before) => {
                 is_unusable(view, now, &before)? || differs_only_in_usage(before, token)
@@ -112,6 +117,7 @@ fn is_unusable<V: StateView>(view: &V, now: Time, token: &AccountToken) -> Resul
     if token.has_ended(view, now)? || token.is_ended_grant() {
         return Ok(true);
     }
+    // A grant that does not outlive its session is also unusable once that session is over.
     let Some(grant) = token
         .grant
         .as_ref()

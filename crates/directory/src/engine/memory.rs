@@ -54,7 +54,9 @@ use crate::{
 pub struct MemoryState {
     schema: Schema,
     objects: BTreeMap<ObjectId, DirectoryObject>,
+    /// The owner of each unique value, such as a username.
     unique: BTreeMap<UniqueValueKey, ObjectId>,
+    /// Password hashes.
     verifiers: BTreeMap<ObjectId, StoredHash>,
     tokens: BTreeMap<TokenId, AccountToken>,
     last_logins: BTreeMap<ObjectId, Time>,
@@ -76,6 +78,7 @@ pub struct MemoryState {
     /// Membership changes that are too large for one command.
     staged_changes: BTreeMap<StagedChangeId, StagedChange>,
     staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
+    /// Purged objects whose history is still being redacted, each with the next revision to redact.
     deferred_redactions: BTreeMap<ObjectId, Revision>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
     /// The memberships that ended with a deletion, each after the id of the deleted object.
@@ -86,13 +89,17 @@ pub struct MemoryState {
     /// Only rises. Request ids that carry a time are checked against it, because the outcomes of
     /// older ones may have been removed.
     timed_requests_floor: Time,
+    /// The history.
     changes: BTreeMap<Revision, HistoryRecord>,
+    /// Changes that belong to an object's history although they gave it no new version.
     mentions: BTreeSet<(ObjectId, Revision)>,
     changes_bytes: u64,
+    /// Highest revision whose record was removed from the history.
     changes_floor: Revision,
     /// The counter from which POSIX numbers are assigned.
     next_number: u64,
     settings: BTreeMap<DirectorySetting, u64>,
+    /// For each holder of revoked certificates, the issue time up to which they are revoked.
     revoked: BTreeMap<HolderName, Time>,
     sso: Option<SsoConfiguration>,
     certificates: crate::Certificates,
@@ -269,7 +276,9 @@ impl MemoryState {
                 self.remove_expiry(time, ExpiringItem::Reservation(reservation.clone()));
             }
             StateChangeEvent::AttributeDefined(row) => self.schema = self.schema.with(row.clone()),
-            StateChangeEvent::ChangeRecorded { revision, record } => self.record(*revision, record),
+            StateChangeEvent::ChangeRecorded { revision, record } => {
+                self.record_change(*revision, record)
+            }
             StateChangeEvent::ChangeRedacted {
                 revision,
                 keeps_permissions,
@@ -281,7 +290,7 @@ impl MemoryState {
                 *recorded = HistoryRecord::Object(record.redacted(*keeps_permissions));
                 self.changes_bytes += recorded.bytes();
             }
-            StateChangeEvent::ChangeForgotten { revision } => self.forget(*revision),
+            StateChangeEvent::ChangeForgotten { revision } => self.forget_change(*revision),
             StateChangeEvent::NumberCounterAdvanced { next } => {
                 assert!(*next > self.next_number, "numbers are only counted up");
                 self.next_number = *next;
@@ -346,7 +355,7 @@ impl MemoryState {
         assert!(self.expiries.remove(&expiry), "it would have ended");
     }
 
-    fn record(&mut self, revision: Revision, record: &HistoryRecord) {
+    fn record_change(&mut self, revision: Revision, record: &HistoryRecord) {
         let last = self.changes.last_key_value();
         assert!(last.is_none_or(|(last, _)| *last < revision), "in order");
         self.changes_bytes += record.bytes();
@@ -355,7 +364,7 @@ impl MemoryState {
         self.changes.insert(revision, record.clone());
     }
 
-    fn forget(&mut self, revision: Revision) {
+    fn forget_change(&mut self, revision: Revision) {
         let oldest = self.changes.pop_first();
         let (oldest, record) = oldest.expect("a change to forget");
         assert_eq!(oldest, revision, "the oldest change is forgotten first");
@@ -721,6 +730,7 @@ impl StateView for MemoryState {
     }
 
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
+        // `id` is an account, which gets all its requests, or a group, which gets the open ones.
         let requests = self.membership_requests.values().filter(|request| {
             request.key.account == *id
                 || (request.key.group == *id && request.state == RequestState::Open)

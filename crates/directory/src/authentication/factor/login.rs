@@ -16,7 +16,7 @@ use crate::{
         rejection::Rejection,
         view::StateView,
     },
-    model::{Revision, Time},
+    model::{Revision, Time, object::DirectoryObject},
     permissions::Action,
     providers::{check_binding, check_linked},
     site::settings::DirectorySetting,
@@ -39,45 +39,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         let factor =
             factor.filter(|factor| factor.account == account.id && !factor.is_expired(now));
         let mut factor = factor.ok_or_else(|| factor_rejection(id))?;
-        let passkey_principal = Principal::Token {
-            id,
-            account: account.id,
-        };
-        let is_passwordless = *self.principal == passkey_principal;
-        let method = match (factor.purpose, is_passwordless) {
-            (TokenPurpose::SecondFactor(SecondFactorKind::Passkey), true)
-                if account.may_log_in(now) =>
-            {
-                // A passkey must not bypass a provider through which the user has to log in.
-                check_binding(view, &account, None)?;
-                LoginMethod::Passkey
-            }
-            (TokenPurpose::SecondFactor(kind), false) if login.link.is_some() => {
-                LoginMethod::ProviderAnd(kind)
-            }
-            (TokenPurpose::RememberedDevice, false) if login.link.is_some() => {
-                LoginMethod::ProviderOnRememberedDevice
-            }
-            (TokenPurpose::SecondFactor(kind), false) => LoginMethod::PasswordAnd(kind),
-            (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
-            _ => return Err(factor_rejection(id)),
-        };
+        let method = self.login_method(login, &account, factor.purpose)?;
+        self.check_first_step(login, &account, method)?;
 
-        // Check the first step of the login: the identity provider or the password.
-        if let Some(link) = &login.link {
-            let (_, linked) = check_linked(view, now, self.principal, link)?;
-            if linked.id != account.id {
-                return Err(factor_rejection(id));
-            }
-        } else if method != LoginMethod::Passkey {
-            let action = Action::CreateToken(&account, TokenPurpose::Session);
-            self.check_permissions(action)?;
-        }
         let mut events = Vec::new();
         // `confirms` means that the user has also used a password reset link. Together with a
         // factor, that confirms all their factors.
         if login.confirms && method.used_factor() {
             confirm(&mut factor);
+            // `tokens_at(.., None)` reads all tokens except those of logins to apps.
             for mut other in view.tokens_at(&account.id, None)? {
                 if other.id != id && confirm(&mut other) {
                     events.push(other.into_event());
@@ -92,8 +62,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             _ => None,
         };
         for (new, method) in [(&login.session, method)].into_iter().chain(device) {
-            // The events for the session and for the device both remove the account's expired
-            // tokens.
+            // Both tokens yield events that remove the account's expired tokens, and a token must
+            // not be removed twice.
             for event in self.new_token_events(&account, new, method)? {
                 if !events.contains(&event) {
                     events.push(event);
@@ -101,6 +71,56 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         Ok(self.without_record(events))
+    }
+
+    /// Derives the login method from what the user proved first and from the `purpose` of the token
+    /// in `login.proof`. Rejects combinations that are not a way to log in.
+    fn login_method(
+        &self,
+        login: &SecondFactorLogin,
+        account: &DirectoryObject,
+        purpose: TokenPurpose,
+    ) -> RuleResult<V, LoginMethod> {
+        let id = login.proof.token;
+        let passwordless_principal = Principal::Token {
+            id,
+            account: account.id,
+        };
+        if *self.principal == passwordless_principal {
+            let is_passkey = purpose == TokenPurpose::SecondFactor(SecondFactorKind::Passkey);
+            if !is_passkey || !account.may_log_in(self.stamp.time) {
+                return Err(factor_rejection(id));
+            }
+            // A passkey must not bypass a provider through which the user has to log in.
+            check_binding(self.view, account, None)?;
+            return Ok(LoginMethod::Passkey);
+        }
+        Ok(match (&login.link, purpose) {
+            (Some(_), TokenPurpose::SecondFactor(kind)) => LoginMethod::ProviderAnd(kind),
+            (Some(_), TokenPurpose::RememberedDevice) => LoginMethod::ProviderOnRememberedDevice,
+            (None, TokenPurpose::SecondFactor(kind)) => LoginMethod::PasswordAnd(kind),
+            (None, TokenPurpose::RememberedDevice) => LoginMethod::RememberedDevice,
+            _ => return Err(factor_rejection(id)),
+        })
+    }
+
+    /// Checks the step before the factor: the login at the identity provider, or the password. A
+    /// login with only a passkey has no such step.
+    fn check_first_step(
+        &self,
+        login: &SecondFactorLogin,
+        account: &DirectoryObject,
+        method: LoginMethod,
+    ) -> RuleResult<V, ()> {
+        if let Some(link) = &login.link {
+            let (_, linked_user) = check_linked(self.view, self.stamp.time, self.principal, link)?;
+            if linked_user.id != account.id {
+                return Err(factor_rejection(login.proof.token));
+            }
+        } else if method != LoginMethod::Passkey {
+            self.check_permissions(Action::CreateToken(account, TokenPurpose::Session))?;
+        }
+        Ok(())
     }
 
     /// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked
@@ -155,10 +175,12 @@ fn use_factor<E>(
     let (TokenPurpose::SecondFactor(kind), Some(credential)) =
         (factor.purpose, &mut factor.credential)
     else {
+        // A remembered device has no protection against replay: it is meant to be used again.
         return Ok(factor.into_event());
     };
     check_unlocked(credential, now)?;
-    // Reject a replay: each use of an authenticator app or a passkey raises `next_step` below.
+    // Reject a replay. `step` is the time step of a one-time code, or the revision at which a
+    // passkey's challenge was issued. Each use of these factors raises `next_step` below.
     if proof.step < credential.next_step && !is_planted(PlantedBug::CodeAcceptedTwice) {
         return Err(factor_rejection(factor.id));
     }
@@ -173,7 +195,8 @@ fn use_factor<E>(
         }
         SecondFactorKind::Passkey => {
             // If the signature counter of a passkey does not rise, a copy of the key exists
-            // (WebAuthn, section 6.1.1). Keys that do not count always report 0.
+            // (WebAuthn, section 6.1.1). Keys that do not count always report 0. A synced passkey
+            // is meant to have copies.
             let has_stalled =
                 credential.sign_count > 0 && proof.sign_count <= credential.sign_count;
             if has_stalled && !credential.is_synced {

@@ -30,13 +30,15 @@ impl LoginRequirement {
         object.is_set(self.attribute())
     }
 
-    /// Whether the directory, a group or a role sets the requirement. Services have no second
-    /// factors, so no requirement applies to them.
+    /// Whether the requirement applies to an account: by the setting for everybody, through one of
+    /// its groups, or because it has a role. Services have no second factors, so no requirement
+    /// applies to them.
     pub fn applies_to<O: ObjectView>(
         self,
         objects: &O,
         account: &ObjectId,
     ) -> Result<bool, O::Error> {
+        // This finds the apps that set the requirement too, but they have no members.
         let groups = objects.indexed(&SearchKey::for_text(self.attribute(), "true"))?;
         let is_for_everybody = match self.setting_for_everybody() {
             Some(setting) => objects.setting(setting)? != 0,
@@ -58,8 +60,8 @@ impl LoginRequirement {
         if objects.setting(setting)? == 0 || !has_role(objects, account)? {
             return Ok(false);
         }
-        // Without single sign-on, nobody could meet the requirement, so it applies only if it was
-        // set explicitly.
+        // Without single sign-on, nobody could meet the requirement, so the setting's default
+        // does not count: only a value that an admin has stored does.
         Ok(objects.has_sso()? || objects.stored_setting(setting)?.is_some())
     }
 

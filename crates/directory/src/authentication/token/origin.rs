@@ -48,6 +48,7 @@ impl AccountToken {
     }
 
     /// Whether this is an API token that a disabled or expired user kept below feature level 16.
+    /// Among the API tokens of users, only those from that time have no `is_trusted`.
     pub(crate) fn belongs_to_leaver<O: ObjectView>(
         &self,
         objects: &O,
@@ -69,18 +70,7 @@ impl AccountToken {
         };
         let mut token = self.clone();
         if is_api_token(self.purpose, &user) && self.is_trusted.is_none() {
-            // The token is trusted if someone else created it, or if the user already had an MFA
-            // method: from then on, a password alone could not create a token.
-            let is_older_mfa_method = |other: &Self| {
-                other.second_factor().is_some() && other.created.time <= self.created.time
-            };
-            token.is_trusted = Some(
-                self.created.actor != ChangeAuthor::Account(user.id)
-                    || view
-                        .tokens_at(&user.id, None)?
-                        .iter()
-                        .any(is_older_mfa_method),
-            );
+            token.is_trusted = Some(self.infer_trust(view)?);
         }
         if self.login.is_by_provider() && self.provider.is_none() {
             // A session names its provider as its author. A grant takes the provider of its
@@ -101,6 +91,20 @@ impl AccountToken {
         }
         Ok((token != *self).then_some(token))
     }
+
+    /// Whether an API token from below feature level 16 counts as trusted: someone other than its
+    /// user created it, or the user already had an MFA method. From then on, a password alone could
+    /// not create a token.
+    fn infer_trust<V: StateView>(&self, view: &V) -> Result<bool, V::Error> {
+        if self.created.actor != ChangeAuthor::Account(self.account) {
+            return Ok(true);
+        }
+        let is_older_mfa_method = |other: &Self| {
+            other.second_factor().is_some() && other.created.time <= self.created.time
+        };
+        let non_grants = view.tokens_at(&self.account, None)?;
+        Ok(non_grants.iter().any(is_older_mfa_method))
+    }
 }
 
 /// Sets [`AccountToken::is_trusted`] and [`AccountToken::provider`] of a new token.
@@ -110,6 +114,8 @@ pub(super) fn record_origin<V: StateView>(
     account: &DirectoryObject,
     token: &mut AccountToken,
 ) -> Result<(), V::Error> {
+    // API tokens and grants inherit the provider of the token with which their own user has
+    // requested them, usually a session. A new session names its provider as its author.
     let is_own = principal.account() == Some(account.id);
     let session = if is_own { principal.token(view)? } else { None };
     let session_provider = session.as_ref().and_then(|session| session.provider);

@@ -58,24 +58,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         if new.purpose == TokenPurpose::PasswordLink {
-            // If an LDAP source checks the password, a reset link cannot set it, and only serves to
-            // confirm the user's MFA methods. A link that users create for themselves proves
-            // nothing, so it is rejected then.
-            if self.stamp.actor == ChangeAuthor::Account(account.id)
-                || self.view.level()? < FeatureLevel::SAFE_DEFAULTS
-            {
-                crate::sources::check_local_password(self.view, &account)?;
-            }
-            let block = account.login_block(self.stamp.time);
-            if matches!(block, Some(LoginBlock::Disabled | LoginBlock::Expired))
-                && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
-            {
-                return reject_violation(
-                    self.view.schema(),
-                    DISABLED,
-                    SchemaViolation::LinkWhileDisabled,
-                );
-            }
+            self.check_new_reset_link(&account)?;
         }
         // A grant inherits the login method of its session.
         let session = match &new.grant {
@@ -93,6 +76,25 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         Ok(self.token_result(account, effects, events))
+    }
+
+    /// Rejects a new password reset link that the account could not use.
+    fn check_new_reset_link(&self, account: &DirectoryObject) -> RuleResult<V, ()> {
+        let view = self.view;
+        // If an LDAP source checks the password, a link cannot set it. From `SAFE_DEFAULTS` on, the
+        // link still serves to confirm the user's MFA methods, unless users create it for
+        // themselves, which proves nothing. `check_local_password` passes all local passwords.
+        let is_own = self.stamp.actor == ChangeAuthor::Account(account.id);
+        if is_own || view.level()? < FeatureLevel::SAFE_DEFAULTS {
+            crate::sources::check_local_password(view, account)?;
+        }
+        let block = account.login_block(self.stamp.time);
+        if matches!(block, Some(LoginBlock::Disabled | LoginBlock::Expired))
+            && view.level()? >= FeatureLevel::SAFE_DEFAULTS
+        {
+            return reject_violation(view.schema(), DISABLED, SchemaViolation::LinkWhileDisabled);
+        }
+        Ok(())
     }
 
     /// Revokes tokens of an account.
@@ -127,14 +129,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         let app = token.app().copied();
         token.used_at = Some(token.rounded_use_time(now));
         let mut events = vec![token.into_event()];
-        if [
+        // Using one of these tokens counts as the account's last login.
+        let login_purposes = [
             TokenPurpose::Program,
             TokenPurpose::Session,
             TokenPurpose::Grant,
             TokenPurpose::ClientSecret,
-        ]
-        .contains(&purpose)
-        {
+        ];
+        if login_purposes.contains(&purpose) {
             events.extend(login_event(self.view, account, now)?);
         }
         if let Some(app) = app
@@ -176,7 +178,8 @@ pub(crate) fn continues_session<V: StateView>(
     stored: &AccountToken,
     new: &NewTokenSpec,
 ) -> Result<bool, V::Error> {
-    Ok([stored.purpose, new.purpose] == [TokenPurpose::Session; 2]
+    Ok(stored.purpose == TokenPurpose::Session
+        && new.purpose == TokenPurpose::Session
         && owner == Some(stored.account)
         && view.level()? >= FeatureLevel::CONTINUED_SESSIONS)
 }
@@ -223,18 +226,15 @@ impl<V: StateView> OperationExecution<'_, V> {
             record_origin(view, self.principal, account, &mut token)?;
         }
 
-        // Remove the tokens that have expired or are replaced. From `GRANT_STATES` on, `Logins`
-        // does that for sessions and grants. It reads the grants itself, so only the other tokens
-        // are read here, with `tokens_at(.., None)`. Below that level, `sessions` is empty.
+        // Remove the tokens that have expired or are replaced.
         let has_grant_states = view.level()? >= FeatureLevel::GRANT_STATES;
-        let tokens = if has_grant_states {
-            view.tokens_at(&account.id, None)?
+        let (sessions, others) = if has_grant_states {
+            // `Logins` is responsible for sessions and grants. It reads the grants itself.
+            let non_grants = view.tokens_at(&account.id, None)?.into_iter();
+            non_grants.partition(|token| token.purpose.is_login())
         } else {
-            view.tokens_of(&account.id)?
+            (Vec::new(), view.tokens_of(&account.id)?)
         };
-        let (sessions, others) = tokens
-            .into_iter()
-            .partition(|token| has_grant_states && token.purpose.is_login());
         let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_grant_states)?;
         let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
         if has_grant_states && new.purpose.is_login() {
@@ -257,8 +257,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// The ids of an account's tokens that have expired or that `new` replaces. With
-/// `has_grant_states`, sessions and grants are left to [`Logins`].
+/// The ids of those `tokens` of an account that have expired or that `new` replaces. Rejects `new`
+/// if it exceeds a limit and may not replace another token.
+///
+/// With `has_grant_states`, `tokens` has no sessions or grants: they are left to [`Logins`].
 fn replaced_tokens<E>(
     stamp: &ChangeMetadata,
     tokens: Vec<AccountToken>,
@@ -268,8 +270,7 @@ fn replaced_tokens<E>(
     let now = stamp.time;
     let (expired, mut others): (Vec<_>, Vec<_>) =
         tokens.into_iter().partition(|token| token.is_expired(now));
-    // Orphans are grants whose session has ended.
-    let orphans = others.iter().filter(|token| !has_session(token, &others));
+    let orphans = others.iter().filter(|token| is_orphan(token, &others));
     let mut ended: Vec<_> = expired
         .iter()
         .chain(orphans)
@@ -289,15 +290,7 @@ fn replaced_tokens<E>(
         TokenPurpose::DeviceLogin
             if has_grant_states && others.len() >= DirectoryLimit::Tokens.max() =>
         {
-            let hosts: Vec<_> = others
-                .iter()
-                .map(|token| token.created.client.host())
-                .collect();
-            let count_from = |host: &Option<_>| hosts.iter().filter(|other| *other == host).count();
-            let logins = others.iter().zip(&hosts);
-            let evicted =
-                logins.min_by_key(|(token, host)| (Reverse(count_from(host)), token.created.time));
-            ended.extend(evicted.map(|(token, _)| token.id));
+            ended.extend(oldest_from_busiest_host(&others));
         }
         // If the account has the maximum number of tokens, a new session or login to an app
         // replaces the oldest one. Refusing the login would let old sessions in other browsers lock
@@ -332,14 +325,25 @@ fn replaced_tokens<E>(
     Ok(ended)
 }
 
-/// Whether the browser session in which an app got `token` is among the `valid` tokens. Always true
-/// if `token` is not an app's grant, or if the grant outlives its session.
-fn has_session(token: &AccountToken, valid: &[AccountToken]) -> bool {
-    let grant = token
-        .grant
-        .as_ref()
-        .filter(|grant| !grant.outlives_session());
-    grant.is_none_or(|grant| valid.iter().any(|session| session.id == grant.session))
+/// The id of the oldest token from the IP address that has created the most of these tokens.
+fn oldest_from_busiest_host(tokens: &[AccountToken]) -> Option<TokenId> {
+    let hosts: Vec<_> = tokens
+        .iter()
+        .map(|token| token.created.client.host())
+        .collect();
+    let count_from = |host: &Option<_>| hosts.iter().filter(|other| *other == host).count();
+    let with_hosts = tokens.iter().zip(&hosts);
+    let oldest =
+        with_hosts.min_by_key(|(token, host)| (Reverse(count_from(host)), token.created.time));
+    oldest.map(|(token, _)| token.id)
+}
+
+/// Whether `token` is a grant that ends with its browser session, and that session is not among the
+/// `valid` tokens.
+fn is_orphan(token: &AccountToken, valid: &[AccountToken]) -> bool {
+    token.grant.as_ref().is_some_and(|grant| {
+        !grant.outlives_session() && !valid.iter().any(|session| session.id == grant.session)
+    })
 }
 
 /// Finds the tokens that a request selects, and the account that owns them. Selecting a session

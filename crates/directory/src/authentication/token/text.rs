@@ -78,7 +78,8 @@ impl PresentedToken {
     }
 
     /// Derives the token id and the digest for a client secret that an admin has chosen for an app,
-    /// because such a secret contains no id. `None` if the text is not a valid client secret.
+    /// because such a secret contains no id. Imported secrets get theirs in the same way, so this
+    /// returns `None` only if [`can_be_imported`](Self::can_be_imported) rejects the text.
     pub fn from_chosen_secret(app: &ObjectId, secret: &str) -> Option<Self> {
         let derive = |purpose: &str| {
             Sha256::new_with_prefix(purpose)

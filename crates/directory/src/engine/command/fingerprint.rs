@@ -66,11 +66,10 @@ impl Command {
                 hash.flag(verifier.is_some());
                 // An empty list adds nothing, not even its length. Stored fingerprints depend on
                 // that.
-                if members.is_empty() {
-                    &mut hash
-                } else {
-                    hash.selectors(members)
+                if !members.is_empty() {
+                    hash.selectors(members);
                 }
+                &mut hash
             }
             Operation::Change {
                 target,
@@ -88,9 +87,13 @@ impl Command {
                 });
                 hash.each(members, RequestFieldHasher::members)
             }
-            Operation::StageMembers { step, members } => hash.tag(27).step(step).members(members),
+            Operation::StageMembers { step, members } => {
+                hash.tag(27).staged_step(step).members(members)
+            }
             Operation::CommitStaged(commit) => {
-                hash.tag(28).step(&commit.step).flag(commit.creates_group);
+                hash.tag(28)
+                    .staged_step(&commit.step)
+                    .flag(commit.creates_group);
                 hash.version(commit.expected_version).edits(&commit.edits);
                 hash.members(&commit.subgroups)
             }
@@ -318,7 +321,8 @@ impl RequestFieldHasher {
         self.flag(number.is_some()).number(number.unwrap_or(0))
     }
 
-    /// Hashes the items of a list, or an optional value, without their number.
+    /// Hashes the items of a list without its length. An `Option` counts as a list of at most one
+    /// item, so `None` adds nothing.
     fn each<T>(
         &mut self,
         items: impl IntoIterator<Item = T>,
@@ -482,7 +486,7 @@ impl RequestFieldHasher {
         self.text(changed_by.as_str()).text(read_by.as_str())
     }
 
-    fn step(&mut self, step: &StagedChangeStep) -> &mut Self {
+    fn staged_step(&mut self, step: &StagedChangeStep) -> &mut Self {
         self.number(step.change.0).bytes(step.group.as_bytes());
         self.number(step.earlier_steps.into())
     }
