@@ -103,8 +103,8 @@ pub struct ClientAddress(String);
 impl ClientAddress {
     /// Maximum length of a client address in bytes.
     pub const BYTES_MAX: usize = 64;
-    /// Marks the server itself. It cannot collide with a client address, which always has a port.
-    /// Stored records depend on the text.
+    /// Marks the server itself. A client on the same host does not match it, because the address of
+    /// a request includes a port. Stored records depend on the text.
     const SERVER: &str = "127.0.0.1";
 
     /// Parses a client's network address. Checks only its length and characters.
@@ -137,6 +137,7 @@ impl ClientAddress {
         let address: SocketAddr = self.0.parse().ok()?;
         Some(match address.ip().to_canonical() {
             v4 @ IpAddr::V4(_) => v4,
+            // The shifts keep the /64 prefix, and zero the rest.
             IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() >> 64 << 64).into()),
         })
     }

@@ -250,12 +250,17 @@ pub(crate) fn change_members<V: StateView>(
         // The origins that remain decide whether the membership exists afterwards.
         let mut origins = Origins::read(view, membership, was_member)?;
         let rule_applies = rule.is_some() && membership.kind == ObjectKind::User;
-        origins.follow(writer, is_addition, rule_applies);
+        if is_addition {
+            origins.request_addition(writer, rule_applies);
+        } else {
+            origins.request_removal(writer, rule_applies);
+        }
         let will_be_member = origins.is_member();
+        let joins_or_leaves = was_member != will_be_member;
         let origins_event = origins.into_event();
         // If a large change has staged this member (see `staged.rs`), move it into the stored
         // memberships first, because origins belong to a stored membership.
-        if was_member != will_be_member || origins_event.is_some() {
+        if joins_or_leaves || origins_event.is_some() {
             current.settle(&membership, &mut changed.events)?;
         }
         changed.events.extend(origins_event);
@@ -268,7 +273,7 @@ pub(crate) fn change_members<V: StateView>(
         } else {
             None
         };
-        if was_member != will_be_member || old_expiry != new_expiry {
+        if joins_or_leaves || old_expiry != new_expiry {
             check_rule(
                 view,
                 rule.as_ref(),
@@ -288,16 +293,18 @@ pub(crate) fn change_members<V: StateView>(
                 end: new_expiry,
             });
         }
-        if was_member == will_be_member {
+        // Finally the membership itself.
+        if !joins_or_leaves {
             continue;
         }
         changed.changes.push(membership.change(will_be_member));
-        changed.events.push(if will_be_member {
+        let event = if will_be_member {
             validator.check_member(&membership)?;
             StateChangeEvent::MemberAdded(membership)
         } else {
             StateChangeEvent::MemberRemoved(membership)
-        });
+        };
+        changed.events.push(event);
     }
     Ok(changed)
 }
@@ -359,22 +366,24 @@ pub(crate) fn check_nested_groups<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Determines which memberships end and which groups change when an object is deleted. With
-    /// `keeps_accounts`, the accounts in a deleted group stay stored as its members. `unrecorded`
-    /// are the groups from which a staged change has removed the object, without a history record
-    /// so far; they get a new version too.
+    /// Determines which memberships end and which groups change when an object is deleted.
+    ///
+    /// `is_large_group` says that the object is a group whose accounts are too many to remove at
+    /// once, so only its subgroups leave it (`suspended.rs`). `unrecorded_groups` are those from
+    /// which a staged change has removed the object, without a history record so far (`staged.rs`).
+    /// They get a new version too.
     pub(crate) fn memberships_of_deleted(
         &self,
         deleted: &DirectoryObject,
-        keeps_accounts: bool,
-        unrecorded: Vec<ObjectId>,
+        is_large_group: bool,
+        unrecorded_groups: Vec<ObjectId>,
     ) -> RuleResult<V, EndedMemberships> {
         let view = self.view;
         let mut ended = EndedMemberships::default();
         let parents = view.groups_of(&deleted.id)?;
         let in_parents = parents.iter().map(|&group| deleted.membership_in(group));
         ended.memberships.extend(in_parents);
-        for group in parents.into_iter().chain(unrecorded) {
+        for group in parents.into_iter().chain(unrecorded_groups) {
             if let Some(group) = view.object(&group)? {
                 let change = touch_group(group, self.revision, &self.stamp, &mut ended.events);
                 ended.groups.push(change);
@@ -384,7 +393,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         // own members.
         ended.memberships.extend(if deleted.kind.is_account() {
             suspended_memberships(view, deleted)?
-        } else if keeps_accounts {
+        } else if is_large_group {
             stored_memberships(view, deleted.id, ObjectKind::GROUPS, usize::MAX)?
         } else {
             stored_memberships(view, deleted.id, ObjectKind::ALL, usize::MAX)?
@@ -503,7 +512,7 @@ pub(crate) struct MemberValidator<'v, V> {
     group: ObjectId,
     /// For the restore of a deleted object: all memberships that it regains, which the view does
     /// not have yet. `None` for any other change.
-    added_memberships: Option<&'v AddedMemberships>,
+    regained: Option<&'v AddedMemberships>,
     /// Computed at the first check, and reused for the other members.
     ancestry: Option<Ancestry>,
     /// Counts against [`DirectoryLimit::MembershipsLookedAt`].
@@ -525,7 +534,7 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
         Self {
             view,
             group,
-            added_memberships: None,
+            regained: None,
             ancestry: None,
             memberships_read: 0,
             parent_cache: BTreeMap::new(),
@@ -537,12 +546,16 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
     pub(crate) fn for_restore(
         view: &'v V,
         group: ObjectId,
-        added_memberships: &'v AddedMemberships,
+        regained: &'v AddedMemberships,
     ) -> Self {
         Self {
-            added_memberships: Some(added_memberships),
+            regained: Some(regained),
             ..Self::new(view, group)
         }
+    }
+
+    fn is_restore(&self) -> bool {
+        self.regained.is_some()
     }
 
     pub(crate) fn check_member(
@@ -551,6 +564,8 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
     ) -> Result<(), ExecutionError<V::Error>> {
         let group = self.group;
         let member = membership.member;
+        // The ancestry is taken out because the reads below need `&mut self`. It is put back at the
+        // end; after a rejection, the next check reads it again.
         let ancestry = match self.ancestry.take() {
             Some(ancestry) => ancestry,
             None => self.read_ancestry(group)?,
@@ -570,15 +585,17 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
         Ok(())
     }
 
-    /// All groups that a new member is in already. [`DirectoryLimit::GroupsOfOne`] bounds this
-    /// work, so from feature level 14 it counts against no other limit.
+    /// All groups that a new member is in already.
     fn current_groups(
         &mut self,
         member: ObjectId,
     ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
-        if self.added_memberships.is_some() || self.view.level()? < FeatureLevel::BOUNDED_WORK {
+        if self.is_restore() || self.view.level()? < FeatureLevel::BOUNDED_WORK {
+            // Only `self.groups_of` sees the regained memberships of a restore. It also counts the
+            // reads, which older feature levels require here.
             return all_groups_of(&member, |id| self.groups_of(id));
         }
+        // These reads are not counted, because `DirectoryLimit::GroupsOfOne` already bounds them.
         all_groups_of(&member, |id| {
             if let Some(groups) = self.parent_cache.get(id) {
                 return Ok(groups.clone());
@@ -608,30 +625,33 @@ impl<'v, V: StateView> MemberValidator<'v, V> {
                 .saturating_sub(self.memberships_read);
             // Read one more than `remaining`, so that `count_reads` notices an excess. A restore
             // has no limit.
-            let limit = match self.added_memberships {
+            let limit = match self.regained {
                 Some(_) => usize::MAX,
                 None => remaining + 1,
             };
             let mut subgroups = self.view.members(group, ObjectKind::Group, limit)?;
-            if let Some(added) = self.added_memberships {
-                subgroups.extend(added.groups_within(group));
+            if let Some(regained) = self.regained {
+                subgroups.extend(regained.groups_within(group));
             }
             self.count_reads(subgroups.len())?;
             Ok(subgroups)
         })
     }
 
+    /// The groups that directly contain an object. Unlike `view.groups_of`, it counts the reads or,
+    /// for a restore, includes the regained memberships.
     fn groups_of(&mut self, id: &ObjectId) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
-        if let Some(added_memberships) = self.added_memberships {
-            return Ok(added_memberships.direct_groups_of(self.view, id)?);
+        if let Some(regained) = self.regained {
+            return Ok(regained.direct_groups_of(self.view, id)?);
         }
         let groups = self.view.groups_of(id)?;
         self.count_reads(groups.len())?;
         Ok(groups)
     }
 
+    /// Rejects the change once it has read too many memberships. A restore has no limit.
     fn count_reads(&mut self, memberships: usize) -> Result<(), ExecutionError<V::Error>> {
-        if self.added_memberships.is_some() {
+        if self.is_restore() {
             return Ok(());
         }
         self.memberships_read += memberships;

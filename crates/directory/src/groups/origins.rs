@@ -120,11 +120,16 @@ pub fn origins_of<V: StateView>(
     let providers_and_sources = stored
         .into_iter()
         .filter(|origin| !matches!(origin, Origin::Manual | Origin::Rule));
-    let origins = has_rule
-        .then_some(Origin::Rule)
-        .into_iter()
-        .chain(providers_and_sources);
-    Ok(origins.chain(is_manual.then_some(Origin::Manual)).collect())
+    let mut origins = Vec::new();
+    // A rule decides on all users of its group, so it is listed even if it is not stored.
+    if has_rule {
+        origins.push(Origin::Rule);
+    }
+    origins.extend(providers_and_sources);
+    if is_manual {
+        origins.push(Origin::Manual);
+    }
+    Ok(origins)
 }
 
 /// The origins of one membership, while a command changes them.
@@ -134,10 +139,13 @@ pub(crate) struct Origins {
     stored: Vec<Origin>,
     /// The origins with the changes so far. Empty if there is no membership.
     current: Vec<Origin>,
+    /// Whether the directory's feature level has origins. If not, no event is written.
     level_stores_origins: bool,
 }
 
 impl Origins {
+    /// Reads the origins of a membership. Unless `is_member`, it starts without any, so that
+    /// [`Self::into_event`] replaces whatever is still stored.
     pub(crate) fn read<V: StateView>(
         view: &V,
         membership: GroupMembership,
@@ -161,18 +169,20 @@ impl Origins {
         !self.current.is_empty()
     }
 
-    /// Applies a writer's request to add or remove the member. If `rule_applies`, the group's rule
-    /// decides on this member, and a request only does what the rule would do.
-    pub(crate) fn follow(&mut self, writer: &Origin, is_added: bool, rule_applies: bool) {
-        let is_source = matches!(writer, Origin::Source(_));
-        if is_added {
-            if !rule_applies {
-                self.add(writer);
-            } else if !self.is_member() {
-                self.add(&Origin::Rule);
-            }
-        } else if !is_source {
-            // Only a source is limited to removing its own origin.
+    /// Applies a writer's request to add the member. If `rule_applies`, the group's rule decides on
+    /// this member, so a new membership is credited to the rule and an existing one is left as is.
+    pub(crate) fn request_addition(&mut self, writer: &Origin, rule_applies: bool) {
+        if !rule_applies {
+            self.add(writer);
+        } else if !self.is_member() {
+            self.add(&Origin::Rule);
+        }
+    }
+
+    /// Applies a writer's request to remove the member. A source removes only its own origin; any
+    /// other writer ends the membership. `rule_applies` if the group's rule decides on this member.
+    pub(crate) fn request_removal(&mut self, writer: &Origin, rule_applies: bool) {
+        if !matches!(writer, Origin::Source(_)) {
             self.current.clear();
         } else if rule_applies && self.current == [writer.clone()] {
             // The rule takes over from the last source.
@@ -211,7 +221,8 @@ impl Origins {
     }
 }
 
-/// The events that remove the origins of the memberships that `events` remove permanently.
+/// The events that remove the origins of the memberships that `events` remove permanently. A
+/// *former membership*, which the restore of a deleted object would bring back, keeps its origins.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "other events do not concern memberships"
@@ -247,7 +258,8 @@ pub(crate) fn forget_origins<V: StateView>(
     let mut removals = Vec::new();
     for (membership, state) in final_states {
         if !state.is_member && !state.is_restorable {
-            removals.extend(Origins::read(view, membership, false)?.into_event());
+            let no_origins = Origins::read(view, membership, false)?;
+            removals.extend(no_origins.into_event());
         }
     }
     Ok(removals)

@@ -88,8 +88,11 @@ impl RuleSet {
                 self.rule_text(&object.id) != object.texts(MEMBER_RULE).next()
             }
             StateChangeEvent::ObjectRemoved { id } => self.rule_text(id).is_some(),
+            // The nesting of groups matters because `Entry::outer` caches it.
             StateChangeEvent::MemberAdded(membership)
             | StateChangeEvent::MemberRemoved(membership) => membership.kind == ObjectKind::Group,
+            // Rules are parsed against the schema. The other two events are the deletion of a large
+            // group, and its restore or final removal.
             StateChangeEvent::AttributeDefined(_)
             | StateChangeEvent::MembershipsSuspended { .. }
             | StateChangeEvent::SuspensionEnded { .. } => true,
@@ -97,7 +100,8 @@ impl RuleSet {
         }
     }
 
-    /// The rules that one of the users may match, in the order of their groups' ids.
+    /// The rules that one of the users may match, each with its group, in the order of the groups'
+    /// ids. This is only a preselection: the caller still has to evaluate each rule.
     pub(crate) fn candidates<'a>(
         &self,
         users: impl Iterator<Item = &'a DirectoryObject>,
@@ -107,19 +111,19 @@ impl RuleSet {
             by_value,
             unindexed,
         } = &*self.0;
-        let mut indexes = unindexed.clone();
+        let mut positions = unindexed.clone();
         for user in users {
             for (attribute, by_text) in by_value {
                 for text in user.texts(*attribute) {
-                    if let Some(rules) = by_text.get(&text.to_ascii_lowercase()) {
-                        indexes.extend(rules);
+                    if let Some(with_value) = by_text.get(&text.to_ascii_lowercase()) {
+                        positions.extend(with_value);
                     }
                 }
             }
         }
-        indexes.sort_unstable();
-        indexes.dedup();
-        indexes
+        positions.sort_unstable();
+        positions.dedup();
+        positions
             .into_iter()
             .map(|index| (entries[index].group, &entries[index].rule))
     }
@@ -131,6 +135,7 @@ impl RuleSet {
         view: &V,
         group: &ObjectId,
     ) -> Result<Vec<ObjectId>, V::Error> {
+        // Only a group with a rule has an entry in which to cache the result.
         let cell = self.entry(group).map(|entry| &entry.outer);
         if let Some(known) = cell.and_then(OnceLock::get) {
             return Ok(known.clone());

@@ -71,7 +71,8 @@ impl ChangeRecord {
     }
 }
 
-/// Adds the consequences of rules to an accepted operation, or rejects it.
+/// Adds the consequences of rules to an accepted operation, or rejects it. A changed user joins and
+/// leaves groups at once; a group with a new rule gets a [`RulePass`].
 pub(crate) fn follow_rules<V: StateView>(
     view: &V,
     principal: &Principal,
@@ -87,9 +88,11 @@ pub(crate) fn follow_rules<V: StateView>(
         && view.level()? >= FeatureLevel::LIFECYCLE
     {
         match object.kind {
-            ObjectKind::User => follow_user(view, principal, object, record, &mut executed.events)?,
+            ObjectKind::User => {
+                update_user_groups(view, principal, object, record, &mut executed.events)?
+            }
             ObjectKind::Group => {
-                let pass = follow_group(view, principal, operation, object, record)?;
+                let pass = pass_for_group(view, principal, operation, object, record)?;
                 executed.events.extend(pass);
             }
             ObjectKind::Service => {}
@@ -99,7 +102,7 @@ pub(crate) fn follow_rules<V: StateView>(
 }
 
 /// Checks the rule of a changed group, and returns the event that begins a pass if it needs one.
-fn follow_group<V: StateView>(
+fn pass_for_group<V: StateView>(
     view: &V,
     principal: &Principal,
     operation: &Operation,
@@ -136,9 +139,10 @@ fn follow_group<V: StateView>(
     if MemberRule::parse(view.schema(), text).is_err() {
         return reject_for_rule(view, SchemaViolation::InvalidRule);
     }
-    if rule_change.is_some_and(|change| change.before.is_empty()) {
-        let rules = view.indexed(&MemberRule::index_key())?.len();
-        check_limit(DirectoryLimit::Rules, rules + 1)?;
+    let is_additional_rule = rule_change.is_some_and(|change| change.before.is_empty());
+    if is_additional_rule {
+        let existing_rules = view.indexed(&MemberRule::index_key())?.len();
+        check_limit(DirectoryLimit::Rules, existing_rules + 1)?;
     }
     // A restore does not count as setting the rule: while the group was deleted, a user manager
     // could have edited a user to match it.
@@ -152,7 +156,7 @@ fn follow_group<V: StateView>(
 }
 
 /// Updates the rule-based memberships of a new, changed or restored user.
-fn follow_user<V: StateView>(
+fn update_user_groups<V: StateView>(
     view: &V,
     principal: &Principal,
     user: &DirectoryObject,
@@ -163,6 +167,7 @@ fn follow_user<V: StateView>(
     // A new or restored user has no earlier version, and so has matched no rule before.
     let mut before = None;
     if record.change_kind == ObjectChangeKind::Changed {
+        // Nothing changes unless the edit concerns an attribute that rules are allowed to test.
         let mut changed_attributes = record
             .attributes
             .keys()
@@ -187,7 +192,8 @@ fn follow_user<V: StateView>(
         if matches && !is_admin(view, principal)? && is_privileged(view, &group_id)? {
             return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
-        // An existing user may already be in or out of the group, as the rule requires.
+        // An existing user may already be in or out of the group, as the rule requires. A new user
+        // is in no group, so these reads are skipped.
         if record.change_kind != ObjectChangeKind::Created {
             let current = CurrentGroupMembers::read(view, &group_id)?;
             if matches == current.contains(&membership)? {
@@ -200,6 +206,7 @@ fn follow_user<V: StateView>(
         if !matches && view.membership_end(&group_id, &user.id)?.is_some() {
             events.push(membership.clear_end());
         }
+        // The group gets a new version: this command's revision, which the user already has.
         let mut change = touch_group(group, user.version, &record.stamp, events);
         change.joined_by_rule = matches;
         record.groups.push(change);
@@ -239,15 +246,16 @@ pub(crate) fn check_rule<V: StateView>(
         return Ok(());
     };
     let GroupMembership { group, member, .. } = membership;
-    // A member with an expiry from before the rule can always be removed. Otherwise the removal at
-    // its expiry would be rejected, and would block all later deadlines.
+    // A member whose expiry was set before the group got its rule can always be removed. Otherwise
+    // the server's own removal at that expiry would be rejected, and block all later deadlines.
     if !is_added && view.membership_end(group, member)?.is_some() {
         return Ok(());
     }
     let matches = view
         .object(member)?
         .is_some_and(|user| rule.matches(&user.attributes));
-    if gets_expiry || matches != is_added {
+    let contradicts_rule = matches != is_added;
+    if gets_expiry || contradicts_rule {
         return reject_for_rule(view, SchemaViolation::AgainstRule);
     }
     Ok(())
@@ -266,6 +274,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(self.without_record(events));
         };
         let rule = MemberRule::for_group(view.schema(), &before);
+        // A pass ends early if the rule was cleared, unless its job is to undo that rule.
         if rule.is_none() && pass.kind != RulePassKind::Withdrawing {
             return Ok(self.without_record(events));
         }
@@ -286,22 +295,19 @@ impl<V: StateView> OperationExecution<'_, V> {
         {
             let membership = user.membership_in(group.id);
             let is_member = current.contains(&membership)?;
-            let should_be_member = if let Some(rule) = &rule {
-                rule.matches(&user.attributes)
-            } else {
+            if rule.is_none() {
                 // The rule was undone. A member that someone else has also added stays, and only
                 // loses the rule as an origin.
                 let mut origins = Origins::read(view, membership, is_member)?;
                 origins.remove(&Origin::Rule);
-                if !is_member {
-                    continue;
-                }
                 if origins.is_member() {
                     events.extend(origins.into_event());
                     continue;
                 }
-                false
-            };
+            }
+            let should_be_member = rule
+                .as_ref()
+                .is_some_and(|rule| rule.matches(&user.attributes));
             if should_be_member && !may_add {
                 continue;
             }

@@ -122,6 +122,14 @@ impl StagedChangeCommit {
     }
 }
 
+/// The result of taking one batch of members out of a staged change.
+struct Batch {
+    /// The events and, for a committed change, the entries for the history.
+    members: GroupMemberChanges,
+    /// Whether staged members are left.
+    has_more: bool,
+}
+
 impl<V: StateView> OperationExecution<'_, V> {
     /// Checks accounts that a group gets and loses, and stores those whose membership would change.
     pub(crate) fn stage_members(
@@ -131,21 +139,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let view = self.view;
         let StagedChangeStep { change, group, .. } = *step;
-        match view.object(&group)? {
-            Some(group) => {
-                self.check_permissions(Action::ChangeMembers(&group))?;
-                check_is_group(&group)?;
-            }
-            None => {
-                self.check_permissions(Action::Create(ObjectKind::Group, &[]))?;
-                // A deleted group seems to have no members, so their removal would be lost if it is
-                // restored.
-                if view.tombstone(&group)?.is_some() {
-                    let object = ObjectSelector::GroupId(group);
-                    return reject(Rejection::NotFound { object });
-                }
-            }
-        }
+        self.check_may_stage(group)?;
         // The first step opens the change, if there is room. A later one must continue it.
         let staged_changes = view.staged_changes()?;
         let is_new =
@@ -199,6 +193,23 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(events))
     }
 
+    /// Checks that the client may change the members of a group or, if it does not exist yet, may
+    /// create it.
+    fn check_may_stage(&self, id: ObjectId) -> RuleResult<V, ()> {
+        if let Some(group) = self.view.object(&id)? {
+            self.check_permissions(Action::ChangeMembers(&group))?;
+            return check_is_group(&group);
+        }
+        self.check_permissions(Action::Create(ObjectKind::Group, &[]))?;
+        // A deleted group seems to have no members, so their removal would be lost if it is
+        // restored.
+        if self.view.tombstone(&id)?.is_some() {
+            let object = ObjectSelector::GroupId(id);
+            return reject(Rejection::NotFound { object });
+        }
+        Ok(())
+    }
+
     /// Creates or changes a group, makes its staged members effective, and settles the first ones.
     pub(crate) fn commit_staged(self, commit: &StagedChangeCommit) -> RuleResult<V> {
         let view = self.view;
@@ -218,11 +229,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             stamp: self.stamp.clone(),
             phase: StagedChangePhase::Committed,
         };
-        let (settled, has_more) = self.remove_next_members(&committed)?;
+        let batch = self.take_batch(&committed)?;
         // Readers already see the members that are still staged, so the group needs a new version
         // for them too.
-        let needs_new_version = has_more || !settled.changes.is_empty();
-        self.with_settled(executed, settled, needs_new_version)
+        let needs_new_version = batch.has_more || !batch.members.changes.is_empty();
+        self.with_settled(executed, batch.members, needs_new_version)
     }
 
     /// Processes the next members of a staged change. If it is committed, they move into the stored
@@ -234,11 +245,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         if change.phase != StagedChangePhase::Committed {
             change.phase = StagedChangePhase::Abandoned;
-            let (removed, _) = self.remove_next_members(&change)?;
-            return Ok(self.without_record(removed.events));
+            let discarded = self.take_batch(&change)?.members;
+            return Ok(self.without_record(discarded.events));
         }
         let group = find(self.view, &ObjectSelector::GroupId(change.group))?;
-        let (settled, _) = self.remove_next_members(&change)?;
+        let settled = self.take_batch(&change)?.members;
         // The history names the client who asked for the change, not the server that settles it.
         self.stamp = ChangeMetadata {
             time: self.stamp.time,
@@ -249,12 +260,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// Takes the next batch of members out of a staged change, and settles them if the change is
-    /// committed. The change itself is removed with its last member. Returns the resulting changes,
-    /// and whether staged members are left.
-    fn remove_next_members(
-        &self,
-        change: &StagedChange,
-    ) -> Result<(GroupMemberChanges, bool), V::Error> {
+    /// committed. Its last event stores `change`, including a new phase, or removes the change if
+    /// no member is left.
+    fn take_batch(&self, change: &StagedChange) -> Result<Batch, V::Error> {
         let batch_size = self.retention.settled_members_max;
         let members = self.view.staged_members(change.id, batch_size + 1)?;
         let has_more = members.len() > batch_size;
@@ -263,6 +271,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             let has_effect = remove_staged_member(self.view, change, member, &mut removed.events)?;
             removed.changes.extend(has_effect.then_some(member));
             let expiry = self.view.membership_end(&change.group, &member.member)?;
+            // A member that leaves also loses its expiry, which the history must show.
             if has_effect && !member.added && expiry.is_some() {
                 removed.ends.push(EndChange {
                     member: member.member,
@@ -276,7 +285,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         } else {
             StateChangeEvent::StagedChangeRemoved { change: change.id }
         });
-        Ok((removed, has_more))
+        Ok(Batch {
+            members: removed,
+            has_more,
+        })
     }
 
     /// Adds settled members to the result of an operation on their group. With `needs_new_version`,
@@ -296,7 +308,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             after.set_version(self.revision, self.stamp);
             let record = ChangeRecord::between(Some(before), &after);
             let mut events = vec![StateChangeEvent::ObjectStored(after.clone())];
-            // An operation without a history record can still change the origins of subgroups.
+            // The operation made no history record, but may have events that change the origins of
+            // subgroups. Older feature levels drop these events.
             if self.view.level()? >= FeatureLevel::COMMIT_KEEPS_ORIGINS {
                 events.append(&mut executed.events);
             }
@@ -341,9 +354,11 @@ fn remove_staged_member<V: StateView>(
         member,
     });
     let membership = member.membership_in(change.group);
+    if change.phase != StagedChangePhase::Committed {
+        return Ok(false);
+    }
     // Another command may have added or removed the member between its staging and the commit.
-    if change.phase != StagedChangePhase::Committed || view.is_member(&membership)? == member.added
-    {
+    if view.is_member(&membership)? == member.added {
         return Ok(false);
     }
     if member.added {

@@ -45,26 +45,31 @@ pub(crate) fn suspended_memberships<V: StateView>(
     Ok(memberships)
 }
 
-/// The events that give a restored account a suspended membership in a group that is still deleted.
+/// The events that give a restored object its membership in a group that is still deleted.
 ///
-/// A small deleted group keeps its members as *former memberships* instead. If it has fewer than
-/// `former_max` of them, the result is `None`, and the caller stores one more. Otherwise the group
-/// now counts as large, and is marked.
-pub(crate) fn rejoin_large_group<V: StateView>(
+/// A small deleted group keeps its members as *former memberships*: rows beside its tombstone, from
+/// which a restore adds them again. An account gets a suspended membership instead if the group is
+/// marked, or already has `former_max` former memberships. Subgroups are never suspended.
+pub(crate) fn rejoin_deleted_group<V: StateView>(
     view: &V,
     membership: GroupMembership,
     former_max: usize,
-) -> Result<Option<Vec<StateChangeEvent>>, V::Error> {
-    if !membership.kind.is_account() || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
-        return Ok(None);
-    }
+) -> Result<Vec<StateChangeEvent>, V::Error> {
     let group = membership.group;
-    let added = StateChangeEvent::MemberAdded(membership);
-    if view.suspended_groups()?.contains(&group) {
-        return Ok(Some(vec![added]));
+    if membership.kind.is_account() && view.level()? >= FeatureLevel::SUSPENDED_MEMBERSHIPS {
+        let added = StateChangeEvent::MemberAdded(membership);
+        if view.suspended_groups()?.contains(&group) {
+            return Ok(vec![added]);
+        }
+        if view.former_memberships(&group)?.len() >= former_max {
+            let mark = StateChangeEvent::MembershipsSuspended { group };
+            return Ok(vec![mark, added]);
+        }
     }
-    let has_become_large = view.former_memberships(&group)?.len() >= former_max;
-    Ok(has_become_large.then(|| vec![StateChangeEvent::MembershipsSuspended { group }, added]))
+    Ok(vec![StateChangeEvent::FormerMembershipStored {
+        deleted_id: group,
+        membership,
+    }])
 }
 
 /// Adds events that remove some suspended memberships of a group that can no longer be restored,
@@ -74,6 +79,7 @@ pub(crate) fn remove_unrestorable<V: StateView>(
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
     for group in view.suspended_groups()? {
+        // A group with a tombstone can still be restored.
         if view.tombstone(&group)?.is_some() {
             continue;
         }
@@ -85,7 +91,9 @@ pub(crate) fn remove_unrestorable<V: StateView>(
                 events.push(removal);
             }
         }
-        events.extend(is_last_batch.then_some(StateChangeEvent::SuspensionEnded { group }));
+        if is_last_batch {
+            events.push(StateChangeEvent::SuspensionEnded { group });
+        }
         // One command works on one group only.
         break;
     }

@@ -113,7 +113,7 @@ pub(crate) fn reached_groups<V: Memberships>(
     now: Time,
 ) -> Result<Vec<ReachedGroup>, V::Error> {
     let has_ends = view.has_ends()?;
-    // First collect every unexpired direct membership on the paths from the object outwards, each
+    // Collect every unexpired direct membership on the paths from the object outwards, each
     // with its own expiry.
     let mut memberships = Vec::new();
     let nearest_first = all_groups_of(object, |&member| {
@@ -136,9 +136,19 @@ pub(crate) fn reached_groups<V: Memberships>(
         }
         Ok(groups)
     })?;
-    // Then find the longest-lasting path to each group. `memberships` lists a path to a member
-    // before that member's groups, so one round finds a path to every group. But a longer-lasting
-    // path to a member may come later, so repeat until no round replaces a path.
+    let best_paths = longest_lasting_paths(&memberships);
+    Ok(nearest_first
+        .iter()
+        .map(|group| best_paths[group])
+        .collect())
+}
+
+/// The longest-lasting path to each group, given the direct memberships on the way, nearest first.
+/// A path lasts until its first membership expires.
+fn longest_lasting_paths(memberships: &[ReachedGroup]) -> BTreeMap<ObjectId, ReachedGroup> {
+    // A path to a member comes before that member's groups, so one round finds a path to every
+    // group. But a longer-lasting path to a member may come later, so repeat until no round
+    // replaces a path.
     let mut best_paths = BTreeMap::<ObjectId, ReachedGroup>::new();
     let mut has_replaced_path = true;
     while has_replaced_path {
@@ -147,18 +157,14 @@ pub(crate) fn reached_groups<V: Memberships>(
             if let Some(path_to_member) = best_paths.get(&path.member) {
                 path.until = path.until.min(path_to_member.until);
             }
-            if best_paths
-                .get(&path.group)
-                .is_none_or(|known| known.until < path.until)
-            {
-                has_replaced_path |= best_paths.insert(path.group, path).is_some();
+            let known = best_paths.get(&path.group);
+            if known.is_none_or(|known| known.until < path.until) {
+                has_replaced_path |= known.is_some();
+                best_paths.insert(path.group, path);
             }
         }
     }
-    Ok(nearest_first
-        .iter()
-        .map(|group| best_paths[group])
-        .collect())
+    best_paths
 }
 
 /// The latest expiry of a membership that a user may give themselves now; `None` if they may not
@@ -169,6 +175,7 @@ pub fn latest_end<V: StateView>(
     user: &ObjectId,
     now: Time,
 ) -> Result<Option<Time>, V::Error> {
+    // Members of the groups in `may_join` are eligible, for as long as they are members.
     let eligible: Vec<_> = group.referenced_ids(MAY_JOIN).collect();
     let mut groups = reached_groups(view, user, now)?;
     groups.retain(|path| eligible.contains(&path.group));
@@ -247,20 +254,22 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Execution::unchanged(group));
         }
         let mut members = GroupMemberEdits::default();
-        let mut ends = BTreeMap::new();
         if joining.duration_ms == 0 {
             members.remove.push(selector);
-        } else if has_fresh_factor(view, (session.created.time, session.login), now)?
-            && has_confirmed_factor(&view.tokens_at(account, None)?)
+            return self.change_timed(group, &members, &BTreeMap::new(), &joining.reason);
+        }
+        // The login must just have used MFA, and the user must have a factor that cannot have been
+        // added with only a stolen password.
+        if !has_fresh_factor(view, (session.created.time, session.login), now)?
+            || !has_confirmed_factor(&view.tokens_at(account, None)?)
         {
-            // The login has just used MFA, and the user has a factor that cannot have been added
-            // with only a stolen password.
-            members.add.push(selector);
-            let requested_expiry = latest_expiry.min(now.after(joining.duration_ms));
-            ends.insert(*account, current_expiry.max(Some(requested_expiry)));
-        } else {
             return reject(Rejection::SecondFactorNeeded { account: *account });
         }
+        members.add.push(selector);
+        let requested_expiry = latest_expiry.min(now.after(joining.duration_ms));
+        let expiry =
+            current_expiry.map_or(requested_expiry, |current| current.max(requested_expiry));
+        let ends = BTreeMap::from([(*account, Some(expiry))]);
         self.change_timed(group, &members, &ends, &joining.reason)
     }
 
@@ -325,7 +334,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut executed = self.change(group, &changes)?;
         if let Some(record) = executed.record_mut() {
-            reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].clone_into(&mut record.reason);
+            let truncated = &reason[..reason.floor_char_boundary(REASON_BYTES_MAX)];
+            truncated.clone_into(&mut record.reason);
         }
         Ok(executed)
     }

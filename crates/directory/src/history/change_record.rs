@@ -74,7 +74,7 @@ pub struct ChangeRecord {
     /// was deleted are not included.
     pub tokens: Vec<TokenEffect>,
     /// For a deletion: time, author and client address of the object's creation and of its last
-    /// change, so that the object can be reconstructed.
+    /// change, so that the object can be reconstructed. Unrelated to the origins of memberships.
     pub origin: Option<Box<ObjectStamps>>,
     /// For the deletion of a group: its members, which reports still need after the group can no
     /// longer be restored. `None` for a large group, and below feature level 15.
@@ -197,11 +197,7 @@ impl ChangeRecord {
             name: after.name().to_owned(),
             previous: before.map(|object| object.version),
             attributes: difference(before, Some(after)),
-            password: match (password_before, after.password_version) {
-                (before, Some(after)) if before != Some(after) => PasswordEffect::Set { before },
-                (Some(before), None) => PasswordEffect::Removed { before },
-                (_, _) => PasswordEffect::Kept,
-            },
+            password: password_effect(password_before, after.password_version),
             was_vouched: before.and_then(|object| object.is_vouched),
             ..Self::bare(after.changed.clone(), change_kind, after)
         }
@@ -217,10 +213,7 @@ impl ChangeRecord {
             name: object.name().to_owned(),
             previous: Some(object.version),
             attributes: difference(Some(object), None),
-            password: match object.password_version {
-                Some(before) => PasswordEffect::Removed { before },
-                None => PasswordEffect::Kept,
-            },
+            password: password_effect(object.password_version, None),
             groups,
             origin: Some(Box::new(ObjectStamps {
                 created: object.created.clone(),
@@ -249,11 +242,10 @@ impl ChangeRecord {
         if *id == self.id {
             return self.previous;
         }
-        let mut groups = self.groups.iter();
-        let change = groups.find(|change| change.group == *id);
-        change
-            .map(|change| change.previous)
-            .or_else(|| Some(self.closed_app(id)?.previous))
+        if let Some(change) = self.groups.iter().find(|change| change.group == *id) {
+            return Some(change.previous);
+        }
+        self.closed_app(id).map(|closed| closed.previous)
     }
 
     /// The groups that the changed object joined (`true`) or left (`false`) because it was deleted
@@ -307,19 +299,20 @@ impl ChangeRecord {
         };
         let attributes = self.attributes.values().flat_map(|change| {
             let values = change.before.iter().chain(&change.after);
+            // Each attribute takes 8 bytes besides its values.
             values.map(value_bytes).chain([8])
         });
         let last_members = self.last_members.as_ref().map_or(0, Vec::len);
-        let entries =
+        let id_entries =
             self.members.len() * 2 + self.groups.len() + self.closed_apps.len() + last_members;
-        let origin = self.origin.as_ref().map_or(0, |_| 96);
+        let stamp_bytes = if self.origin.is_some() { 96 } else { 0 };
         let tokens = self
             .tokens
             .iter()
             .map(|token| 16 + token.label.as_str().len());
-        let ends_and_reason = 40 * self.ends.len() + self.reason.len();
-        let other_bytes = 24 * entries + tokens.sum::<usize>() + origin + ends_and_reason;
-        let bytes = 96 + self.name.len() + attributes.sum::<usize>() + other_bytes;
+        let text_bytes = self.name.len() + self.reason.len();
+        let list_bytes = 24 * id_entries + 40 * self.ends.len() + tokens.sum::<usize>();
+        let bytes = 96 + text_bytes + attributes.sum::<usize>() + list_bytes + stamp_bytes;
         bytes as u64
     }
 
@@ -356,6 +349,16 @@ impl ChangeRecord {
     /// Whether names and values were removed from this history record.
     pub fn is_redacted(&self) -> bool {
         self.name.is_empty()
+    }
+}
+
+/// What happened to a password, given the revisions that set the old and the new one. `None` means
+/// no password.
+fn password_effect(before: Option<Revision>, after: Option<Revision>) -> PasswordEffect {
+    match (before, after) {
+        (_, Some(_)) if before != after => PasswordEffect::Set { before },
+        (Some(before), None) => PasswordEffect::Removed { before },
+        (_, Some(_)) | (None, None) => PasswordEffect::Kept,
     }
 }
 

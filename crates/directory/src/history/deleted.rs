@@ -24,7 +24,7 @@ use crate::{
     },
     groups::{
         members::{AddedMemberships, DirectoryLimit, MemberValidator, check_limit, touch_group},
-        suspended::rejoin_large_group,
+        suspended::rejoin_deleted_group,
     },
     history::{
         change_record::{ChangeRecord, ChangedGroup},
@@ -197,13 +197,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         let id = object.id;
         object.set_version(self.revision, self.stamp.clone());
         let mut verifier = tombstone.verifier;
-        // A tombstone written below feature level 16 has no MFA methods. If the account had some,
-        // remove the attribute that lists them, and replace the password with a hash that matches
-        // none, so that the account cannot log in without MFA.
-        if tombstone.factors.is_empty()
-            && object.attributes.remove(&SECOND_FACTORS).is_some()
-            && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
-        {
+        // A tombstone written below feature level 16 has no MFA methods, even if the account's
+        // attribute lists some.
+        let has_lost_factors =
+            tombstone.factors.is_empty() && object.attributes.contains_key(&SECOND_FACTORS);
+        if has_lost_factors {
+            object.attributes.remove(&SECOND_FACTORS);
+        }
+        if has_lost_factors && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS {
+            // Replace the password with a hash that matches none, so that the account cannot log in
+            // without MFA.
             verifier = Some(unmatched_hash(self.revision));
             object.password_version = Some(self.revision);
             // An identity provider or an LDAP source would let the user in without that password,
@@ -221,6 +224,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
         events.extend(tombstone.factors.into_iter().map(AccountToken::into_event));
         let groups = self.restore_memberships(&id, &mut events)?;
+        // The accounts of a large group were only hidden (`groups/suspended.rs`).
         if self.view.suspended_groups()?.contains(&id) {
             events.push(StateChangeEvent::SuspensionEnded { group: id });
         }
@@ -288,18 +292,26 @@ fn erase_tombstone<V: StateView>(
     object: &DirectoryObject,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let schema = view.schema();
-    let deleted_id = object.id;
-    let mut events = vec![StateChangeEvent::TombstoneRemoved { id: deleted_id }];
+    let mut events = vec![StateChangeEvent::TombstoneRemoved { id: object.id }];
+    remove_former_memberships(view, object.id, &mut events)?;
+    let keys = object.unique_keys(schema).map(|(key, _)| key);
+    let freed = keys.filter(|key| !key.is_never_reused(schema));
+    events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
+    Ok(events)
+}
+
+fn remove_former_memberships<V: StateView>(
+    view: &V,
+    deleted_id: ObjectId,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<(), V::Error> {
     for membership in view.former_memberships(&deleted_id)? {
         events.push(StateChangeEvent::FormerMembershipRemoved {
             deleted_id,
             membership,
         });
     }
-    let keys = object.unique_keys(schema).map(|(key, _)| key);
-    let freed = keys.filter(|key| !key.is_never_reused(schema));
-    events.extend(freed.map(|key| StateChangeEvent::UniqueValueFreed { key }));
-    Ok(events)
+    Ok(())
 }
 
 /// Finds a deleted object that remains only in the history, and the revision of its deletion. It
@@ -308,6 +320,8 @@ fn find_in_history<V: StateView>(
     view: &V,
     target: &ObjectSelector,
 ) -> Result<(DirectoryObject, Revision), ExecutionError<V::Error>> {
+    // `find_in` resolves the selector to an id, and returns only the object that the closure loads.
+    // So the closure passes the revision out through this variable.
     let mut deletion = None;
     let found = target.find_in(view, |id| {
         // The deletion record remains after a restore, so check the current state first.
@@ -364,22 +378,20 @@ impl<V: StateView> OperationExecution<'_, V> {
                     groups.push(touch_group(other, self.revision, &self.stamp, events));
                 }
             } else if view.tombstone(&other)?.is_some() {
-                // The other side is deleted too. If it is a large group, it gets a suspended
-                // membership (`groups/suspended.rs`); otherwise it gets a former one.
-                let suspended = if membership.group == other {
-                    rejoin_large_group(view, membership, self.retention.ended_memberships_max)?
+                // The other side is deleted too, so the membership waits for its restore.
+                if membership.group == other {
+                    let former_max = self.retention.ended_memberships_max;
+                    events.extend(rejoin_deleted_group(view, membership, former_max)?);
                 } else {
-                    None
-                };
-                events.extend(suspended.unwrap_or_else(|| {
-                    vec![StateChangeEvent::FormerMembershipStored {
+                    events.push(StateChangeEvent::FormerMembershipStored {
                         deleted_id: other,
                         membership,
-                    }]
-                }));
+                    });
+                }
             }
         }
-        // Check cycles and limits only now, when `added` has all memberships that return.
+        // Check cycles and limits only now, when `added` has all memberships that return. They are
+        // sorted by group, and each group needs a validator of its own.
         for memberships in restored.chunk_by(|a, b| a.group == b.group) {
             let mut validator = MemberValidator::for_restore(view, memberships[0].group, &added);
             for membership in memberships {
@@ -425,39 +437,37 @@ pub(crate) fn remove_expired<V: StateView>(
         }
         match due.item {
             ExpiringItem::Reservation(reserved) => events.extend(end_reservation(reserved)),
-            ExpiringItem::Tombstone(id) => {
-                let Some(tombstone) = view.tombstone(&id)? else {
-                    continue;
-                };
-                // The object can no longer be restored, so drop the former memberships that this
-                // command would give it. A suspended membership that the command adds is removed
-                // later, with the others of its group.
-                events.retain(|event| !stores_former_membership(event, &id));
-                events.push(StateChangeEvent::TombstoneRemoved { id });
-                // The object's offboarding checklist goes too, even if this command has just
-                // updated it.
-                events.retain(|event| !sets_checklist(event, &id));
-                events.extend(crate::provisioning::forget_checklist(view, id)?);
-                // This command may already remove some former memberships because they expired.
-                // Drop those events, so that none is removed twice.
-                events.retain(|event| !removes_former_membership(event, &id));
-                for membership in view.former_memberships(&id)? {
-                    let deleted_id = id;
-                    events.push(StateChangeEvent::FormerMembershipRemoved {
-                        deleted_id,
-                        membership,
-                    });
-                }
-                let deleted_at = tombstone.deletion.time;
-                events.extend(free_unique_values(
-                    view,
-                    now,
-                    deleted_at,
-                    &tombstone.object,
-                )?);
-            }
+            ExpiringItem::Tombstone(id) => expire_tombstone(view, now, id, events)?,
         }
     }
+    Ok(())
+}
+
+/// Adds the events that remove an expired tombstone and what is stored with it. `events` has the
+/// events of the current command; those that conflict with the removal are dropped.
+fn expire_tombstone<V: StateView>(
+    view: &V,
+    now: Time,
+    id: ObjectId,
+    events: &mut Vec<StateChangeEvent>,
+) -> Result<(), V::Error> {
+    let Some(tombstone) = view.tombstone(&id)? else {
+        return Ok(());
+    };
+    // The object can no longer be restored, so drop the former memberships that this command would
+    // give it. A suspended membership that the command adds is removed later, with the others of
+    // its group.
+    events.retain(|event| !stores_former_membership(event, &id));
+    events.push(StateChangeEvent::TombstoneRemoved { id });
+    // The object's offboarding checklist goes too, even if this command has just updated it.
+    events.retain(|event| !sets_checklist(event, &id));
+    events.extend(crate::provisioning::forget_checklist(view, id)?);
+    // This command may already remove some former memberships because they expired. Drop those
+    // events, so that none is removed twice.
+    events.retain(|event| !removes_former_membership(event, &id));
+    remove_former_memberships(view, id, events)?;
+    let freed = free_unique_values(view, now, tombstone.deletion.time, &tombstone.object)?;
+    events.extend(freed);
     Ok(())
 }
 
@@ -581,6 +591,7 @@ pub(crate) fn find_owner<V: StateView>(
         // The index keeps a released POSIX number only so that it is not assigned automatically
         // again.
         None if key.is_never_reused(schema) => free(),
+        // Nothing explains the index entry. It still blocks the value.
         None => owned_by_other(object.kind, OwnershipReason::Current),
     })
 }

@@ -33,11 +33,10 @@ pub struct Retention {
     /// Maximum number of outcomes, and also of history records, that one command removes, so that
     /// no command is slow. A maximum of one would never reduce a backlog.
     pub forgotten_max: usize,
-    /// Maximum number of stored outcomes. Above it, the oldest outcomes of requests with ids of
-    /// UUID version 7 are removed.
+    /// Maximum number of stored outcomes. Above it, the oldest outcomes of requests with timed ids
+    /// are removed.
     pub outcomes_max: u64,
-    /// How far the time in a request id (UUID version 7) may be ahead of the directory's clock, in
-    /// ms.
+    /// How far the time in a timed request id may be ahead of the directory's clock, in ms.
     pub ahead_max_ms: u64,
     /// Maximum age of history records in ms. The directory's settings can only lower it.
     pub history_ms: u64,
@@ -120,6 +119,7 @@ pub(crate) fn forget_outcomes<V: StateView>(
     let oldest_kept = retention.oldest_accepted(revision);
     let is_expired = |request: &RequestId| match request.made_at() {
         RequestEpoch::Revision(seen) => seen < oldest_kept,
+        // See `forget_timed_outcomes`.
         RequestEpoch::Time(_) => false,
     };
     // Usually no outcome of a request has expired, so only the oldest one is read first.
@@ -132,9 +132,10 @@ pub(crate) fn forget_outcomes<V: StateView>(
     Ok(())
 }
 
-/// Removes the oldest outcomes of requests with ids of UUID version 7 if too many outcomes are
-/// stored. From then on, requests with ids from these times are rejected. This runs for every
-/// request with such an id, so the number of outcomes stays close to the limit.
+/// Removes the oldest outcomes of requests with timed ids if too many outcomes are stored. It also
+/// raises the `floor` of [`Retention::check_time`] to the newest removed id, so that a retry is
+/// rejected instead of being executed again. This runs for every request with a timed id, so the
+/// number of outcomes stays close to the limit.
 pub(crate) fn forget_timed_outcomes<V: StateView>(
     retention: &Retention,
     view: &V,
@@ -160,13 +161,13 @@ pub(crate) fn forget_timed_outcomes<V: StateView>(
     Ok(())
 }
 
-/// Removes the oldest history records if they are too old or too large in total. `added` is the
-/// size of the new record in bytes.
+/// Removes the oldest history records if they are too old or too large in total. The total includes
+/// the record of the current command, which is not stored yet.
 pub(crate) fn forget_changes<V: StateView>(
     retention: &Retention,
     view: &V,
     now: Time,
-    added: u64,
+    new_record_bytes: u64,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
     let age_max = view
@@ -175,21 +176,22 @@ pub(crate) fn forget_changes<V: StateView>(
     let bytes_max = view.setting(DirectorySetting::HistoryBytes)?;
     let bytes_max = bytes_max.min(retention.history_bytes);
     let oldest_kept = Time(now.0.saturating_sub(age_max));
-    let mut bytes = view.changes_bytes()? + added;
-    let is_expired =
-        |change: &HistoryRecordSummary, bytes| bytes > bytes_max || change.time < oldest_kept;
-    // Usually no history record has expired, so only the oldest one is read first.
+    let mut total_bytes = view.changes_bytes()? + new_record_bytes;
+    let must_remove = |change: &HistoryRecordSummary, total_bytes| {
+        total_bytes > bytes_max || change.time < oldest_kept
+    };
+    // Usually no history record has to be removed, so only the oldest one is read first.
     let oldest = view.oldest_changes(1)?;
-    if !oldest.iter().any(|change| is_expired(change, bytes)) {
+    if !oldest.iter().any(|change| must_remove(change, total_bytes)) {
         return Ok(());
     }
     for change in view.oldest_changes(retention.forgotten_max)? {
-        if !is_expired(&change, bytes) {
+        if !must_remove(&change, total_bytes) {
             break;
         }
         let revision = change.revision;
         events.push(StateChangeEvent::ChangeForgotten { revision });
-        bytes -= change.bytes;
+        total_bytes -= change.bytes;
     }
     Ok(())
 }

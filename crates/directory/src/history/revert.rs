@@ -120,14 +120,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         record: &ChangeRecord,
     ) -> RuleResult<V> {
         let view = self.view;
-        let mut edits = inverse_edits(record);
-        // A change of second factors is rejected below, with a clearer error than
-        // "read-only attribute".
-        edits.retain(|edit| edit.attribute != SECOND_FACTORS);
-        // An inactive account that is enabled again gets a new warning.
-        if record.attributes.contains_key(&DISABLED) {
-            edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
-        }
+        let edits = inverse_edits(record);
         // A removed member is added back with its previous expiry, unless that has passed.
         let ends: BTreeMap<_, _> = record
             .ends
@@ -138,25 +131,26 @@ impl<V: StateView> OperationExecution<'_, V> {
         let would_have_expired = |id| matches!(ends.get(&id), Some(Some(end)) if *end <= now);
         let mut members_to_revert = record.members.clone();
         members_to_revert.retain(|change| !would_have_expired(change.member));
-        let members =
-            (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
-        // Attributes and members need different permissions. A change of members alone
-        // skips the checks for attributes.
-        if members.is_none() || !edits.is_empty() {
+        let changed_members = !record.members.is_empty();
+        let changed_only_members = changed_members && edits.is_empty();
+        // Attributes and members need different permissions, so each has its own checks.
+        if !changed_only_members {
             self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
             if let Some(why) = record.irreversible_reason() {
                 return Err(irreversible(target, why));
             }
             check_attributes(view, target, &object, record)?;
         }
-        if members.is_some() {
+        if changed_members {
             self.check_permissions(Action::ChangeMembers(&object))?;
-            let nothing_to_revert = members_to_revert.is_empty() && edits.is_empty();
+            let nothing_to_revert = changed_only_members && members_to_revert.is_empty();
+            // A new expiry of an existing member cannot be reverted either.
             if nothing_to_revert || !record.members_with_new_end().is_empty() {
                 return Err(irreversible(target, Irreversible::Timed));
             }
             check_members(view, target, &object, record, &members_to_revert)?;
         }
+        let members = changed_members.then(|| inverse_member_edits(&members_to_revert));
         let changes = ObjectEdits {
             members: members.as_ref(),
             ends: &ends,
@@ -278,7 +272,9 @@ fn check_attributes<V: StateView>(
     // either must not override a later change of the other.
     let changed = |number| record.attributes.contains_key(&number);
     let coupled_conflict = match (changed(DISABLED), changed(HOLDS)) {
+        // The change concerned only `disabled`, but the account has holds now.
         (true, false) if object.has(HOLDS) => Some(&HOLDS),
+        // The change concerned only `holds`, but the account is enabled now.
         (false, true) if !object.is_set(DISABLED) => Some(&DISABLED),
         _ => None,
     };
@@ -287,7 +283,8 @@ fn check_attributes<V: StateView>(
     let Some(number) = conflict.map(|(number, _)| number).or(coupled_conflict) else {
         return Ok(());
     };
-    let affects_attribute = |record: &ChangeRecord| record.attributes.contains_key(number);
+    // The revert is rejected. Search the history only to name the conflicting change in the error.
+    let affects_attribute = |later: &ChangeRecord| later.attributes.contains_key(number);
     let later =
         last_change_where(view, target, object, affects_attribute)?.map(|(revision, _)| revision);
     let name = view.schema().name(*number);
@@ -310,9 +307,11 @@ fn check_members<V: StateView>(
         if exists && current.contains(&membership)? == change.added {
             continue;
         }
-        let affects_member = |record: &ChangeRecord| {
-            let mut members = record.members.iter();
-            members.any(|member| member.member == change.member) || record.id == change.member
+        // Name the conflicting change in the error: one of the group's members, or one of the
+        // member itself, such as its deletion.
+        let affects_member = |later: &ChangeRecord| {
+            let mut members = later.members.iter();
+            members.any(|member| member.member == change.member) || later.id == change.member
         };
         let later =
             last_change_where(view, target, group, affects_member)?.map(|(revision, _)| revision);
@@ -321,35 +320,42 @@ fn check_members<V: StateView>(
     Ok(())
 }
 
+/// The edits that give the attributes in `record` their earlier values.
 fn inverse_edits(record: &ChangeRecord) -> Vec<AttributeEdit> {
     let everybody = [AttributeValue::Text(EVERYBODY.to_owned())];
-    let attributes = record.attributes.iter();
-    attributes
-        .map(|(&attribute, change)| {
-            let action = if !change.before.is_empty() {
-                EditAction::Replace(change.before.clone())
-            } else if attribute == OPEN_TO && change.after == everybody {
-                // Do not clear `open_to`: if no group is assigned any more, an empty value also
-                // admits everyone.
-                EditAction::Replace(vec![AttributeValue::Text(GROUPS.to_owned())])
-            } else {
-                EditAction::Clear
-            };
-            AttributeEdit { attribute, action }
-        })
-        .collect()
+    let mut edits = Vec::new();
+    for (&attribute, change) in &record.attributes {
+        let action = if !change.before.is_empty() {
+            EditAction::Replace(change.before.clone())
+        } else if attribute == OPEN_TO && change.after == everybody {
+            // Do not clear `open_to`: if no group is assigned any more, an empty value also
+            // admits everyone.
+            EditAction::Replace(vec![AttributeValue::Text(GROUPS.to_owned())])
+        } else {
+            EditAction::Clear
+        };
+        edits.push(AttributeEdit { attribute, action });
+    }
+    // `irreversible_reason` rejects a change of MFA methods, with a clearer error than an edit of
+    // this read-only attribute would get.
+    edits.retain(|edit| edit.attribute != SECOND_FACTORS);
+    // An inactive account that is enabled again gets a new warning, not its old deadline.
+    if record.attributes.contains_key(&DISABLED) {
+        edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
+    }
+    edits
 }
 
 /// The members to add to a group and to remove from it in order to revert these changes.
 fn inverse_member_edits(members: &[GroupMemberChange]) -> GroupMemberEdits {
-    let selectors = |added: bool| {
-        let members = members.iter().filter(move |change| change.added == added);
-        members
-            .map(|change| ObjectSelector::from_id(change.kind, change.member))
-            .collect()
-    };
-    GroupMemberEdits {
-        add: selectors(false),
-        remove: selectors(true),
+    let mut edits = GroupMemberEdits::default();
+    for change in members {
+        let selector = ObjectSelector::from_id(change.kind, change.member);
+        if change.added {
+            edits.remove.push(selector);
+        } else {
+            edits.add.push(selector);
+        }
     }
+    edits
 }

@@ -75,7 +75,7 @@ pub fn object_in_first_answer<H: DirectoryHistoryReader>(
 }
 
 /// The object as it was at an earlier version; `None` if the history no longer has all later
-/// changes.
+/// changes, or if there are too many to undo (`UNDONE_MAX`).
 pub fn object_at_version<H: DirectoryHistoryReader>(
     history: &H,
     mut object: DirectoryObject,
@@ -91,6 +91,7 @@ pub fn object_at_version<H: DirectoryHistoryReader>(
         let Some(previous) = record.previous_version(&object.id) else {
             return Ok(None);
         };
+        // The earlier record is needed only for the time and author of the earlier version.
         let Some(previous_record) = history.change(previous)? else {
             return Ok(None);
         };
@@ -124,14 +125,17 @@ pub(crate) fn object_before(
     after: Option<DirectoryObject>,
     record: &ChangeRecord,
 ) -> Option<DirectoryObject> {
-    if record.id != *id || record.change_kind == ObjectChangeKind::Changed {
-        let mut object = after?;
-        undo(&mut object, record);
-        return Some(object);
+    if record.id == *id && record.change_kind == ObjectChangeKind::Deleted {
+        let purged = || placeholder_object(record.id, record.kind, Revision(0));
+        return Some(record.last_state().unwrap_or_else(purged));
     }
-    let purged = || placeholder_object(record.id, record.kind, Revision(0));
-    (record.change_kind == ObjectChangeKind::Deleted)
-        .then(|| record.last_state().unwrap_or_else(purged))
+    // The object did not exist before its own creation, restore or purge.
+    if record.id == *id && record.change_kind != ObjectChangeKind::Changed {
+        return None;
+    }
+    let mut object = after?;
+    undo(&mut object, record);
+    Some(object)
 }
 
 /// Resets the attributes and the password version of an object to those before the recorded change.
@@ -157,7 +161,7 @@ fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
 
 impl ChangeRecord {
     /// The object as it was before the recorded change deleted it; `None` if the change was no
-    /// deletion.
+    /// deletion, or if a purge has removed the creation metadata (`origin`) from the record.
     pub fn last_state(&self) -> Option<DirectoryObject> {
         let origin = self.origin.as_deref()?;
         let version = self.previous?;

@@ -26,11 +26,22 @@ impl MemoryState {
     /// # Panics
     /// If an invariant is violated.
     pub fn assert_invariants(&self) {
+        self.assert_objects();
+        self.assert_account_data();
+        self.assert_memberships();
+        self.assert_staged_changes();
+        self.assert_history();
+    }
+
+    /// Checks existing objects, deleted objects and reserved usernames, and the indexes of their
+    /// unique values and expiry times.
+    fn assert_objects(&self) {
         // Rebuild the index of unique values from objects, tombstones and reserved names, to
         // compare it with the stored one below.
         let mut unique = BTreeMap::new();
         for (id, object) in &self.objects {
             assert_eq!(*id, object.id);
+            // An object without a password passes, because `None` is less than any `Some`.
             assert!(object.password_version <= Some(object.version));
             assert_eq!(
                 object.password_version.is_some(),
@@ -75,6 +86,10 @@ impl MemoryState {
             unique.entry(key.clone()).or_insert(*id);
         }
         assert_eq!(unique, self.unique);
+    }
+
+    /// Checks that no password hash, last login, invitation or token outlives its account.
+    fn assert_account_data(&self) {
         let accounts = self.verifiers.keys().chain(self.last_logins.keys());
         for account in accounts.chain(self.invitations.keys()) {
             assert!(self.objects.contains_key(account), "{account} is missing");
@@ -86,6 +101,11 @@ impl MemoryState {
                 "{token:?}"
             );
         }
+    }
+
+    /// Checks that memberships connect existing objects, without cycles. Only a large deleted group
+    /// keeps memberships, which are *suspended*: stored, but without effect.
+    fn assert_memberships(&self) {
         for GroupMembership {
             group,
             kind,
@@ -111,24 +131,21 @@ impl MemoryState {
         for group in &self.suspended {
             assert!(!self.objects.contains_key(group), "{group} is not deleted");
         }
-        let former = self
-            .former_memberships
-            .iter()
-            .map(|(_, membership)| membership);
-        let known = self.memberships.iter().chain(former);
-        let known: BTreeSet<_> = known.map(|known| (known.group, known.member)).collect();
+        // Origins say who added a member. They are kept while a restore can bring the member back.
+        let former = self.former_memberships.iter().map(|(_, former)| former);
+        let memberships = self.memberships.iter().chain(former);
+        let ids = memberships.map(|membership| (membership.group, membership.member));
+        let known: BTreeSet<_> = ids.collect();
         for key in self.origins.keys() {
             assert!(
                 known.contains(key),
                 "{key:?} has origins, but is no membership"
             );
         }
-        self.assert_staged_changes();
-        self.assert_history();
     }
 
-    /// Checks that staged members are existing accounts, and that each committed change has an
-    /// existing group of its own.
+    /// Checks the changes of members that take several commands (`groups/staged.rs`). Their members
+    /// are existing accounts. A committed change has an existing group, which has no other one.
     fn assert_staged_changes(&self) {
         let kind_of = |id| self.objects.get(id).map(|object| object.kind);
         for (change, kind, member) in self.staged_members.keys() {
@@ -148,7 +165,8 @@ impl MemoryState {
     }
 
     /// Checks that the history has every change of each object, back to the records that were
-    /// removed because of their age.
+    /// removed as too old: those up to the revision `changes_floor`. Also checks the index of the
+    /// objects that records mention, and the total size of the records.
     fn assert_history(&self) {
         for (id, object) in &self.objects {
             let mut version = Some(object.version);

@@ -47,7 +47,8 @@ pub(crate) enum Term {
     Permanent,
 }
 
-/// Checks whether a client may change members of a group. The errors are those of [`authorize`].
+/// Checks whether a client may change members of a group, and by what right. The outer error is a
+/// failed read. The inner one denies the change, with the rejection from [`authorize`].
 pub fn authority<O: ObjectView>(
     view: &O,
     now: Time,
@@ -67,7 +68,7 @@ pub fn authority<O: ObjectView>(
 }
 
 /// Whether an account owns a group: it is listed in `owned_by`, or it is a member of a group in
-/// `owned_by_group`.
+/// `owned_by_group`. An account that an unauthenticated client created or claimed owns nothing.
 pub fn is_owner<O: ObjectView>(
     view: &O,
     account: &ObjectId,
@@ -108,30 +109,28 @@ pub fn owned_groups<O: ObjectView>(
     Ok(owned)
 }
 
-/// The owners of a group that can log in. Reads about `limit` users of its owning groups.
+/// Those owners of a group who can log in. The list may be incomplete: the search through the
+/// owning groups and their subgroups stops once it has `limit` candidates.
 pub fn owners<V: StateView>(
     view: &V,
     now: Time,
     group: &DirectoryObject,
     limit: usize,
 ) -> Result<Vec<DirectoryObject>, V::Error> {
-    let mut accounts: BTreeSet<_> = group.referenced_ids(OWNED_BY).collect();
+    let mut candidates: BTreeSet<_> = group.referenced_ids(OWNED_BY).collect();
     let mut pending: Vec<_> = group.referenced_ids(OWNED_BY_GROUP).collect();
     let mut visited = BTreeSet::new();
-    while accounts.len() < limit
+    while candidates.len() < limit
         && let Some(owning_group) = pending.pop()
     {
         if visited.insert(owning_group) {
-            accounts.extend(view.members(
-                &owning_group,
-                ObjectKind::User,
-                limit - accounts.len(),
-            )?);
+            let remaining = limit - candidates.len();
+            candidates.extend(view.members(&owning_group, ObjectKind::User, remaining)?);
             pending.extend(view.nested_groups(&owning_group)?);
         }
     }
     let mut owners = Vec::new();
-    for id in accounts {
+    for id in candidates {
         // `view.members` also lists the accounts of a large group that was deleted. They are no
         // longer owners, so check each account.
         if is_owner(view, &id, group)? {
@@ -141,8 +140,9 @@ pub fn owners<V: StateView>(
     Ok(owners)
 }
 
-/// Rejects edits after which a group owns itself. Deleted groups count, because they may be
-/// restored.
+/// Rejects edits after which a group owns itself, directly or through other groups. `group` already
+/// has the edits. Deleted groups count, because they may be restored. A search that exceeds
+/// [`OWNING_GROUPS_MAX`] gets the same error as a cycle.
 pub(crate) fn check_cycle<O: ObjectView>(
     view: &O,
     group: &DirectoryObject,
@@ -202,15 +202,17 @@ impl<V: StateView> OperationExecution<'_, V> {
         if outlasts_review {
             return refuse(Refusal::BeyondReview);
         }
-        // Removed members are looked up only to reject groups that are not members.
+        // Only the errors matter here: an owner may not name a group that is not a member.
         for selector in &members.remove {
             self.find_for_owner(&group, selector)?;
         }
+        // The members that this change adds or renews, each with its new expiry.
         let mut expiries = BTreeMap::new();
         for selector in &members.add {
             let (member, is_member) = self.find_for_owner(&group, selector)?;
             // An existing member keeps its expiry, unless the owner has chosen a term.
-            if !is_member || !matches!(term, Term::Default) {
+            let keeps_expiry = is_member && matches!(term, Term::Default);
+            if !keeps_expiry {
                 expiries.insert(member, expiry);
             }
         }

@@ -122,6 +122,7 @@ impl Request {
         ]
     }
 
+    /// The events that replace the open request by a closed one, with its own deadline and email.
     fn close(mut self, state: RequestState, time: Time) -> Vec<StateChangeEvent> {
         let mut events = self.remove();
         self.state = state;
@@ -190,7 +191,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(super) fn ask_for_membership(self, group: &ObjectSelector, reason: &str) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
-        let key = self.own_request_key(group)?;
+        let key = self.authorize_own_request(group)?;
         if reason.is_empty() || reason.len() > REASON_BYTES_MAX {
             return refuse(Refusal::ReasonNeeded);
         }
@@ -199,12 +200,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let own_requests = view.membership_requests(&key.account)?;
         let earlier = own_requests.iter().find(|request| request.key == key);
-        let counts = |request: &&Request| request.counts_toward_limit(now);
-        if earlier.as_ref().is_some_and(counts) {
+        if earlier.is_some_and(|earlier| earlier.counts_toward_limit(now)) {
             return refuse(Refusal::AlreadyAsked);
         }
+        let is_counted = |request: &&Request| request.counts_toward_limit(now);
         // For a group, `membership_requests` returns only the open requests.
-        if own_requests.iter().filter(counts).count() >= REQUESTS_PER_USER_MAX
+        if own_requests.iter().filter(is_counted).count() >= REQUESTS_PER_USER_MAX
             || view.membership_requests(&key.group)?.len() >= REQUESTS_PER_GROUP_MAX
         {
             return refuse(Refusal::TooManyRequests);
@@ -221,11 +222,13 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     pub(super) fn withdraw_request(self, group: &ObjectSelector) -> RuleResult<V> {
-        let request = self.open_request(self.own_request_key(group)?)?;
+        let request = self.find_open_request(self.authorize_own_request(group)?)?;
         let events = request.close(RequestState::Withdrawn, self.stamp.time);
         Ok(self.without_record(events))
     }
 
+    /// Approves or denies the open request of `account`. The client must own the group, or have a
+    /// role that can change its members.
     pub(super) fn answer_request(
         self,
         group: &ObjectSelector,
@@ -245,7 +248,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let authority =
             authority(view, now, self.principal, &group)?.map_err(ExecutionError::Rejected)?;
         let user = find(view, account)?;
-        let request = self.open_request(RequestKey {
+        let request = self.find_open_request(RequestKey {
             account: user.id,
             group: group.id,
         })?;
@@ -258,6 +261,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if !may_request(view, now, &user)? {
             return refuse(Refusal::NotRequestable);
         }
+        // A user who is already a member keeps that membership as it is.
         if view.groups_of(&user.id)?.contains(&group.id) {
             return Ok(self.without_record(request.close(RequestState::Approved, now)));
         }
@@ -280,10 +284,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
     }
 
-    /// The key of the client's request for this group, if the client may ask for it. A missing
+    /// Checks that the client may ask for this group, and returns the key of its request. A missing
     /// group and one that takes no requests get the same error, so that users cannot learn which
     /// groups exist.
-    fn own_request_key(
+    fn authorize_own_request(
         &self,
         group: &ObjectSelector,
     ) -> Result<RequestKey, ExecutionError<V::Error>> {
@@ -305,7 +309,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
     }
 
-    fn open_request(&self, key: RequestKey) -> Result<Request, ExecutionError<V::Error>> {
+    fn find_open_request(&self, key: RequestKey) -> Result<Request, ExecutionError<V::Error>> {
         match key.find(self.view)? {
             Some(request) if request.is_open(self.stamp.time) => Ok(request),
             Some(_) | None => refuse(Refusal::NoRequest),
@@ -322,8 +326,9 @@ pub(crate) fn expire<V: StateView>(
     Ok(request.as_ref().map(Request::remove).unwrap_or_default())
 }
 
-/// Removes the requests of a deleted object and of a group that no longer accepts requests, and
-/// closes the requests of new members.
+/// The events that update requests after `record` has changed `object`. A deleted user or group
+/// loses its requests, and so does a group that no longer accepts any. The request of a new member
+/// counts as approved, however the member was added.
 pub(super) fn follow<V: StateView>(
     view: &V,
     record: &ChangeRecord,
