@@ -54,7 +54,7 @@ impl Definition {
 
     /// Checks the properties of a new attribute and returns its definition.
     pub fn new(properties: AttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
-        if !is_name(&properties.name) {
+        if !is_valid_name(&properties.name) {
             let name = truncate(&properties.name, Self::NAME_BYTES_MAX);
             return Err(InvalidAttributeDefinition::Name { name });
         }
@@ -85,6 +85,7 @@ impl Definition {
             number: AttributeNumber(0),
             level: FeatureLevel::SITE_ATTRIBUTES,
             name: Cow::Owned(properties.name),
+            // Without a standard LDAP name or SCIM path, both protocols derive theirs from `name`.
             ldap: &[],
             scim: "",
             kinds,
@@ -133,7 +134,7 @@ impl AttributeProperties {
     }
 }
 
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     name.len() <= Definition::NAME_BYTES_MAX
         && name.starts_with(|c: char| c.is_ascii_lowercase())
         && name

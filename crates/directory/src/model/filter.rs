@@ -1,4 +1,9 @@
 //! Search filters, and the evaluation of objects against them.
+//!
+//! A search first prepares its filter with [`SearchFilter::resolved`]. Methods such as
+//! [`SearchFilter::unique_key`] then tell it which index can propose candidates, and
+//! [`SearchFilter::matches`] decides for each candidate. A `row` is an attribute's definition in
+//! the schema.
 
 mod matching;
 mod pattern;
@@ -161,9 +166,8 @@ impl SearchFilter {
         objects: &O,
         object: &DirectoryObject,
     ) -> Result<Option<bool>, O::Error> {
-        // Combines conditions with three-valued logic: a single result equal to `decisive` decides
-        // the whole filter. Without such a result, one undefined condition makes the whole filter
-        // undefined.
+        // Three-valued logic, as in LDAP. One `decisive` result decides the whole list: `false` for
+        // `And`, `true` for `Or`. Without one, an undefined condition makes the list undefined.
         let combine = |filters: &[Self], decisive: bool| {
             let mut combined = Some(!decisive);
             for filter in filters {
@@ -175,7 +179,7 @@ impl SearchFilter {
             }
             Ok(combined)
         };
-        Ok(Some(match self {
+        let is_match = match self {
             Self::And(filters) => return combine(filters, /* decisive */ false),
             Self::Or(filters) => return combine(filters, /* decisive */ true),
             Self::Not(filter) => {
@@ -185,20 +189,7 @@ impl SearchFilter {
             Self::Equal {
                 attribute, folded, ..
             } => any_value(object, *attribute, |text| lower(text).eq(folded.chars())),
-            Self::Like { attribute, like } => {
-                // Some values have other spellings, such as an email domain in Unicode or Punycode.
-                // Try them only without a prefix: a prefix search may use an index, which has only
-                // the stored spelling.
-                let row = if like.prefix.is_empty() {
-                    objects.schema().by_number(*attribute)
-                } else {
-                    None
-                };
-                any_value(object, *attribute, |text| {
-                    let mut spellings = row.iter().flat_map(|row| row.syntax.respell(text));
-                    like.matches(text) || spellings.any(|spelling| like.matches(&spelling))
-                })
-            }
+            Self::Like { attribute, like } => matches_pattern(objects, object, *attribute, like),
             Self::Between {
                 attribute,
                 from,
@@ -211,6 +202,7 @@ impl SearchFilter {
             Self::Kinds(kinds) => kinds.contains(&object.kind),
             Self::Created(times) => times.contains(&object.created.time),
             Self::Changed(times) => times.contains(&object.changed.time),
+            // An account without a login has `None`, which is less than any `Some`.
             Self::LoggedInSince(day) => objects.last_login(&object.id)? >= Some(*day),
             Self::Version(revisions) => revisions.contains(&object.version),
             Self::Ids(ids) => ids.contains(&object.id),
@@ -226,13 +218,14 @@ impl SearchFilter {
                 member,
                 at_any_depth,
             } => groups(objects, member, *at_any_depth)?.contains(&object.id),
-        }))
+        };
+        Ok(Some(is_match))
     }
 
     /// Prepares the filter for evaluation. Usernames in references become account ids, and
     /// `HasMember` becomes the ids of the matching groups, so that no look-up is repeated for each
     /// object. Equalities also get the other spellings of their value, such as an email domain in
-    /// Punycode.
+    /// Punycode. Patterns that ignore only case now also ignore the form of the Greek sigma.
     pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
         let resolve_all = |filters: Vec<Self>| {
             let filters = filters.into_iter().map(|filter| filter.resolved(objects));
@@ -299,13 +292,16 @@ impl SearchFilter {
         };
         let equal = |text| Self::equal(attribute, AttributeValue::Text(text));
         if !row.unique {
-            let like = WildcardTextPattern::exactly(text).merging_sigmas();
-            let like = like.map(|like| Self::Like { attribute, like });
             let respelled = row.syntax.respell(text).into_iter().map(equal);
-            return Ok(respelled.chain(like).collect());
+            // `Equal` tells `σ` from `ς`, so a text with a sigma needs a pattern that accepts both.
+            let either_sigma = WildcardTextPattern::exactly(text)
+                .merging_sigmas()
+                .map(|like| Self::Like { attribute, like });
+            return Ok(respelled.chain(either_sigma).collect());
         }
         let key = row.syntax.key(value);
-        // Each alias is another stored spelling with its owner, and may match only that owner.
+        // Each alias is another stored spelling with its owner. All have the same owner, which is
+        // also that of `value`, if it has one. The conditions match only that object.
         let aliases = aliases(objects, &UniqueValueKey { attribute, key })?;
         let owner_filter = |(text, owner)| Self::And(vec![Self::Ids([owner].into()), equal(text)]);
         Ok(aliases.into_iter().map(owner_filter).collect())
@@ -341,16 +337,13 @@ impl SearchFilter {
     /// misses values that equal this one only by LDAP's rules; [`key_variants`] lists those.
     pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
         self.find_required(&|filter| {
-            // A pattern without wildcards (`is_whole`) is an equality, with its text in `prefix`.
             if let Self::Like { attribute, like } = filter {
-                let is_equality = like.is_whole
-                    && like.comparison == Comparison::Ldap
-                    && like.derivation == TextDerivation::Unchanged;
-                let has_key =
-                    like.prefix.is_ascii() && schema.by_number(*attribute)?.has_index_rows();
-                return (is_equality && has_key).then(|| SearchKey {
+                let text = like.as_ldap_equality()?;
+                let row = schema.by_number(*attribute)?;
+                let can_use_index = row.has_index_rows() && text.is_ascii();
+                return can_use_index.then(|| SearchKey {
                     attribute: *attribute,
-                    key: like.prefix.clone().into_bytes(),
+                    key: text.as_bytes().to_vec(),
                 });
             }
             let Self::Equal {
@@ -389,7 +382,7 @@ impl SearchFilter {
         let row = schema.by_number(*attribute)?;
         // Keys have only their ASCII letters in lower case. A final `i` of the prefix may come from
         // the lower case of `İ`, which a key keeps as `İ`, so it is dropped.
-        let ascii = ascii_prefix(like.indexed(&like.prefix));
+        let ascii = ascii_prefix(like.unpadded(&like.prefix));
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
         let compares_stored_text = like.derivation == TextDerivation::Unchanged;
         (has_text_keys(row) && compares_stored_text && !prefix.is_empty())
@@ -408,7 +401,7 @@ impl SearchFilter {
     }
 
     /// Applies `extract` to each condition that every matching object must meet, and returns the
-    /// first result.
+    /// first result. These are the conditions of nested `And`s, or else the filter itself.
     fn find_required<'f, T>(&'f self, extract: &impl Fn(&'f Self) -> Option<T>) -> Option<T> {
         if let Self::And(filters) = self {
             return filters
@@ -419,16 +412,19 @@ impl SearchFilter {
     }
 }
 
-/// Whether a stored index has the attribute's values, with their ASCII letters in lower case.
+/// Whether a stored index has the attribute's values, with their ASCII letters in lower case. The
+/// index of non-unique values always has that form; that of unique values only for some syntaxes.
 fn has_text_keys(row: &SchemaAttribute) -> bool {
     row.has_index_rows() || (row.unique && row.syntax.has_lower_case_keys())
 }
 
+/// The text up to its first non-ASCII character.
 fn ascii_prefix(text: &str) -> &str {
     let end = text.find(|character: char| !character.is_ascii());
     &text[..end.unwrap_or(text.len())]
 }
 
+/// The groups that contain `member`: directly, or with `at_any_depth` also through nested groups.
 fn groups<O: ObjectView>(
     objects: &O,
     member: &ObjectId,
@@ -439,6 +435,27 @@ fn groups<O: ObjectView>(
     } else {
         objects.groups_of(member)
     }
+}
+
+/// Whether one of the attribute's values matches the pattern, as stored or in another spelling,
+/// such as an email domain in Unicode instead of Punycode.
+fn matches_pattern<O: ObjectView>(
+    objects: &O,
+    object: &DirectoryObject,
+    attribute: AttributeNumber,
+    like: &WildcardTextPattern,
+) -> bool {
+    // A search for a prefix may use an index, which has only the stored spelling. So that the
+    // result is the same without the index, such a pattern never tries other spellings.
+    if like.prefix.is_empty()
+        && let Some(row) = objects.schema().by_number(attribute)
+    {
+        return any_value(object, attribute, |text| {
+            let respelled = || row.syntax.respell(text);
+            like.matches(text) || respelled().iter().any(|other| like.matches(other))
+        });
+    }
+    any_value(object, attribute, |text| like.matches(text))
 }
 
 /// Whether the text of one of the attribute's values meets the predicate. A full name is also tried

@@ -68,8 +68,9 @@ pub struct InvalidObjectId(#[from] InvalidUuid);
 /// request id depends on no clock.
 ///
 /// Clients of version 0.1 generate UUIDs of version 7, which begin with the time on the client's
-/// clock. They sort after all UUIDs of version 8, because no log has 2^52 entries and times before
-/// [`EARLIEST`](Self::EARLIEST) are rejected.
+/// clock. They sort after all UUIDs of version 8, because of their first 48 bits. In version 8,
+/// these are the revision without its lower 12 bits: less than 2^40, as no log has 2^52 entries. In
+/// version 7, they are at least 2^40, as times before [`EARLIEST`](Self::EARLIEST) are rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId([u8; 16]);
 

@@ -1,4 +1,7 @@
 //! Assigns POSIX numbers to accounts and groups. The directory assigns no number twice.
+//!
+//! A stored counter, `view.next_number()`, says where the search for a free number begins. Admins
+//! can also choose numbers themselves, so the search skips those that are taken.
 
 use crate::{
     engine::{
@@ -34,9 +37,10 @@ pub(crate) fn next_number<V: StateView>(
 ) -> Result<Option<AttributeValue>, ExecutionError<V::Error>> {
     let assigns = |edit: &AttributeEdit| edit.action == EditAction::Assign;
     let number_edits = || edits.iter().filter(|edit| edit.attribute == POSIX_NUMBER);
-    // The object keeps an existing POSIX number unless another edit removes it.
+    let wants_number = number_edits().any(assigns);
+    // `Assign` keeps an existing POSIX number, unless an edit of another kind may remove it.
     let keeps_number = object.has(POSIX_NUMBER) && number_edits().all(assigns);
-    if keeps_number || !number_edits().any(assigns) {
+    if !wants_number || keeps_number {
         return Ok(None);
     }
     let mut next = view.next_number()?.max(NUMBERS_FROM);
@@ -68,6 +72,7 @@ pub(crate) fn advance_counter<V: StateView>(
     };
     let counter = view.next_number()?.max(NUMBERS_FROM);
     let is_near = (counter..counter.saturating_add(COUNTER_JUMP_MAX)).contains(number);
+    // An assigned number can be far above the counter, if the search skipped many taken ones.
     let was_assigned = value == assigned;
     let advances = is_near || (was_assigned && *number >= counter);
     Ok(advances.then_some(StateChangeEvent::NumberCounterAdvanced { next: number + 1 }))
@@ -75,11 +80,13 @@ pub(crate) fn advance_counter<V: StateView>(
 
 /// Whether an object has this POSIX number or had it before.
 fn is_taken<V: StateView>(view: &V, number: u64) -> Result<bool, V::Error> {
-    let holder = view.unique_value_owner(&key(number))?;
-    match holder {
-        Some(id) if is_planted(PlantedBug::NumberGivenTwice) => Ok(view.object(&id)?.is_some()),
-        Some(_) | None => Ok(holder.is_some()),
+    let Some(owner) = view.unique_value_owner(&key(number))? else {
+        return Ok(false);
+    };
+    if is_planted(PlantedBug::NumberGivenTwice) {
+        return Ok(view.object(&owner)?.is_some());
     }
+    Ok(true)
 }
 
 fn key(number: u64) -> UniqueValueKey {

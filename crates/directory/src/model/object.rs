@@ -86,9 +86,9 @@ pub struct DirectoryObject {
     pub version: Revision,
     /// Revision that set the account's password; `None` if the object has no password.
     pub password_version: Option<Revision>,
-    /// Whether the account is known to belong to its user. `Some(false)` if a *stranger*, that is,
-    /// an unauthenticated client, has created the account or set its password. `Some(true)` once a
-    /// manager has replaced that password. `None` if neither is recorded.
+    /// Whether the account is known to belong to its user. `Some(false)` if an unauthenticated
+    /// client has created the account or set its password. `Some(true)` once a manager has replaced
+    /// that password. `None` if neither is recorded.
     pub is_vouched: Option<bool>,
     /// The object's values by attribute, in the order in which they were added. Attributes that
     /// this program version does not know are kept unchanged.
@@ -200,7 +200,8 @@ pub enum SchemaViolation {
     /// A claim names an attribute that accounts do not have.
     #[error("the name after `=` is invalid: accounts have no attribute with that name")]
     ClaimWithoutSource,
-    /// A claim would reveal an attribute that only staff read.
+    /// A claim would reveal an attribute that only staff (admins and accounts with a role) and the
+    /// account itself can read.
     #[error("only staff can read that attribute; to include it in tokens anyway, use staff_claim")]
     ClaimForStaff,
     /// A reference names a group that does not exist.
@@ -441,7 +442,8 @@ impl DirectoryObject {
 
     /// Whether the account is locked at this time because of too many wrong passwords. A locked
     /// account still accepts logins from addresses with an earlier successful login, unlike an
-    /// account that [may not log in](Self::may_log_in).
+    /// account that [may not log in](Self::may_log_in). A time that cannot be parsed counts as
+    /// locked.
     pub fn is_locked(&self, now: Time) -> bool {
         match self.text(LOCKED_UNTIL) {
             "" => false,
@@ -458,11 +460,12 @@ impl DirectoryObject {
         edits: &[AttributeEdit],
     ) -> Option<AttributeEdit> {
         let uses_default_home = self.has(POSIX_NUMBER) && !self.has(HOME);
-        let must_keep = uses_default_home
-            && self.username() != after.username()
-            && edits.iter().all(|edit| edit.attribute != HOME);
-        let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.username()));
-        must_keep.then(|| AttributeEdit::set(HOME, home()))
+        let is_renamed = self.username() != after.username();
+        if !uses_default_home || !is_renamed || edits.iter().any(|edit| edit.attribute == HOME) {
+            return None;
+        }
+        let home = format!("{DEFAULT_HOME_PREFIX}{}", self.username());
+        Some(AttributeEdit::set(HOME, AttributeValue::Text(home)))
     }
 
     /// The object's values of unique attributes, each with its index key.
@@ -497,8 +500,8 @@ impl DirectoryObject {
             let key = |value| SearchKey::new(*number, value);
             values.iter().map(key)
         });
-        let rule = self.attributes.get(&crate::MEMBER_RULE);
-        keys.chain(rule.map(|_| MemberRule::index_key())).collect()
+        let has_rule = self.attributes.contains_key(&crate::MEMBER_RULE);
+        keys.chain(has_rule.then(MemberRule::index_key)).collect()
     }
 
     /// The objects to which attributes of this one such as `manager` refer. They may have been
@@ -520,27 +523,29 @@ impl DirectoryObject {
     /// Approximate size of the object's attributes, in bytes. All servers must compute the same
     /// number, because the size limit of objects depends on it.
     pub(crate) fn attribute_bytes(&self) -> usize {
+        const OVERHEAD_BYTES: usize = 8;
         let bytes = |value: &AttributeValue| match value {
             AttributeValue::Text(text) => text.len(),
-            AttributeValue::Number(_) => 8,
+            AttributeValue::Number(_) => size_of::<u64>(),
         };
         let values = self.attributes.values().flatten();
-        values.map(|value| bytes(value) + 8).sum()
+        values.map(|value| bytes(value) + OVERHEAD_BYTES).sum()
     }
 
     /// The first violation of the schema in this object. Edits never cause one. The check is for
     /// objects that were read from a file or a snapshot.
     pub fn violation(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
-        let violation_of = |(number, values): (&AttributeNumber, &Vec<AttributeValue>)| {
+        for (number, values) in &self.attributes {
             let violation = match schema.by_number(*number) {
                 // An attribute that this version does not know may have any values, but needs one.
                 None => values.is_empty().then_some(SchemaViolation::Value),
                 Some(attribute) => self.attribute_violation(attribute, values),
             };
-            violation.map(|violation| (*number, violation))
-        };
-        let first_violation = self.attributes.iter().find_map(violation_of);
-        first_violation.or_else(|| self.check_combinations(schema, FeatureLevel::SUPPORTED))
+            if let Some(violation) = violation {
+                return Some((*number, violation));
+            }
+        }
+        self.combination_violation(schema, FeatureLevel::SUPPORTED)
     }
 
     fn attribute_violation(
@@ -559,9 +564,9 @@ impl DirectoryObject {
         (values.is_empty() || !values.iter().all(is_valid)).then_some(SchemaViolation::Value)
     }
 
-    /// Checks the rules that concern several attributes: required attributes, and the name of an
-    /// object with a POSIX number.
-    fn check_combinations(
+    /// The first violation of a rule that concerns several attributes: required attributes, and the
+    /// name of an object with a POSIX number.
+    fn combination_violation(
         &self,
         schema: &Schema,
         level: FeatureLevel,
@@ -574,12 +579,12 @@ impl DirectoryObject {
         if let Some(row) = schema.rows().iter().find(is_missing) {
             return Some((row.number, SchemaViolation::Required));
         }
-        let name = match self.kind {
+        let name_attribute = match self.kind {
             ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
         };
-        let is_invalid = self.has(POSIX_NUMBER) && !is_posix_name(self.text(name), level);
-        is_invalid.then_some((name, SchemaViolation::PosixName))
+        let is_invalid = self.has(POSIX_NUMBER) && !is_posix_name(self.text(name_attribute), level);
+        is_invalid.then_some((name_attribute, SchemaViolation::PosixName))
     }
 
     /// Applies edits to the object in their order. `next_posix_number` is the POSIX number for an
@@ -606,16 +611,15 @@ impl DirectoryObject {
                 let values_max = attribute.values_max;
                 return Err((edit.attribute, SchemaViolation::TooMany { values_max }));
             }
-            if !values.is_empty() {
-                self.attributes.insert(edit.attribute, values);
-            }
+            self.set_values(edit.attribute, values);
             if let Some(holds_before) = holds_before {
                 self.settle_holds(holds_before, edit)
                     .map_err(|violation| (HOLDS, violation))?;
             }
         }
         check_removed_flows(self, edits)?;
-        self.check_combinations(schema, level).map_or(Ok(()), Err)
+        self.combination_violation(schema, level)
+            .map_or(Ok(()), Err)
     }
 
     fn check_editable<'s>(

@@ -1,5 +1,9 @@
-//! Normalises names by the PRECIS profiles of the crate `precis-profiles`, and corrects these
-//! cases:
+//! Normalises names by PRECIS (RFC 8264), the standard for comparing Unicode identifiers. Usernames
+//! follow its profile UsernameCaseMapped (RFC 8265), and full names its profile Nickname
+//! (RFC 8266). To *enforce* a profile means to map a text to its normal form, or to reject it.
+//!
+//! The crate `precis-profiles` provides the steps. This module runs them one by one, in order to
+//! correct these cases:
 //!
 //! - Greek: the crate maps every capital sigma to σ, so ΣΟΦΟΣ and σοφος would be two names. Here, a
 //!   sigma becomes ς at the end of a word.
@@ -35,26 +39,26 @@ use crate::model::{
 /// Marker in the names of the guests of Microsoft Entra ID:
 /// `ana_example.com#EXT#@example.onmicrosoft.com`.
 const GUEST_MARKER: &str = "#ext#";
+/// Stands for [`GUEST_MARKER`], whose `#` is reserved, while the rest of a name is checked.
 const GUEST_PLACEHOLDER: &str = "_ext_";
 
 /// Normalises a username.
 pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Login;
     within_input_bounds(KIND, text)?;
-    // The guest marker has a reserved character, so a placeholder stands for it while the rest is
-    // checked.
-    let guest_name = replace_before_domain(text, GUEST_MARKER, GUEST_PLACEHOLDER);
-    let text = guest_name.as_deref().unwrap_or(text);
+    let with_placeholder = replace_before_domain(text, GUEST_MARKER, GUEST_PLACEHOLDER);
+    let text = with_placeholder.as_deref().unwrap_or(text);
     let mut normalized = match ascii_username(text) {
         Some(normalized) => normalized,
         None => until_stable(text, enforce_username)?
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
-    if guest_name.is_some() {
+    if with_placeholder.is_some() {
         normalized = replace_before_domain(&normalized, GUEST_PLACEHOLDER, GUEST_MARKER)
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?;
     }
     within_bounds(KIND, &normalized)?;
+    // Requests name an account by its username or its id, so the two must not look alike.
     if Uuid::try_parse(&normalized).is_ok() {
         return Err(InvalidNameReason::ObjectId);
     }
@@ -151,18 +155,7 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
     if width_mapped.is_empty() {
         return Err(InvalidNameReason::Empty { kind: KIND });
     }
-    if let Some((index, reserved)) = width_mapped
-        .chars()
-        .enumerate()
-        .find(|(_, c)| is_reserved(*c))
-    {
-        return Err(InvalidNameReason::Character {
-            kind: KIND,
-            code_point: reserved.into(),
-            position: index + 1,
-            fault: CharacterError::Reserved,
-        });
-    }
+    check_unreserved(&width_mapped)?;
     let lower = lower_case(&width_mapped);
     if let Err(error) = class.allows(&lower) {
         // If the name is invalid before the case mapping too, the error names the original
@@ -181,9 +174,24 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
     Ok(normalized.into_owned())
 }
 
+/// Rejects a username that has one of [`Username::RESERVED`].
+fn check_unreserved(name: &str) -> Result<(), InvalidNameReason> {
+    match name.chars().enumerate().find(|(_, c)| is_reserved(*c)) {
+        None => Ok(()),
+        Some((index, reserved)) => Err(InvalidNameReason::Character {
+            kind: NameKind::Login,
+            code_point: reserved.into(),
+            position: index + 1,
+            fault: CharacterError::Reserved,
+        }),
+    }
+}
+
 fn enforce_full_name(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Real;
     let composed = compose_hangul(text);
+    // `prepare` checks the characters. The additional mapping trims the name, and leaves a single
+    // ASCII space between its words.
     let prepared = Nickname::prepare(composed.as_ref());
     match prepared.and_then(|text| Nickname::new().additional_mapping_rule(text)) {
         Ok(spaced) if !spaced.is_empty() => Ok(spaced.nfc().collect()),
@@ -258,7 +266,7 @@ fn satisfies_bidi_rule(profile: &UsernameCaseMapped, name: &str) -> bool {
 /// Whether the character has the bidi class NSM (nonspacing mark). The table of the crate
 /// `precis-profiles` is private, so this function derives the class from the crate's bidi rule:
 /// after a right-to-left letter, the rule allows right-to-left letters, digits and marks, but
-/// before one only letters.
+/// before one only letters. So a mark is allowed after one, not before one, and is not a digit.
 fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
     const ALEF: char = '\u{5D0}';
     let is_allowed = |pair: [char; 2]| {
@@ -292,7 +300,7 @@ pub(crate) fn rejected_character(text: &str, error: Error) -> Option<CodepointIn
             | UnexpectedError::MissingContextRule(info),
         ) => Some(info),
         // The crate reports no position for a contextual character at the start or the end of the
-        // text.
+        // text. Report the first contextual character, or else the first character.
         Error::Unexpected(
             UnexpectedError::Undefined | UnexpectedError::ProfileRuleNotApplicable,
         ) => {

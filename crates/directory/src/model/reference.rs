@@ -15,6 +15,7 @@ use crate::{
         edit::{AttributeEdit, EditAction},
         name::{GroupName, Username},
         object::{DirectoryObject, SchemaViolation},
+        schema::SchemaAttribute,
         syntax::{AttributeSyntax, referenced},
         value::AttributeValue,
     },
@@ -51,30 +52,36 @@ pub(crate) fn resolve<'e, V: StateView>(
             };
             match id {
                 Some(id) => *value = id,
+                // The object cannot have this reference, so removing it changes nothing.
                 None if is_removal => {}
-                None if row.syntax == AttributeSyntax::GroupReference => {
-                    return reject_violation(
-                        view.schema(),
-                        row.number,
-                        SchemaViolation::NoSuchGroup,
-                    );
-                }
-                None if row.syntax.accepts(value) => {
-                    return reject(Rejection::ReferenceInvalid {
-                        attribute: view.schema().name(row.number),
-                        value: value.clone(),
-                    });
-                }
-                // The schema check rejects a value of the wrong type or length later.
-                None => {}
+                None => reject_missing_target(view, row, value)?,
             }
         }
     }
     Ok(resolved)
 }
 
+/// Rejects a new reference whose target does not exist. The exception is an account reference of
+/// the wrong type or length, which is left for the schema check to reject.
+fn reject_missing_target<V: StateView>(
+    view: &V,
+    row: &SchemaAttribute,
+    value: &AttributeValue,
+) -> Result<(), ExecutionError<V::Error>> {
+    if row.syntax == AttributeSyntax::GroupReference {
+        return reject_violation(view.schema(), row.number, SchemaViolation::NoSuchGroup);
+    }
+    if !row.syntax.accepts(value) {
+        return Ok(());
+    }
+    reject(Rejection::ReferenceInvalid {
+        attribute: view.schema().name(row.number),
+        value: value.clone(),
+    })
+}
+
 /// Finds the account that a reference names, and returns its id as an attribute value; `None` if no
-/// such account exists.
+/// such account exists. A value that parses as an id is one; any other text is a username.
 pub fn referenced_account<O: StateView>(
     objects: &O,
     value: &AttributeValue,

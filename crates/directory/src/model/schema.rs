@@ -99,8 +99,8 @@ impl Schema {
         if let Some(row) = guess.filter(|row| row.number == number) {
             return Some(row);
         }
-        let row = self.rows.binary_search_by_key(&number, |row| row.number);
-        row.ok().map(|row| &self.rows[row])
+        let index = self.rows.binary_search_by_key(&number, |row| row.number);
+        index.ok().map(|index| &self.rows[index])
     }
 
     /// The attribute with this name, such as `mail`.
@@ -132,7 +132,8 @@ impl Schema {
         self.by_number(Self::builtin().by_name(name).ok()?.number)
     }
 
-    /// The attribute, if any, that prevents a new custom attribute from using this name.
+    /// The attribute, if any, that prevents a new custom attribute from using this name. A
+    /// built-in attribute that can be [renamed](AttributeNumber::yields_name) does not.
     pub fn name_holder(&self, name: &str) -> Option<&SchemaAttribute> {
         self.by_name(name)
             .ok()
@@ -147,8 +148,8 @@ impl Schema {
 
     /// The custom attributes, which admins have added, in the order of their numbers.
     pub fn custom_attributes(&self) -> &[SchemaAttribute] {
-        let builtin = self.rows.partition_point(|row| !row.number.is_custom());
-        &self.rows[builtin..]
+        let builtin_count = self.rows.partition_point(|row| !row.number.is_custom());
+        &self.rows[builtin_count..]
     }
 
     /// A copy of the schema with one more custom attribute. A built-in one that
@@ -162,7 +163,8 @@ impl Schema {
         assert!(row.number.is_custom());
         assert!(self.rows.iter().all(|other| other.number < row.number));
         let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
-        let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.custom_attributes().len());
+        let builtin_count = self.rows.len() - self.custom_attributes().len();
+        let (builtin, custom) = rows.split_at_mut(builtin_count);
         let is_taken = |name: &str| custom.iter().any(|row| row.name.eq_ignore_ascii_case(name));
         for row in builtin.iter_mut().filter(|row| row.number.yields_name()) {
             while is_taken(&row.name) {
@@ -243,7 +245,8 @@ pub struct SchemaAttribute {
 }
 
 impl SchemaAttribute {
-    /// Name of a built-in attribute at sites that have not taken it. `None` for a custom attribute.
+    /// Original name of a built-in attribute. It differs from `name` if a custom attribute has
+    /// taken it. `None` for a custom attribute.
     pub fn builtin_name(&self) -> Option<&'static str> {
         Schema::builtin()
             .by_number(self.number)
@@ -305,8 +308,8 @@ impl SchemaAttribute {
                 .is_some_and(|name| NAMES.contains(&name))
     }
 
-    /// Whether the index for searches has rows of this attribute. Unique values have their own
-    /// index.
+    /// Whether the stored index of non-unique values has entries for this attribute. Unique values
+    /// have their own index.
     pub(crate) fn has_index_rows(&self) -> bool {
         self.indexed && !self.unique
     }
@@ -346,6 +349,20 @@ impl WriteAccess {
     }
 }
 
+/// The clients that can read an attribute if the servers have `access = "closed"`. With
+/// `access = "open"`, every client can read every attribute.
+///
+/// The `strum` names are stored, so they must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+pub enum ReadAccess {
+    /// Every client that can read the directory can read the attribute.
+    #[strum(serialize = "everyone")]
+    Everyone,
+    /// The account itself, every account with a role, and admins can read the attribute.
+    #[strum(serialize = "staff")]
+    Staff,
+}
+
 impl ReadAccess {
     /// All values of `read_by`, for listings such as error messages.
     pub const ALL: [Self; 2] = [Self::Everyone, Self::Staff];
@@ -359,20 +376,6 @@ impl ReadAccess {
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|access| access.as_str() == text)
     }
-}
-
-/// The clients that can read an attribute if the servers have `access = "closed"`. With
-/// `access = "open"`, every client can read every attribute.
-///
-/// The `strum` names are stored, so they must not change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
-pub enum ReadAccess {
-    /// Every client that can read the directory can read the attribute.
-    #[strum(serialize = "everyone")]
-    Everyone,
-    /// The account itself, every account with a role, and admins can read the attribute.
-    #[strum(serialize = "staff")]
-    Staff,
 }
 
 /// Error for an attribute name that the schema does not have.

@@ -35,9 +35,13 @@ impl AttributeSyntax {
     /// The text that all spellings of a value share: a username with plain `i`, an email address
     /// with a Unicode domain.
     pub fn fold(self, text: &str) -> String {
+        let form = if self == Self::Mail {
+            Form::Unicode
+        } else {
+            Form::Ascii
+        };
         let parts = parts(self, text);
-        let in_ascii = self != Self::Mail;
-        parts.iter().map(|part| part.spelled(in_ascii)).collect()
+        parts.iter().map(|part| part.spelled(form)).collect()
     }
 
     /// Like [`key`](Self::key), but equal for all spellings of a value.
@@ -55,7 +59,7 @@ impl AttributeSyntax {
             return Vec::new();
         }
         let parts = parts(self, text);
-        let ascii = parts.iter().map(|part| part.spelled(true)).collect();
+        let ascii = parts.iter().map(|part| part.spelled(Form::Ascii)).collect();
         let mut all = vec![self.fold(text), ascii];
         all.dedup();
         all.retain(|spelling| spelling != text);
@@ -95,11 +99,13 @@ pub(crate) fn stored_spellings<V: StateView>(
     if parts.iter().all(|part| part.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
         return Ok(Vec::new());
     }
-    // Each part doubles the possible spellings, so build them part by part, and follow only the
+    // Each part can double the possible spellings, so build them part by part, and follow only the
     // prefixes (`branches`) that exist in the index. The first branch is the spelling of `key`
-    // itself, and is left out of the result.
+    // itself: it does not count towards `BRANCHES_MAX`, and is left out of the result.
     let mut branches = vec![String::new()];
     for part in &parts {
+        // Each branch continues with `part.text`, and may fork one that continues with the other
+        // spelling. The forks already end with this part, and the range does not include them.
         for index in 0..branches.len() {
             if let Some(other) = &part.other {
                 let branch = format!("{}{other}", branches[index]);
@@ -136,14 +142,15 @@ pub(crate) fn respell_removals(
             && row.is_some_and(|row| row.syntax == syntax)
         {
             let stored = object.values(edit.attribute);
-            let keys: Vec<_> = stored.iter().map(|value| syntax.key(value)).collect();
-            // `missing` are the removed addresses that the object does not have as spelled.
-            let missing = removed
+            let stored_keys: Vec<_> = stored.iter().map(|value| syntax.key(value)).collect();
+            // The folded keys of the removed addresses that the object does not have as spelled.
+            let unmatched_keys: Vec<_> = removed
                 .iter()
-                .filter(|value| !keys.contains(&syntax.key(value)));
-            let missing: Vec<_> = missing.map(|value| syntax.folded_key(value)).collect();
+                .filter(|value| !stored_keys.contains(&syntax.key(value)))
+                .map(|value| syntax.folded_key(value))
+                .collect();
             let is_other_spelling =
-                |value: &&AttributeValue| missing.contains(&syntax.folded_key(value));
+                |value: &&AttributeValue| unmatched_keys.contains(&syntax.folded_key(value));
             removed.extend(stored.iter().filter(is_other_spelling).cloned());
         }
     }
@@ -151,6 +158,7 @@ pub(crate) fn respell_removals(
 
 /// A piece of a value. If it has another spelling, exactly one of the two is ASCII.
 struct Part<'a> {
+    /// The piece as it is spelled in the value.
     text: &'a str,
     other: Option<Cow<'static, str>>,
 }
@@ -160,13 +168,21 @@ impl<'a> Part<'a> {
         Self { text, other: None }
     }
 
-    /// The ASCII or the non-ASCII spelling of this part. A part with one spelling returns that.
-    fn spelled(&self, in_ascii: bool) -> &str {
-        let other = self.other.as_deref();
-        other
-            .filter(|spelling| spelling.is_ascii() == in_ascii)
-            .unwrap_or(self.text)
+    /// The spelling of this part in the given form. A part with one spelling returns that.
+    fn spelled(&self, form: Form) -> &str {
+        match (form, self.other.as_deref()) {
+            (Form::Ascii, Some(other)) if other.is_ascii() => other,
+            (Form::Unicode, Some(other)) if !other.is_ascii() => other,
+            _ => self.text,
+        }
     }
+}
+
+/// One of the two spellings of a [`Part`].
+#[derive(Clone, Copy)]
+enum Form {
+    Ascii,
+    Unicode,
 }
 
 /// Splits a value into the pieces that can each have another spelling, and those between them.

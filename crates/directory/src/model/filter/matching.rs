@@ -1,5 +1,16 @@
 //! The forms in which LDAP and the console compare text.
 //!
+//! To *prepare* a text is the term of RFC 4518 for: remove invisible characters, fold case,
+//! normalize to Unicode form KC, and drop insignificant spaces.
+//!
+//! | Comparison | Stored value | Search text |
+//! | --- | --- | --- |
+//! | LDAP equality | `prepare` | `prepare` |
+//! | LDAP substrings | `padded` | `prepare_part` |
+//! | Search box | `loose_spellings` | `unaccented` |
+//!
+//! The search box then applies `without_punctuation` to both.
+//!
 //! **Invariant:** these forms depend on Unicode tables, so they serve only searches. No stored key
 //! and no replicated decision uses them.
 
@@ -48,6 +59,7 @@ pub(super) fn prepare_part(part: &str) -> String {
     let words = single_spaced(&folded);
     let space_if = |has_space| if has_space { " " } else { "" };
     let before = space_if(folded.starts_with(' '));
+    // A part of only spaces becomes a single one, which `before` already provides.
     let after = space_if(folded.ends_with(' ') && !words.is_empty());
     [before, &words, after].concat()
 }

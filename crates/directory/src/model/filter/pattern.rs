@@ -9,7 +9,9 @@ const WORDS_MAX: usize = 8;
 /// in the form in which the pattern compares text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WildcardTextPattern {
+    /// Applied to a stored value before it is compared.
     pub(super) derivation: TextDerivation,
+    /// The text before the first wildcard; the whole text if `is_whole`.
     pub(super) prefix: String,
     pub(super) middle: Vec<String>,
     pub(super) suffix: String,
@@ -47,6 +49,11 @@ impl WildcardTextPattern {
         }
     }
 
+    /// The pattern `*`, which matches any text.
+    pub(super) fn any() -> Self {
+        Self::new("", &[], "")
+    }
+
     /// A pattern that matches only this text, in upper or lower case.
     pub fn exactly(text: &str) -> Self {
         Self {
@@ -66,7 +73,7 @@ impl WildcardTextPattern {
 
     /// LDAP's `caseIgnoreSubstringsMatch`, with the arguments of [`new`](Self::new).
     pub fn ldap_substrings(prefix: &str, middle: &[&str], suffix: &str) -> Self {
-        let mut pattern = Self::new("", &[], "");
+        let mut pattern = Self::any();
         pattern.comparison = Comparison::Ldap;
         if !prefix.is_empty() {
             // The value is compared with a space at each end, so the prefix and suffix get one too.
@@ -91,7 +98,7 @@ impl WildcardTextPattern {
             .map(|word| Self {
                 middle: vec![word],
                 comparison: Comparison::Loose,
-                ..Self::new("", &[], "")
+                ..Self::any()
             })
             .collect();
         if patterns.is_empty() && !text.trim().is_empty() {
@@ -106,7 +113,17 @@ impl WildcardTextPattern {
         Self { derivation, ..self }
     }
 
-    /// Lets both lower-case forms of `Σ` match each other. `None` if that changes nothing.
+    /// The prepared text, if this pattern is an [LDAP equality](Self::ldap_equality) on the stored
+    /// text, not on a derived one.
+    pub(super) fn as_ldap_equality(&self) -> Option<&str> {
+        let is_equality = self.is_whole
+            && self.comparison == Comparison::Ldap
+            && self.derivation == TextDerivation::Unchanged;
+        is_equality.then_some(self.prefix.as_str())
+    }
+
+    /// A copy of this pattern in which `σ` and `ς`, the lower-case forms of `Σ`, match each other.
+    /// `None` if the pattern has no sigma, or its comparison is not [`Comparison::Case`].
     pub(super) fn merging_sigmas(&self) -> Option<Self> {
         let mut parts = self.middle.iter().chain([&self.prefix, &self.suffix]);
         let has_sigma = parts.any(|part| part.contains(['σ', 'ς']));
@@ -163,7 +180,7 @@ impl WildcardTextPattern {
 
     /// A part of this pattern in the form that an index has: without the spaces that an LDAP
     /// pattern adds to mark word boundaries.
-    pub(super) fn indexed<'p>(&self, part: &'p str) -> &'p str {
+    pub(super) fn unpadded<'p>(&self, part: &'p str) -> &'p str {
         if self.comparison == Comparison::Ldap {
             part.trim()
         } else {

@@ -18,8 +18,9 @@ use crate::model::{
     value::AttributeValue,
 };
 
-/// Attributes that managers set, but that can also change through an identity provider, a rename,
-/// wrong passwords, a counter, or inactivity.
+/// Attributes that rules cannot name although managers set them, because they can also change
+/// without a manager: through an identity provider, a rename, wrong passwords, the counter of POSIX
+/// numbers, or inactivity.
 const EXCLUDED_ATTRIBUTES: [AttributeNumber; 7] = [
     DISABLED,
     GIVEN_NAME,
@@ -71,14 +72,14 @@ impl MemberRule {
         Self::from_filter(schema, SearchFilter::parse_verbatim(schema, text)?)
     }
 
-    /// The stored rule of a group.
+    /// The stored rule of a group; `None` if it has none, or if its text is not a valid rule.
     pub(crate) fn for_group(schema: &Schema, group: &DirectoryObject) -> Option<Self> {
         Self::parse(schema, group.texts(MEMBER_RULE).next()?).ok()
     }
 
     /// Whether rules may name an attribute. Only managers and admins must be able to change it, or
-    /// users could add themselves to groups. It must not yield its name, or a stored rule could
-    /// change its meaning.
+    /// users could add themselves to groups. A custom attribute must not be able to take its name,
+    /// or a stored rule could change its meaning.
     pub fn may_name(row: &SchemaAttribute) -> bool {
         matches!(row.changed_by, WriteAccess::Manager | WriteAccess::Operator)
             && row.kinds.contains(&ObjectKind::User)
@@ -107,6 +108,7 @@ impl MemberRule {
         }
     }
 
+    /// Converts a filter from `parse_verbatim`, whose values and prefixes are still as written.
     #[allow(
         clippy::wildcard_enum_match_arm,
         reason = "a text has only one other condition"
@@ -126,9 +128,11 @@ impl MemberRule {
             SearchFilter::And(filters) => Self::And(convert_all(filters)?),
             SearchFilter::Or(filters) => Self::Or(convert_all(filters)?),
             SearchFilter::Not(filter) => Self::Not(Box::new(Self::from_filter(schema, *filter)?)),
+            // Every value begins with the empty text.
             SearchFilter::Present { attribute } => {
                 Self::Begins(allowed_row(attribute)?.number, String::new())
             }
+            // The parser allows `*` only at the end, so the pattern is just a prefix.
             SearchFilter::Like { attribute, like } => {
                 Self::Begins(allowed_row(attribute)?.number, like.prefix)
             }
@@ -137,6 +141,7 @@ impl MemberRule {
             } => {
                 let syntax = allowed_row(attribute)?.syntax;
                 let text = value.to_string();
+                // Rules compare with the stored text, so flags and references must have its form.
                 if syntax == AttributeSyntax::Flag && !["true", "false"].contains(&text.as_str()) {
                     let expected = "`true` or `false`";
                     return Err(InvalidRule::Value(schema.name(attribute), expected));
@@ -157,8 +162,10 @@ impl MemberRule {
         match self {
             Self::And(rules) => rules.iter().find_map(Self::required_values),
             Self::Or(rules) => {
-                let each: Option<Vec<_>> = rules.iter().map(Self::required_values).collect();
-                Some(each?.concat())
+                // If one alternative requires no value, neither does the whole rule.
+                let alternatives: Option<Vec<_>> =
+                    rules.iter().map(Self::required_values).collect();
+                Some(alternatives?.concat())
             }
             Self::Not(_) | Self::Begins(..) => None,
             Self::Equal(attribute, value) => Some(vec![(*attribute, value)]),

@@ -1,8 +1,13 @@
 //! The terms that a search index can look for in place of a condition on text.
 //!
-//! Indexes only propose candidates, and the filter then decides. The *stored indexes* have each
-//! value as a key, with only its ASCII letters in lower case. LDAP considers more texts equal, so
-//! the in-memory search index also lists *key variants*: the values that such a key would miss.
+//! Indexes only propose candidates, and the filter then decides. There are two kinds of index:
+//!
+//! - The in-memory search index has the [`searchable_texts`] of each object. A condition looks for
+//!   its [`Term`]s there.
+//! - The stored indexes have each value as a key, with only its ASCII letters in lower case. LDAP
+//!   considers more texts equal, so a look-up can miss a value, such as one with two spaces in a
+//!   row. The in-memory index also lists those values, the [`key_variants`]. A condition looks for
+//!   its [`KeyTerm`] among them.
 //!
 //! **Invariant:** if a condition matches an object, each of its [`Term`]s is in one of the object's
 //! [`searchable_texts`]. So an index of those texts misses no match.
@@ -11,8 +16,8 @@
 //! the object's [`key_variants`] matches the condition's [`KeyTerm`].
 
 use super::{
-    Comparison, SearchFilter, TextDerivation, ascii_prefix, full_name_nfkc, has_text_keys, lower,
-    matching, merge_sigmas,
+    Comparison, SearchFilter, TextDerivation, WildcardTextPattern, ascii_prefix, full_name_nfkc,
+    has_text_keys, lower, matching, merge_sigmas,
 };
 use crate::model::{
     object::DirectoryObject,
@@ -26,6 +31,12 @@ pub struct Term<'a> {
     pub text: &'a str,
     /// The place of the text in the value.
     pub position: TermPosition,
+}
+
+impl<'a> Term<'a> {
+    fn new(text: &'a str, position: TermPosition) -> Self {
+        Self { text, position }
+    }
 }
 
 /// The place where a value must contain a [`Term`].
@@ -46,6 +57,7 @@ pub struct KeyTerm {
     pub attribute: AttributeNumber,
     /// The text, prepared by RFC 4518.
     pub text: String,
+    /// Whether `text` is a whole value, not a prefix.
     is_whole: bool,
 }
 
@@ -59,7 +71,8 @@ impl KeyTerm {
 }
 
 impl SearchFilter {
-    /// The terms of all conditions for which the stored indexes may miss objects.
+    /// The terms of all conditions for which the stored indexes may miss objects: the LDAP patterns
+    /// that can use such an index.
     pub fn key_terms(&self, schema: &Schema) -> Vec<KeyTerm> {
         if let Self::And(filters) | Self::Or(filters) = self {
             let terms = filters.iter().flat_map(|filter| filter.key_terms(schema));
@@ -71,7 +84,7 @@ impl SearchFilter {
         {
             return vec![KeyTerm {
                 attribute: *attribute,
-                text: like.indexed(&like.prefix).to_owned(),
+                text: like.unpadded(&like.prefix).to_owned(),
                 is_whole: like.is_whole,
             }];
         }
@@ -81,41 +94,43 @@ impl SearchFilter {
     /// The attribute of an equality or a pattern, and the terms that it requires. `None` for other
     /// conditions.
     pub fn terms(&self) -> Option<(AttributeNumber, Vec<Term<'_>>)> {
-        let term = |text, position| Term { text, position };
         let (attribute, mut terms) = if let Self::Equal {
             attribute, folded, ..
         } = self
         {
-            (attribute, vec![term(folded.as_str(), TermPosition::Whole)])
+            (attribute, vec![Term::new(folded, TermPosition::Whole)])
         } else if let Self::Like { attribute, like } = self {
-            // The pattern compares a derived text, but the index has the stored one. This is where
-            // the pattern's prefix must be in the stored text.
-            let position = match like.derivation {
-                TextDerivation::Unchanged if like.is_whole => TermPosition::Whole,
-                TextDerivation::Unchanged | TextDerivation::WithoutLastWord => TermPosition::Start,
-                TextDerivation::LastWord => TermPosition::Anywhere,
-                TextDerivation::WithPrefix(_) => return None,
-            };
-            let mut terms = vec![term(like.indexed(&like.prefix), position)];
-            for part in like.middle.iter().chain([&like.suffix]) {
-                if like.comparison == Comparison::Loose {
-                    // Split at spaces, because they stand for punctuation that the index still
-                    // contains.
-                    terms.extend(
-                        part.split(' ')
-                            .map(|word| term(word, TermPosition::Anywhere)),
-                    );
-                } else {
-                    terms.push(term(like.indexed(part), TermPosition::Anywhere));
-                }
-            }
-            (attribute, terms)
+            (attribute, pattern_terms(like)?)
         } else {
             return None;
         };
         terms.retain(|term| !term.text.is_empty());
         Some((*attribute, terms))
     }
+}
+
+/// The terms that a pattern requires of the stored text, including empty ones. `None` if the
+/// pattern compares a text with an added prefix, which the index does not have.
+fn pattern_terms(like: &WildcardTextPattern) -> Option<Vec<Term<'_>>> {
+    // The pattern compares a derived text, but the index has the stored one. This is where the
+    // pattern's prefix must be in the stored text.
+    let prefix_position = match like.derivation {
+        TextDerivation::Unchanged if like.is_whole => TermPosition::Whole,
+        TextDerivation::Unchanged | TextDerivation::WithoutLastWord => TermPosition::Start,
+        TextDerivation::LastWord => TermPosition::Anywhere,
+        TextDerivation::WithPrefix(_) => return None,
+    };
+    let mut terms = vec![Term::new(like.unpadded(&like.prefix), prefix_position)];
+    for part in like.middle.iter().chain([&like.suffix]) {
+        if like.comparison == Comparison::Loose {
+            // Split at spaces, because they stand for punctuation that the index still contains.
+            let words = part.split(' ');
+            terms.extend(words.map(|word| Term::new(word, TermPosition::Anywhere)));
+        } else {
+            terms.push(Term::new(like.unpadded(part), TermPosition::Anywhere));
+        }
+    }
+    Some(terms)
 }
 
 /// All spellings of an attribute's values that filters compare, in lower case.
@@ -126,11 +141,12 @@ pub fn searchable_texts(
 ) -> Vec<String> {
     let row = schema.by_number(attribute);
     let mut texts = Vec::new();
-    let mut add = |text: &str| {
+    // Adds a text in the form of each `Comparison`: `Case`, `CaseAndSigma`, `Ldap` and `Loose`.
+    let mut add_forms = |text: &str| {
         let lower_case: String = lower(text).collect();
-        let others = [merge_sigmas(&lower_case), matching::prepare(text)];
-        let forms = [lower_case].into_iter().chain(others);
-        for form in forms.chain(matching::loose_spellings(text)) {
+        let merged_sigmas = merge_sigmas(&lower_case);
+        let forms = [lower_case, merged_sigmas, matching::prepare(text)];
+        for form in forms.into_iter().chain(matching::loose_spellings(text)) {
             if !texts.contains(&form) {
                 texts.push(form);
             }
@@ -138,14 +154,12 @@ pub fn searchable_texts(
     };
     for value in object.values(attribute) {
         let stored = value.to_string();
-        for form in full_name_nfkc(attribute, &stored)
-            .into_iter()
-            .chain([stored])
-        {
-            for respelled in row.iter().flat_map(|row| row.syntax.respell(&form)) {
-                add(&respelled);
+        let nfkc = full_name_nfkc(attribute, &stored);
+        for text in nfkc.into_iter().chain([stored]) {
+            for respelled in row.iter().flat_map(|row| row.syntax.respell(&text)) {
+                add_forms(&respelled);
             }
-            add(&form);
+            add_forms(&text);
         }
     }
     texts

@@ -25,15 +25,15 @@ impl SearchFilter {
     /// and `\\` for `\`. `not` binds more tightly than `and`, and `and` more tightly than `or`.
     /// `last_login>=2026-10-01` matches accounts that have logged in since that day.
     pub fn parse(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
-        Self::read(schema, text, false)
+        Self::parse_in_mode(schema, text, Mode::Search)
     }
 
     /// Like [`parse`](Self::parse), but keeps values and prefixes exactly as written.
     pub(super) fn parse_verbatim(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
-        Self::read(schema, text, true)
+        Self::parse_in_mode(schema, text, Mode::Verbatim)
     }
 
-    fn read(schema: &Schema, text: &str, is_verbatim: bool) -> Result<Self, InvalidSearchFilter> {
+    fn parse_in_mode(schema: &Schema, text: &str, mode: Mode) -> Result<Self, InvalidSearchFilter> {
         if text.len() > Self::BYTES_MAX {
             return Err(InvalidSearchFilter::TooLong { bytes: text.len() });
         }
@@ -42,7 +42,7 @@ impl SearchFilter {
             text,
             cursor: 0,
             condition_count: 0,
-            is_verbatim,
+            mode,
         };
         let filter = parser.parse_or(0)?;
         match parser.peek() {
@@ -109,15 +109,27 @@ struct Parser<'t> {
     /// Byte offset of the parser in the filter text.
     cursor: usize,
     condition_count: usize,
-    /// Whether values and prefixes stay as written. The rules of groups need this, because
-    /// normalizing text depends on Unicode tables, which may differ between servers.
-    is_verbatim: bool,
+    mode: Mode,
+}
+
+/// How the parser treats attribute names and values.
+#[derive(Clone, Copy)]
+enum Mode {
+    /// Names may be aliases such as `email`, and values and prefixes are normalized.
+    Search,
+    /// For the rules of groups, which are stored and must always mean the same. Names must be
+    /// exact, because a new custom attribute can take an alias. Values and prefixes stay as
+    /// written, because normalizing depends on Unicode tables, which may differ between servers.
+    Verbatim,
 }
 
 /// The right side of a filter condition `attribute=value`.
 enum Operand {
+    /// `*`
     Any,
+    /// `begin*`, without the `*`.
     Prefix(String),
+    /// A word, or a quoted string without its quotes and escapes.
     Equal(String),
 }
 
@@ -151,13 +163,11 @@ impl<'t> Parser<'t> {
         }
         self.cursor += 1;
         let filter = self.parse_or(depth + 1)?;
-        match self.peek() {
-            Some(')') => {
-                self.cursor += 1;
-                Ok(filter)
-            }
-            _ => Err(self.unexpected("`)`, `and` or `or`")),
+        if self.peek() != Some(')') {
+            return Err(self.unexpected("`)`, `and` or `or`"));
         }
+        self.cursor += 1;
+        Ok(filter)
     }
 
     fn condition(&mut self) -> Result<SearchFilter, InvalidSearchFilter> {
@@ -165,16 +175,7 @@ impl<'t> Parser<'t> {
         if self.condition_count > SearchFilter::TERMS_MAX {
             return Err(InvalidSearchFilter::TooMany);
         }
-        self.skip_whitespace();
-        let rest = self.rest();
-        let length = rest
-            .find(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
-            .unwrap_or(rest.len());
-        let name = &rest[..length];
-        if name.is_empty() {
-            return Err(self.unexpected("an attribute name"));
-        }
-        self.cursor += length;
+        let name = self.attribute_name()?;
         if name == "last_login" && self.peek() == Some('>') {
             return self.logged_in_since();
         }
@@ -182,45 +183,57 @@ impl<'t> Parser<'t> {
             return Err(self.unexpected("`=` and a value"));
         }
         self.cursor += 1;
-        // Verbatim filters are stored, so they must use exact attribute names.
-        let attribute = if self.is_verbatim {
-            self.schema.by_name(name)?
-        } else {
-            self.schema.by_name_or_alias(name)?
+        let attribute = match self.mode {
+            Mode::Search => self.schema.by_name_or_alias(name)?,
+            Mode::Verbatim => self.schema.by_name(name)?,
         };
-        let operand = self.operand()?;
         let number = attribute.number;
-        Ok(match operand {
-            Operand::Any => SearchFilter::Present { attribute: number },
-            Operand::Prefix(prefix) if self.is_verbatim => SearchFilter::Like {
-                attribute: number,
-                like: WildcardTextPattern {
-                    prefix,
-                    ..WildcardTextPattern::new("", &[], "")
-                },
-            },
-            Operand::Prefix(prefix) => SearchFilter::Like {
+        Ok(match (self.operand()?, self.mode) {
+            (Operand::Any, _) => SearchFilter::Present { attribute: number },
+            (Operand::Prefix(prefix), Mode::Search) => SearchFilter::Like {
                 attribute: number,
                 like: WildcardTextPattern::new(&prefix, &[], ""),
             },
-            Operand::Equal(text) if self.is_verbatim => {
+            // `new` would convert the prefix to lower case.
+            (Operand::Prefix(prefix), Mode::Verbatim) => SearchFilter::Like {
+                attribute: number,
+                like: WildcardTextPattern {
+                    prefix,
+                    ..WildcardTextPattern::any()
+                },
+            },
+            (Operand::Equal(text), Mode::Search) => {
+                SearchFilter::equal(number, parse_value(attribute, &text)?)
+            }
+            (Operand::Equal(text), Mode::Verbatim) => {
                 SearchFilter::equal(number, AttributeValue::Text(text))
             }
-            Operand::Equal(text) => SearchFilter::equal(number, parse_value(attribute, &text)?),
         })
     }
 
+    fn attribute_name(&mut self) -> Result<&'t str, InvalidSearchFilter> {
+        self.skip_whitespace();
+        let rest = self.rest();
+        let length = rest
+            .find(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
+            .unwrap_or(rest.len());
+        if length == 0 {
+            return Err(self.unexpected("an attribute name"));
+        }
+        self.cursor += length;
+        Ok(&rest[..length])
+    }
+
+    /// Parses the rest of a condition after `last_login`, such as `>=2026-10-01`.
     fn logged_in_since(&mut self) -> Result<SearchFilter, InvalidSearchFilter> {
         const DAY_BYTES: usize = "2026-10-01".len();
-        let rest = self.rest().strip_prefix(">=").map(str::trim_start);
-        let parsed = rest.and_then(|rest| {
-            let (day, rest) = rest.split_at_checked(DAY_BYTES)?;
-            Some((unix_ms(&format!("{day}T00:00:00Z"))?, rest))
-        });
-        let (day, rest) =
-            parsed.ok_or_else(|| self.unexpected("`>=` and a date such as 2026-10-01"))?;
+        let invalid = || self.unexpected("`>=` and a date such as 2026-10-01");
+        let after_operator = self.rest().strip_prefix(">=").ok_or_else(invalid)?;
+        let operand = after_operator.trim_start();
+        let (day, rest) = operand.split_at_checked(DAY_BYTES).ok_or_else(invalid)?;
+        let midnight_ms = unix_ms(&format!("{day}T00:00:00Z")).ok_or_else(invalid)?;
         self.cursor = self.text.len() - rest.len();
-        Ok(SearchFilter::LoggedInSince(Time(day)))
+        Ok(SearchFilter::LoggedInSince(Time(midnight_ms)))
     }
 
     fn operand(&mut self) -> Result<Operand, InvalidSearchFilter> {
@@ -230,12 +243,14 @@ impl<'t> Parser<'t> {
         let rest = self.rest();
         let is_delimiter = |c: char| c.is_whitespace() || "()\"".contains(c);
         let word = &rest[..rest.find(is_delimiter).unwrap_or(rest.len())];
-        let operand = match word.strip_suffix('*') {
-            _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted string")),
-            Some("") => Operand::Any,
-            Some(prefix) if !prefix.contains('*') => Operand::Prefix(prefix.to_owned()),
-            None if !word.contains('*') => Operand::Equal(word.to_owned()),
-            Some(_) | None => {
+        if word.is_empty() {
+            return Err(self.unexpected("a value, `*` or a quoted string"));
+        }
+        let operand = match word.split_once('*') {
+            None => Operand::Equal(word.to_owned()),
+            Some(("", "")) => Operand::Any,
+            Some((prefix, "")) => Operand::Prefix(prefix.to_owned()),
+            Some(_) => {
                 return Err(self.unexpected("a quoted value, or a value with `*` only at the end"));
             }
         };
@@ -243,6 +258,7 @@ impl<'t> Parser<'t> {
         Ok(operand)
     }
 
+    /// Parses a quoted string. The cursor must be at the opening quote.
     fn quoted(&mut self) -> Result<String, InvalidSearchFilter> {
         let mut text = String::new();
         let mut characters = self.rest().char_indices().skip(1);
@@ -268,19 +284,18 @@ impl<'t> Parser<'t> {
 
     /// Consumes this keyword if the filter text continues with it, in upper or lower case. Returns
     /// whether it did.
-    fn consume_keyword(&mut self, word: &str) -> bool {
+    fn consume_keyword(&mut self, keyword: &str) -> bool {
         self.skip_whitespace();
-        let rest = self.rest();
-        let matches = rest
-            .get(..word.len())
-            .is_some_and(|prefix| prefix.eq_ignore_ascii_case(word));
-        let is_whole_word = rest.get(word.len()..).is_some_and(|after| {
-            after.starts_with(|c: char| c.is_whitespace() || c == '(') || after.is_empty()
-        });
-        if matches && is_whole_word {
-            self.cursor += word.len();
+        let Some((word, after)) = self.rest().split_at_checked(keyword.len()) else {
+            return false;
+        };
+        let ends_word = |c: char| c.is_whitespace() || c == '(';
+        let is_whole_word = after.is_empty() || after.starts_with(ends_word);
+        let is_keyword = is_whole_word && word.eq_ignore_ascii_case(keyword);
+        if is_keyword {
+            self.cursor += keyword.len();
         }
-        matches && is_whole_word
+        is_keyword
     }
 
     /// Skips white space in the filter text and returns the next character without consuming it.
@@ -304,6 +319,7 @@ impl<'t> Parser<'t> {
     }
 }
 
+/// Joins the filters with `many`, which is `And` or `Or`. A single filter is returned as it is.
 fn combine(
     mut filters: Vec<SearchFilter>,
     many: fn(Vec<SearchFilter>) -> SearchFilter,
