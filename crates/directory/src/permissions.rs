@@ -6,6 +6,10 @@
 //! other groups. So are the groups that may join a privileged one, their members, and its
 //! [owners](crate::groups::delegation). All other objects are *ordinary*.
 //!
+//! In the code, the admin role is [`Role::Operator`]. The *owner* of an account, unlike that of a
+//! group, is the account itself. A directory is *open* if the server's configuration has
+//! `access = "open"`.
+//!
 //! | | admin | user manager | help desk | the account itself | anyone |
 //! | --- | --- | --- | --- | --- | --- |
 //! | create an account | yes | yes | | | in an open directory |
@@ -43,9 +47,10 @@
 //! nor change services.
 //!
 //! Only admins change the username of a privileged account, although its owner can change other
-//! attributes of that kind. A directory is open if the server's configuration has
-//! `access = "open"`. In a closed directory, the server itself denies what needs an open directory,
-//! and what the last column allows, because the state does not contain that configuration.
+//! attributes of that kind.
+//!
+//! The state does not say whether the directory is open, so these rules assume that it is. In a
+//! closed directory, the server itself denies what needs an open one, and all of the last column.
 //!
 //! A client with a token has the permissions of the token's account, as far as the token's scope
 //! allows. An API token created without MFA has no roles. No token can change the password of its
@@ -59,7 +64,7 @@ mod joining;
 pub(crate) mod privacy;
 mod vouching;
 
-use std::{collections::BTreeSet, convert::Infallible, fmt};
+use std::{collections::BTreeSet, fmt};
 
 pub(crate) use admins::has_permanent_admin;
 use by_token::check_token;
@@ -242,7 +247,8 @@ pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Ro
     Ok(roles)
 }
 
-/// The roles that a client may use: those of its account, unless it has a password-only API token.
+/// The roles that a client may use: those of its account, or none if it presents an API token that
+/// was created without MFA.
 pub fn roles_in_use<O: ObjectView>(
     objects: &O,
     principal: &Principal,
@@ -312,7 +318,7 @@ fn roles_top_down<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<
     let self_and_groups: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
     let mut roles = BTreeSet::new();
     for role in Role::ALL {
-        if contain_any_of(objects, groups_with_role(objects, role)?, &self_and_groups)? {
+        if reaches_any(objects, groups_with_role(objects, role)?, &self_and_groups)? {
             roles.insert(role);
         }
     }
@@ -327,11 +333,11 @@ pub(crate) fn is_member_of_any<O: ObjectView>(
     groups: Vec<ObjectId>,
 ) -> Result<bool, O::Error> {
     let direct = objects.groups_of(member)?.into_iter().collect();
-    contain_any_of(objects, groups, &direct)
+    reaches_any(objects, groups, &direct)
 }
 
 /// Whether one of the objects in `targets` is among these groups and the groups nested in them.
-fn contain_any_of<O: ObjectView>(
+fn reaches_any<O: ObjectView>(
     objects: &O,
     mut groups: Vec<ObjectId>,
     targets: &BTreeSet<ObjectId>,
@@ -359,21 +365,20 @@ pub(crate) fn check_permissions<O: ObjectView>(
     principal: &Principal,
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
+    if let Principal::Token { id, account } = principal {
+        check_token(objects, now, id, account, action)?;
+    }
     check_roles(objects, now, principal, action)?;
     check_new_credential(objects, principal, action)
 }
 
-/// Checks the restrictions of the client's token, if it has one, and then the table at the top of
-/// this module.
+/// Checks the table at the top of this module. The client's token must already be checked.
 fn check_roles<O: ObjectView>(
     objects: &O,
     now: Time,
     principal: &Principal,
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
-    if let Principal::Token { id, account } = principal {
-        check_token(objects, now, id, account, action)?;
-    }
     let caller = Caller::resolve(objects, now, principal)?;
     let level_on = |target| caller.level(objects, target);
     let schema = objects.schema();
@@ -396,6 +401,8 @@ fn check_roles<O: ObjectView>(
         {
             Err(role_needed(Role::UserManager))
         }
+        // For a group, only user managers and admins reach this level. `AccessLevel::Owner` has
+        // nothing to do with the owners of a group.
         Action::Delete(target) | Action::ChangeMembers(target) => {
             if level_on(target)? >= AccessLevel::Owner {
                 return Ok(());
@@ -413,34 +420,38 @@ fn check_roles<O: ObjectView>(
             }
             Err(denial(objects, &caller, target, Role::HelpDesk)?)
         }
-        Action::Restore(deleted) => {
-            let privileged = was_privileged(objects, deleted)?;
-            let Ok(level) = caller.level_with(deleted, || Ok::<_, Infallible>(privileged));
-            if level >= AccessLevel::Owner {
-                Ok(())
-            } else if privileged && caller.may_learn_roles(objects)? {
-                Err(role_needed(Role::Operator))
-            } else {
-                Err(role_needed(Role::UserManager))
-            }
+        Action::Restore(deleted) => check_restore(objects, &caller, deleted),
+        Action::ReadHistory(target) => {
+            let reads_all = caller.has(Role::UserManager) || caller.has(Role::Auditor);
+            let reads_own = target.is_some_and(|id| caller.is(&id));
+            allow_if(reads_all || reads_own, Role::UserManager)
         }
-        Action::ReadHistory(_) | Action::ExplainAccess
-            if caller.has(Role::UserManager) || caller.has(Role::Auditor) =>
-        {
-            Ok(())
+        Action::ExplainAccess => {
+            let roles = [Role::UserManager, Role::Auditor, Role::HelpDesk];
+            allow_if(roles.iter().any(|role| caller.has(*role)), Role::HelpDesk)
         }
-        Action::ExplainAccess if caller.has(Role::HelpDesk) => Ok(()),
-        Action::ExplainAccess => Err(role_needed(Role::HelpDesk)),
-        Action::ReadHistory(Some(id)) if caller.is(&id) => Ok(()),
-        Action::ReadHistory(_) => Err(role_needed(Role::UserManager)),
-        Action::Invite | Action::ReadInvitations
-            if caller.has(Role::HelpDesk) || caller.has(Role::UserManager) =>
-        {
-            Ok(())
+        Action::Invite | Action::ReadInvitations => {
+            let may_invite = caller.has(Role::HelpDesk) || caller.has(Role::UserManager);
+            allow_if(may_invite, Role::HelpDesk)
         }
-        Action::Invite | Action::ReadInvitations => Err(role_needed(Role::HelpDesk)),
-        Action::Operate if caller.has(Role::Operator) => Ok(()),
-        Action::Operate => Err(role_needed(Role::Operator)),
+        Action::Operate => allow_if(caller.has(Role::Operator), Role::Operator),
+    }
+}
+
+/// Checks [`Action::Restore`], which needs the same access level as a deletion.
+fn check_restore<O: ObjectView>(
+    objects: &O,
+    caller: &Caller,
+    deleted: &DirectoryObject,
+) -> Result<(), ExecutionError<O::Error>> {
+    let privileged = was_privileged(objects, deleted)?;
+    let level = caller.level_with::<O::Error>(deleted, || Ok(privileged))?;
+    if level >= AccessLevel::Owner {
+        Ok(())
+    } else if privileged && caller.may_learn_roles(objects)? {
+        Err(role_needed(Role::Operator))
+    } else {
+        Err(role_needed(Role::UserManager))
     }
 }
 
@@ -466,7 +477,7 @@ fn check_change<O: ObjectView>(
     let level = caller.level(objects, target)?;
     let required_level = match password {
         PasswordAction::Set => AccessLevel::Password,
-        // The lowest access level is enough here, because `check_edits` checks the right to
+        // Any access to the object is enough here, because `check_edits` checks the right to
         // change each attribute.
         PasswordAction::Keep if !edits.is_empty() => AccessLevel::Password,
         PasswordAction::Keep | PasswordAction::Remove => AccessLevel::Owner,
@@ -475,7 +486,8 @@ fn check_change<O: ObjectView>(
         return Err(denial(objects, caller, target, Role::UserManager)?);
     }
     let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-    // Only admins rename a privileged account.
+    // Only admins rename a privileged account. Besides them, only the account itself gets this far,
+    // with the owner's level.
     if level == AccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
         return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
     }
@@ -500,22 +512,13 @@ fn check_create_token<O: ObjectView>(
     purpose: TokenPurpose,
 ) -> Result<(), ExecutionError<O::Error>> {
     let is_own_account = principal.account() == Some(target.id);
-    // What it takes to create an API token for another account.
-    let (required_level, role) = match target.kind {
-        ObjectKind::Service => (AccessLevel::Manager, Role::UserManager),
-        ObjectKind::User | ObjectKind::Group => (AccessLevel::Admin, Role::Operator),
-    };
     match purpose {
         // An unauthenticated client may request a password reset link, but never sees it: a
         // server sends the link to the account's email address.
         TokenPurpose::PasswordLink
             if *caller == Caller::Anyone && target.kind == ObjectKind::User && target.has(MAIL) =>
         {
-            if is_privileged(objects, &target.id)? {
-                Err(role_needed(Role::Operator))
-            } else {
-                Ok(())
-            }
+            allow_if(!is_privileged(objects, &target.id)?, Role::Operator)
         }
         // Creating a password reset link needs the same right as setting the password.
         TokenPurpose::PasswordLink => {
@@ -527,20 +530,28 @@ fn check_create_token<O: ObjectView>(
         }
         // Only admins create client secrets, because whoever has an app's secret can
         // receive users' logins to the app.
-        TokenPurpose::ClientSecret if caller.has(Role::Operator) => Ok(()),
-        TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
+        TokenPurpose::ClientSecret => allow_if(caller.has(Role::Operator), Role::Operator),
         // Any client may start an OAuth device login for an app, because the device gets no
         // access until a user approves it.
-        TokenPurpose::DeviceLogin if is_app(target) => Ok(()),
-        TokenPurpose::DeviceLogin => Err(role_needed(Role::Operator)),
-        // No client can log in to the web console or to an app as another account.
+        TokenPurpose::DeviceLogin => allow_if(is_app(target), Role::Operator),
+        // No client can log in to the web console or to an app as another account. The last three
+        // purposes are denied for the client's own account too.
         TokenPurpose::Session
         | TokenPurpose::Grant
         | TokenPurpose::SecondFactor(_)
         | TokenPurpose::RememberedDevice
         | TokenPurpose::ProviderSecret => reject(Rejection::PasswordNeeded { account: target.id }),
-        TokenPurpose::Program if caller.level(objects, target)? >= required_level => Ok(()),
-        TokenPurpose::Program => Err(denial(objects, caller, target, role)?),
+        // An API token for another account.
+        TokenPurpose::Program => {
+            let (required_level, role) = match target.kind {
+                ObjectKind::Service => (AccessLevel::Manager, Role::UserManager),
+                ObjectKind::User | ObjectKind::Group => (AccessLevel::Admin, Role::Operator),
+            };
+            if caller.level(objects, target)? >= required_level {
+                return Ok(());
+            }
+            Err(denial(objects, caller, target, role)?)
+        }
     }
 }
 
@@ -599,15 +610,16 @@ impl Caller {
             Principal::Account { id, .. } => (*id, Rejection::PasswordChanged { account: *id }),
             Principal::Token { id, account } => (*account, Rejection::TokenEnded { token: *id }),
         };
-        let object = objects.object(&account)?;
-        let has_same_password = |object: &DirectoryObject| match principal {
+        let Some(object) = objects.object(&account)? else {
+            return reject(rejection);
+        };
+        let has_same_password = match principal {
             Principal::Account { password, .. } => object.password_version == Some(*password),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Token { .. } => true,
         };
-        let is_still_valid = |object: &DirectoryObject| {
-            object.kind.is_account() && has_same_password(object) && object.may_log_in(now)
-        };
-        if !object.as_ref().is_some_and(is_still_valid) {
+        let is_still_valid =
+            object.kind.is_account() && has_same_password && object.may_log_in(now);
+        if !is_still_valid {
             return reject(rejection);
         }
         Ok(Self::for_account(
@@ -656,8 +668,8 @@ impl Caller {
         self.level_with(target, || is_privileged(objects, &target.id))
     }
 
-    /// Whether a rejection may reveal that its target has a role, and so is in a group that the
-    /// client may not see.
+    /// Whether a rejection may reveal that its target has a role. That discloses a membership, so
+    /// an account without a role learns it only if the settings let it see all groups.
     fn may_learn_roles<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
         Ok(match self {
             Self::Account(_, roles) if roles.is_empty() => {
@@ -679,8 +691,9 @@ impl Caller {
         let is_account = target.kind.is_account();
         let by_role = match self {
             Self::Admin => return Ok(AccessLevel::Admin),
-            // Otherwise the app itself, or a user manager, could silently stop provisioning to it,
-            // or enable an identity provider.
+            // The next two arms keep a service from changing its own attributes, and user managers
+            // from changing them. Either could silently stop provisioning to an app, or enable an
+            // identity provider.
             _ if is_admin_only(target) && self.is(&target.id) => {
                 return Ok(AccessLevel::Password);
             }
@@ -721,6 +734,7 @@ fn was_privileged<O: ObjectView>(objects: &O, deleted: &DirectoryObject) -> Resu
         }
         for former in objects.former_memberships(&deleted.id)? {
             let group = former.group;
+            // A deleted group's former memberships also include those of its own members.
             if former.member != deleted.id || !visited.insert(group) {
                 continue;
             }
@@ -775,6 +789,15 @@ fn denial<O: ObjectView>(
     let needs_admin = caller.may_learn_roles(objects)?
         && (is_admin_only(target) || is_privileged(objects, &target.id)?);
     Ok(role_needed(if needs_admin { Role::Operator } else { role }))
+}
+
+/// Rejects the operation unless `is_allowed`. The rejection names `missing_role`.
+fn allow_if<E>(is_allowed: bool, missing_role: Role) -> Result<(), ExecutionError<E>> {
+    if is_allowed {
+        Ok(())
+    } else {
+        Err(role_needed(missing_role))
+    }
 }
 
 pub(crate) fn role_needed<E>(role: Role) -> ExecutionError<E> {

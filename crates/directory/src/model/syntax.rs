@@ -90,7 +90,7 @@ pub enum AttributeSyntax {
     TokenLifetime,
     /// The algorithm that signs tokens (RFC 7518): `RS256` or `ES256`.
     SigningAlgorithm,
-    /// A value for APIs, claims or credentials of OAuth clients.
+    /// A value for single sign-on, identity providers or provisioning, not only for OAuth.
     #[strum(transparent)]
     Oauth(OauthSyntax),
 }
@@ -152,6 +152,7 @@ pub enum ValueError {
 /// calls.
 const POSIX_NUMBERS: RangeInclusive<u64> = 1..=4_294_967_294;
 
+// Descriptions of valid values, for `expected` in a `ValueError`.
 const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
 const ROLE: &str = "one of reader, auditor, help_desk, user_manager, operator";
 const LINE: &str = "a single line of text";
@@ -222,10 +223,11 @@ impl AttributeSyntax {
 
     /// Normalises the text of an attribute value, or returns the reason why it is invalid.
     pub(crate) fn normal(self, text: &str) -> Result<String, ValueError> {
-        let line = || self.line(invisible::trim(text));
+        // `Username::parse` has its own error for an invalid character.
         if self != Self::LoginName {
             invisible::check_undamaged(text)?;
         }
+        let line = || self.normalize_line(invisible::trim(text));
         Ok(match self {
             Self::LoginName => Username::parse(text)?.as_str().to_owned(),
             Self::RealName => FullName::parse(invisible::trim(text))?.as_str().to_owned(),
@@ -259,7 +261,7 @@ impl AttributeSyntax {
     }
 
     /// Normalises a value that has one line.
-    fn line(self, text: &str) -> Result<String, ValueError> {
+    fn normalize_line(self, text: &str) -> Result<String, ValueError> {
         normalize(text, self.bytes_max(), LINE, |c| !c.is_control())
     }
 
@@ -289,26 +291,21 @@ impl AttributeSyntax {
     /// log: a server parsed them before it proposed the command, perhaps by the rules of another
     /// program version.
     pub fn accepts(self, value: &AttributeValue) -> bool {
-        let text = match (self, value) {
-            (Self::PosixNumber, AttributeValue::Number(number)) => {
-                return POSIX_NUMBERS.contains(number);
+        match (self, value) {
+            (Self::PosixNumber, AttributeValue::Number(number)) => POSIX_NUMBERS.contains(number),
+            (Self::PosixNumber, AttributeValue::Text(_)) | (_, AttributeValue::Number(_)) => false,
+            (Self::LoginName | Self::Reference, AttributeValue::Text(text)) => {
+                within_bounds(NameKind::Login, text).is_ok()
             }
-            (Self::PosixNumber, AttributeValue::Text(_)) | (_, AttributeValue::Number(_)) => {
-                return false;
+            (Self::RealName, AttributeValue::Text(text)) => {
+                within_bounds(NameKind::Real, text).is_ok()
             }
-            (_, AttributeValue::Text(text)) => text,
-        };
-        if matches!(self, Self::LoginName | Self::Reference) {
-            within_bounds(NameKind::Login, text).is_ok()
-        } else if self == Self::RealName {
-            within_bounds(NameKind::Real, text).is_ok()
-        } else {
-            self.within_bounds(text).is_ok()
+            (_, AttributeValue::Text(text)) => self.within_bounds(text).is_ok(),
         }
     }
 
     /// Whether an object can store the attribute value. This is stricter than
-    /// [`accepts`](Self::accepts): a reference must be an account id, not a username.
+    /// [`accepts`](Self::accepts): a reference must be an id, not a name.
     pub(crate) fn can_store(self, value: &AttributeValue) -> bool {
         self.accepts(value) && (!self.is_reference() || referenced(value).is_some())
     }
@@ -445,7 +442,7 @@ fn role(text: &str) -> Result<String, ValueError> {
 /// Normalises a group name. Invisible characters are accepted here, so that a group whose stored
 /// name has one can be found and renamed.
 pub(crate) fn group_name(text: &str) -> Result<String, ValueError> {
-    let text = AttributeSyntax::GroupName.line(text)?;
+    let text = AttributeSyntax::GroupName.normalize_line(text)?;
     check_shape(text.parse::<ObjectId>().is_err(), GROUP_NAME)?;
     Ok(text)
 }

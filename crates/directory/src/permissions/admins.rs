@@ -17,8 +17,8 @@ const MEMBERS_MAX: usize = 256;
 
 /// Whether there is an admin who can log in, has no expiry, and satisfies `is_eligible`.
 ///
-/// Only memberships without an expiry count. The search is bounded, so it can miss an admin in a
-/// very large group.
+/// Only memberships without an expiry (`membership_end`) count, also those of nested groups. The
+/// search is bounded, so it can miss an admin in a very large group.
 pub(crate) fn has_permanent_admin<V: StateView>(
     view: &V,
     now: Time,

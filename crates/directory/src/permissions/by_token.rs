@@ -16,6 +16,8 @@ use crate::{
 };
 
 /// Checks that a client's token is still valid and allows this operation.
+///
+/// [`TokenPurpose::Program`] is an API token, and [`TokenPurpose::Grant`] a login to an app.
 pub(super) fn check_token<O: ObjectView>(
     objects: &O,
     now: Time,
@@ -28,24 +30,19 @@ pub(super) fn check_token<O: ObjectView>(
         Some(_) | None => return reject(Rejection::TokenEnded { token: *id }),
     };
     match token.purpose {
-        // `Program` is an API token.
         TokenPurpose::Program if token.lacks_required_mfa(objects)? => {
             reject(Rejection::SecondFactorNeeded { account: *account })
         }
         TokenPurpose::Program => check_scope(&token, action),
         TokenPurpose::Session => {
-            check_session(objects, &token, action)?;
-            // `check_scope` denies these two actions to every token, so that the user has to enter
-            // the password. For a user without one, a recent login takes its place.
+            check_session_mfa(objects, &token, action)?;
+            // `check_scope` denies these actions to every token, so that the user has to enter the
+            // password. For a user without one, a recent login takes its place.
             let creates_secret = matches!(
                 action,
                 Action::CreateToken(_, TokenPurpose::Program | TokenPurpose::ClientSecret)
             );
-            let sets_own_password = matches!(
-                action,
-                Action::Change(target, _, PasswordAction::Set) if target.id == *account
-            );
-            let needs_password = creates_secret || sets_own_password;
+            let needs_password = creates_secret || sets_password_of(account, action);
             if needs_password && is_passwordless_session(objects, &token, now)? {
                 return Ok(());
             }
@@ -65,7 +62,7 @@ pub(super) fn check_token<O: ObjectView>(
 
 /// Checks an operation in a session. A user who needs a second factor but logged in without one can
 /// only add a factor and log out.
-fn check_session<O: ObjectView>(
+fn check_session_mfa<O: ObjectView>(
     objects: &O,
     session: &AccountToken,
     action: Action<'_>,
@@ -93,11 +90,7 @@ fn check_reset_link<O: ObjectView>(
     token: &AccountToken,
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
-    let sets_own_password = matches!(
-        action,
-        Action::Change(target, _, PasswordAction::Set) if target.id == token.account
-    );
-    if !sets_own_password {
+    if !sets_password_of(&token.account, action) {
         return reject(Rejection::OutOfScope { needed: None });
     }
     if is_creator_still_authorized(objects, token)? {
@@ -107,8 +100,13 @@ fn check_reset_link<O: ObjectView>(
     }
 }
 
-/// Whether the creator of a password reset link still has the right to set the account's password.
-/// If the account has gained a role since, a help desk member could use the link to get that role.
+fn sets_password_of(account: &ObjectId, action: Action<'_>) -> bool {
+    matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == *account)
+}
+
+/// Whether the creator of a password reset link may still set the account's password. A link to a
+/// privileged account is valid only if an admin or the account itself created it. Otherwise a help
+/// desk member could keep a link until the account gains a role, and use it to get that role.
 fn is_creator_still_authorized<O: ObjectView>(
     objects: &O,
     link: &AccountToken,
@@ -126,7 +124,8 @@ fn is_creator_still_authorized<O: ObjectView>(
 /// Checks that the scope of a token allows this operation. The permissions of the token's account
 /// are checked separately.
 fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
-    // `None` means that no scope is enough, because the effect would outlive the token.
+    // `None` means that no scope is enough, because the effect would outlive the token: it creates
+    // another token, or changes the password of the token's own account, or deletes that account.
     let needed = match action {
         Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {
             Some(TokenScope::Read)

@@ -24,13 +24,16 @@ const CATEGORIES: [(&str, &[&str]); 14] = [
         "state",
         &["disabled", "valid_from", "expires", "locked_until"],
     ),
+    // All custom attributes. They are in the schema, so they cannot be listed here.
     ("custom", &[]),
+    // No attributes, but the groups that the reader is not a member of.
     ("groups", &[]),
 ];
 
 /// The categories of other users' data that a user without a role sees. Names are always visible.
 ///
-/// The text form is `none`, `all`, or a list such as `mail,title`.
+/// The number has one bit for each category. The text form is `none`, `all`, or a list such as
+/// `mail,title`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VisibleAttributes(pub u64);
 
@@ -62,7 +65,8 @@ impl VisibleAttributes {
     /// is visible only with [`Self::ALL`], so that is returned for it.
     #[must_use]
     pub fn with(self, attribute: &SchemaAttribute) -> Self {
-        Self(self.0 | category(attribute).and_then(bit).unwrap_or(Self::ALL.0))
+        let added_bits = category(attribute).and_then(bit).unwrap_or(Self::ALL.0);
+        Self(self.0 | added_bits)
     }
 
     /// Whether the reader also sees groups that they are not a member of.

@@ -1,11 +1,12 @@
 //! Accounts that a stranger (an unauthenticated client) has created or claimed in an open
 //! directory. They have no access to apps until a manager vouches for them.
 //!
-//! The flag is stored in the account, because the history expires and the stranger can change the
-//! password again.
+//! To *vouch* is to set the account's password on behalf of its user.
 //!
-//! To *vouch* is to set the account's password on behalf of its user. The result is stored in
-//! `is_vouched`.
+//! [`DirectoryObject::is_vouched`] is `Some(false)` after a stranger has created the account or set
+//! its password, `Some(true)` after someone has then vouched for it, and `None` if neither is
+//! recorded. The flag is stored rather than derived from the history, because the history expires
+//! and the stranger can change the password again.
 
 use crate::{
     authentication::factor::has_second_factor,
@@ -27,10 +28,10 @@ pub(crate) fn vouched_after<V: StateView>(
     account: &DirectoryObject,
 ) -> Result<Option<bool>, V::Error> {
     let is_stranger = *principal == Principal::Unauthenticated;
-    let is_unvouched =
+    let came_from_stranger =
         account.is_vouched == Some(false) || account.created.actor == ChangeAuthor::Unauthenticated;
-    let is_affected = is_stranger || is_unvouched;
-    if !is_affected || view.level()? < FeatureLevel::VOUCHING {
+    let involves_stranger = is_stranger || came_from_stranger;
+    if !involves_stranger || view.level()? < FeatureLevel::VOUCHING {
         return Ok(account.is_vouched);
     }
     if is_stranger {
@@ -39,21 +40,22 @@ pub(crate) fn vouched_after<V: StateView>(
     // With a password reset link, the author is the link's creator. A link that was requested
     // without a login was sent to an email address that a manager has set, so it vouches too.
     let author = principal.responsible_author(view)?;
-    // An account cannot vouch for itself. And a second factor or an identity provider link that the
-    // stranger added would still work after the password change.
-    let vouches = author != ChangeAuthor::Account(account.id)
-        && !has_second_factor(account)
-        && !has_link(account);
-    Ok(if vouches {
-        Some(true)
-    } else {
-        account.is_vouched
-    })
+    if author == ChangeAuthor::Account(account.id) {
+        // An account cannot vouch for itself.
+        return Ok(account.is_vouched);
+    }
+    if has_second_factor(account) || has_link(account) {
+        // The stranger may have added that factor or identity provider link, and it would still
+        // work after the password change.
+        return Ok(account.is_vouched);
+    }
+    Ok(Some(true))
 }
 
-/// Whether a stranger may hold this account. If the flag is unset, as it always is below feature
-/// level 13, the result depends on who created the account, and on who last set its password other
-/// than the account itself.
+/// Whether a stranger may hold this account.
+///
+/// If `is_vouched` is `None`, as it always is below `FeatureLevel::VOUCHING`, that is so if a
+/// stranger created the account, or was the last to set its password apart from the account itself.
 pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     history: &H,
     account: &DirectoryObject,

@@ -1,5 +1,5 @@
-//! An account that a provider has created is *bound* to it: it gets no way to log in that avoids
-//! the provider's restriction.
+//! An account that an upstream identity provider has created is *bound* to it: it gets no sign-in
+//! method that would still work after the provider has denied the user.
 //!
 //! The binding follows from the account's creator, which no edit, revert or restore changes.
 
@@ -39,8 +39,8 @@ pub fn bound_to<O: ObjectView>(
     Ok((!allows_local_logins).then_some(id))
 }
 
-/// Id of the provider that has created a user. Once the provider is purged, only a link shows that
-/// it was a provider.
+/// Id of the user's creator, if that is an identity provider. The creator may be deleted. Once its
+/// tombstone is purged too, only the user's [link](super::Link) to it shows that it was a provider.
 pub(crate) fn creating_provider<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -97,9 +97,15 @@ fn depends_on_provider<O: ObjectView>(
     Ok(!providers.is_empty() && !providers.iter().any(allows_local_logins))
 }
 
-/// Rejects a first password, a password reset link or an API token for a bound account, unless an
-/// admin creates it. A reset link that an unauthenticated client requests is rejected even if the
-/// account has a password, and also for an unbound account that depends on its providers.
+/// Rejects a new password, password reset link or API token that would bypass a provider.
+///
+/// For a bound account:
+/// - An admin can always create one.
+/// - Any other account can only if the bound account already has a password.
+/// - An unauthenticated client never can.
+///
+/// An unauthenticated client also gets no reset link for an account that is not bound, but can log
+/// in only via providers that do not allow local logins.
 pub(crate) fn check_new_credential<O: ObjectView>(
     objects: &O,
     principal: &Principal,
@@ -120,10 +126,12 @@ pub(crate) fn check_new_credential<O: ObjectView>(
     }
     // With a password reset link, the author is the link's creator.
     let author = principal.responsible_author(objects)?;
-    let is_allowed = if let ChangeAuthor::Account(id) = &author {
-        account.password_version.is_some() || roles_of(objects, id)?.contains(&Role::Operator)
-    } else {
-        matches!(author, ChangeAuthor::Admin(_))
+    let is_allowed = match &author {
+        ChangeAuthor::Admin(_) => true,
+        ChangeAuthor::Account(id) => {
+            account.password_version.is_some() || roles_of(objects, id)?.contains(&Role::Operator)
+        }
+        ChangeAuthor::Unauthenticated => false,
     };
     if !is_allowed {
         return reject(Rejection::Provider(Refusal::Bound));

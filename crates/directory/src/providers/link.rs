@@ -28,7 +28,8 @@ const LABEL_BYTES_MAX: usize = 128;
 pub struct Link {
     /// Id of the provider's service account.
     pub provider: ObjectId,
-    /// Digest of the issuer. Another issuer may have the same subjects for other users.
+    /// First 8 bytes of the issuer's SHA-256. Another issuer may have the same subjects for other
+    /// users.
     issuer: u64,
     /// SHA-256 of provider, issuer and subject, as its high and its low half.
     subject: [u128; 2],
@@ -45,12 +46,13 @@ impl Link {
             .chain_update(issuer)
             .chain_update(subject)
             .finalize();
+        let half_at =
+            |start: usize| u128::from_be_bytes(std::array::from_fn(|at| digest[start + at]));
         let bytes_max = LABEL_BYTES_MAX;
         Self {
             provider: provider.id,
             issuer: issuer_digest(provider),
-            subject: [0, 16]
-                .map(|from| u128::from_be_bytes(std::array::from_fn(|at| digest[from + at]))),
+            subject: [half_at(0), half_at(16)],
             label: AttributeSyntax::Line { bytes_max }
                 .normal(label)
                 .unwrap_or_default(),
@@ -87,7 +89,7 @@ impl Link {
         self.provider == provider.id && self.issuer == issuer_digest(provider)
     }
 
-    /// Id of the user who has this link. They may be deleted.
+    /// Id of the user who has this link, even if that user is deleted.
     pub fn owner<O: ObjectView>(&self, objects: &O) -> Result<Option<ObjectId>, O::Error> {
         let key = self.key().into_bytes();
         objects.unique_value_owner(&UniqueValueKey {
@@ -102,6 +104,7 @@ impl Link {
         objects: &O,
         now: Time,
     ) -> Result<Option<DirectoryObject>, O::Error> {
+        // A provider is a service account, so it is enabled while that account may log in.
         Ok(objects
             .object(&self.provider)?
             .filter(|object| self.is_to(object) && object.may_log_in(now)))

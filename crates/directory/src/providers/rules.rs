@@ -3,8 +3,11 @@
 //! A *link* connects a user to their account at an upstream identity provider. It is unrelated to a
 //! password reset link, which is a token.
 //!
-//! A user who is *bound* to a provider has to log in through it. When a server acts on a provider's
-//! answer, the command's principal is the token that stores the provider's client secret.
+//! A user who is *bound* to a provider has to log in through it.
+//!
+//! A provider is stored as a service account, and the directory's client secret at the provider as
+//! a token of that account. When a server acts on the provider's answer, this token is the
+//! command's principal. [`check_provider`] verifies that, in place of a check of roles.
 
 use super::{
     Link, Permission, Refusal, Step, bound_to, check_binding, followed_claims, has_usable_link,
@@ -114,7 +117,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             require(!has_credential(&account), Refusal::NotAllowed)?;
         } else {
             check_own_change(view, now, self.principal, &account)?;
-            // `check_own_change` accepts a session without the required MFA, so check that here.
+            // `check_own_change` accepts a session without the required MFA. Asking for permission
+            // to make an empty change rejects such a session.
             self.check_permissions(Action::Change(&account, &[], PasswordAction::Keep))?;
         }
         let provider = link
@@ -128,8 +132,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     fn adopt(self, link: &Link, external_id: &str) -> RuleResult<V> {
         let view = self.view;
         let provider = check_provider(view, self.stamp.time, self.principal, link)?;
-        let client = provider.text(PROVIDER_LINKS_BY).split_once('=');
-        let (_, client) = client.ok_or(refused(Refusal::NotAllowed))?;
+        let links_by = provider.text(PROVIDER_LINKS_BY).split_once('=');
+        let (_claim, client) = links_by.ok_or(refused(Refusal::NotAllowed))?;
+        // A stored external id begins with the name of the SCIM client that set it.
         let external_id = format!("{client}:{external_id}");
         let key = UniqueValueKey {
             attribute: EXTERNAL_ID,
@@ -141,7 +146,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = view
             .object(&owner)?
             .ok_or(refused(Refusal::AccountInactive))?;
-        // The index ignores case, and subjects do not.
+        // The index ignores case, but the value from the provider must match exactly.
         let is_exact = account.texts(EXTERNAL_ID).any(|id| id == external_id);
         require(is_exact, Refusal::NotLinked)?;
         require(account.kind == ObjectKind::User, Refusal::NotLinked)?;
@@ -198,9 +203,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Adds the linked user to a group whose members follow the provider's claims, or removes them.
     fn follow_claim(self, link: &Link, group: ObjectId, is_member: bool) -> RuleResult<V> {
         let view = self.view;
-        // A removal also applies to a user who may not log in. Otherwise, enabling the account
-        // would bring the membership back.
-        let (provider, account) = if is_member || view.level()? < FeatureLevel::BOUND_ACCOUNTS {
+        // From `BOUND_ACCOUNTS` on, a removal also applies to a user who may not log in. Otherwise,
+        // enabling the account would bring the membership back.
+        let must_be_active = is_member || view.level()? < FeatureLevel::BOUND_ACCOUNTS;
+        let (provider, account) = if must_be_active {
             check_linked(view, self.stamp.time, self.principal, link)?
         } else {
             find_linked(view, self.stamp.time, self.principal, link)?
@@ -236,8 +242,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         require(account.id == id, Refusal::NotLinked)?;
         let is_session = session.purpose == TokenPurpose::Session;
         require(is_session, Refusal::NotAllowed)?;
-        // The provider's MFA replaces the user's own only while the provider has
-        // `provider_trusted_amr`.
+        // `is_trusted` says that the MFA at the provider replaces the user's own second factor.
+        // That holds only while the provider has the attribute `provider_trusted_amr`.
         login.is_trusted &= provider.has(PROVIDER_TRUSTED_AMR);
         if has_second_factor(&account) && !login.is_trusted {
             return reject(Rejection::SecondFactorNeeded { account: id });
@@ -247,6 +253,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(events))
     }
 
+    /// Removes an account's links to a provider, and revokes its logins.
     fn unlink(self, account: &ObjectSelector, provider: ObjectId) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
@@ -262,10 +269,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             let has_other_method = account.password_version.is_some()
                 || has_passkey(&account)
                 || has_usable_link(view, now, kept.clone())?;
-            require(
-                has_other_method || !has_usable_link(view, now, removed.clone())?,
-                Refusal::LastLoginMethod,
-            )?;
+            let removes_last_method =
+                !has_other_method && has_usable_link(view, now, removed.clone())?;
+            require(!removes_last_method, Refusal::LastLoginMethod)?;
         } else {
             self.check_permissions(Action::ChangeFactors(&account))?;
         }
@@ -283,21 +289,24 @@ impl<V: StateView> OperationExecution<'_, V> {
         let view = self.view;
         let (provider, before) = find_linked(view, self.stamp.time, self.principal, link)?;
         let mut events = Remedy::ProviderDenied.apply(view, self.stamp.time, &before.id, None)?;
-        let mut api_tokens = view.tokens_of(&before.id)?;
+        let tokens = view.tokens_of(&before.id)?;
         let is_bound = bound_to(view, &before)? == Some(provider.id);
-        api_tokens.retain(|token| is_bound && token.purpose == TokenPurpose::Program);
         let mut after = before.clone();
+        let mut api_tokens = Vec::new();
         if is_bound {
             after.attributes.remove(&SSH_PUBLIC_KEY);
+            api_tokens = tokens;
+            api_tokens.retain(|token| token.purpose == TokenPurpose::Program);
         }
         after.set_version(self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         let mut record = ChangeRecord::between(Some(&before), &after);
+        // Without a changed attribute, only the reason tells the history what has happened.
         if record.attributes.is_empty() {
             "the provider has refused the person".clone_into(&mut record.reason);
         }
-        // The history lists the API tokens of a bound user. From `SAFE_DEFAULTS` on, the remedy
-        // above has already removed them.
+        // The record lists the revoked API tokens of a bound user at every feature level. From
+        // `SAFE_DEFAULTS` on, `Remedy::ProviderDenied` removes them; below it, this loop does.
         for token in &api_tokens {
             if view.level()? < FeatureLevel::SAFE_DEFAULTS {
                 events.push(token.removal());
@@ -325,7 +334,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Checks that the link's provider is active, and that its present secret is the principal.
+/// Returns the link's provider, if it is active and `principal` is the token that stores its
+/// current client secret.
 fn check_provider<V: ObjectView>(
     view: &V,
     now: Time,
@@ -344,7 +354,8 @@ fn check_provider<V: ObjectView>(
     }
 }
 
-/// Returns the provider that vouches for a link, and the user who has the link and may log in.
+/// Returns the link's provider, as [`check_provider`] does, and the user who has the link. Rejects
+/// a user who may not log in, or whose binding to another provider forbids this one.
 pub(crate) fn check_linked<V: ObjectView>(
     view: &V,
     now: Time,
@@ -357,7 +368,7 @@ pub(crate) fn check_linked<V: ObjectView>(
     Ok((provider, account))
 }
 
-/// Like [`check_linked`], also for a user who may not log in.
+/// Like [`check_linked`], but without the checks of the user.
 fn find_linked<V: ObjectView>(
     view: &V,
     now: Time,

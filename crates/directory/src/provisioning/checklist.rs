@@ -1,8 +1,8 @@
 //! The offboarding checklist: the apps in which a user may have an account or a session. When the
 //! user leaves, each app must confirm the deprovisioning, or be marked as done.
 //!
-//! The list is stored because its sources do not last: logins expire, and users who leave are
-//! removed from their groups.
+//! The list has one *line* for each app. It is stored because its sources do not last: logins
+//! expire, and users who leave are removed from their groups.
 
 use super::consequences::may_affect_login;
 use crate::{
@@ -51,9 +51,12 @@ pub struct Line {
     pub app: ObjectId,
     /// Whether a login of the user to the app is known.
     pub has_login: bool,
-    /// Whether the user needs a confirmed username for this app, if the app demands one. It is set
-    /// if the first login, or the present username, dates from feature level 16 or later.
-    /// Otherwise a user who has logged in keeps this app even with an unconfirmed username.
+    /// Whether the user is denied access while their username is unconfirmed, if the app identifies
+    /// users by name.
+    ///
+    /// That rule began with `FeatureLevel::SAFE_DEFAULTS`. A user who logged in to the app before
+    /// then is exempt (`has_login` without `checks_name`) until they are renamed. See
+    /// `apps/access/names.rs`.
     pub checks_name: bool,
     /// Start of the last day (UTC) on which the user logged in to the app, or the app refreshed
     /// their tokens.
@@ -152,8 +155,12 @@ pub(crate) fn note_login<V: StateView>(
         line.checks_name = view.level()? >= FeatureLevel::SAFE_DEFAULTS;
     }
     line.has_login = true;
-    let was_opened_today = line.last_opened.replace(now.day()) == Some(now.day());
-    Ok((!was_opened_today).then(|| checklist.into_event(account.id)))
+    let today = now.day();
+    if line.last_opened == Some(today) {
+        return Ok(None);
+    }
+    line.last_opened = Some(today);
+    Ok(Some(checklist.into_event(account.id)))
 }
 
 /// The event that removes the list of an account that can no longer be restored.
@@ -185,8 +192,8 @@ pub(crate) fn follow_departure<V: StateView>(
         matches!(event, StateChangeEvent::TombstoneStored(stored)
         if stored.object.id == account.id)
     };
-    // A deleted user who can still be restored has a tombstone, and keeps the checklist.
     let has_departed = match record.change_kind {
+        // A deleted user who can still be restored has a tombstone, and keeps the checklist.
         ObjectChangeKind::Deleted if events.iter().any(stores_tombstone) => true,
         ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),
         ObjectChangeKind::Restored => has_left(account, time),
@@ -197,10 +204,9 @@ pub(crate) fn follow_departure<V: StateView>(
     let mut checklist = before.clone();
     if !has_departed {
         checklist.departure = None;
-        checklist
-            .lines
-            .iter_mut()
-            .for_each(|line| line.done_mark = None);
+        for line in &mut checklist.lines {
+            line.done_mark = None;
+        }
     } else if checklist.departure.is_none() {
         checklist.departure = Some(Departure { revision, time });
         checklist.add_current_apps(view, &account.id, time)?;
@@ -215,6 +221,7 @@ pub(crate) fn follow_rename<V: StateView>(
     record: &ChangeRecord,
     events: &[StateChangeEvent],
 ) -> Result<Option<StateChangeEvent>, V::Error> {
+    // A change of the confirmed username counts as a rename too.
     let is_renamed = record.kind == ObjectKind::User
         && record.change_kind == ObjectChangeKind::Changed
         && [LOGIN_NAME, CONFIRMED_LOGIN_NAME]

@@ -1,5 +1,7 @@
-//! Finds the objects that a change affects at a SCIM target, and those that are exempt from the
-//! deletion threshold, which makes mass changes wait for an admin's approval.
+//! Finds the users and groups that a change in the directory affects at an app's SCIM target.
+//!
+//! The deletion threshold makes mass deactivations and creations wait for an admin's approval.
+//! Changes of a few users, and expired memberships, are *exempt* from it.
 //!
 //! A *copy* records what the target has of one user, group or membership. A *comparison* checks all
 //! objects against their copies, not only those of recent changes.
@@ -53,8 +55,10 @@ pub fn exceeds_threshold(count: u64, accounts: u64) -> bool {
 pub fn is_urgent(record: &ChangeRecord) -> bool {
     let removed = record.members.iter().filter(|member| !member.added).count();
     let may_block_login = record.kind.is_account() && may_affect_login(record);
+    // Memberships that the user lost by being deleted, or by the membership rule of a group.
     let has_left_group =
         record.kind == ObjectKind::User && record.own_memberships().any(|(_, joined)| !joined);
+    // A membership rule is applied in steps. Each may be small while their total is large.
     let removes_few_members = (1..=SMALL_CHANGE_MAX).contains(&removed) && !record.is_rule_step();
     may_block_login
         || has_left_group
@@ -81,17 +85,19 @@ pub(super) fn may_affect_login(record: &ChangeRecord) -> bool {
 
 /// The members that a change has removed because their membership had expired.
 pub fn expired_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMemberChange> {
-    let expired = record.ends.iter().filter(|end| {
-        end.after.is_none() && end.before.is_some_and(|time| time <= record.stamp.time)
+    // `ends` has the old and the new expiry of each membership whose expiry has changed. An expired
+    // membership has no new one, and its old one is not in the future.
+    let expired = record.ends.iter().filter(|expiry| {
+        expiry.after.is_none() && expiry.before.is_some_and(|time| time <= record.stamp.time)
     });
-    let expired: BTreeSet<_> = expired.map(|end| end.member).collect();
+    let expired: BTreeSet<_> = expired.map(|expiry| expiry.member).collect();
     let removed = record.members.iter().filter(|member| !member.added);
     removed.filter(move |member| expired.contains(&member.member))
 }
 
 impl<V: StateView> Scope<'_, V> {
-    /// The app's groups, and those within them at any depth. `ended` are former memberships that
-    /// count too, each as a group and its member.
+    /// The groups that are assigned to the app, and those within them at any depth. `ended` are
+    /// former memberships, as `(group, member)`, that are followed as if they still existed.
     pub fn groups_at_any_depth(
         &self,
         ended: &[(ObjectId, ObjectId)],
@@ -116,25 +122,31 @@ impl<V: StateView> Scope<'_, V> {
     /// changes.
     pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
         let mut consequences = Consequences::default();
-        // Whether the changed object has joined or left one of the app's groups.
-        let mut outer_groups = record.groups.iter();
-        let joins_or_leaves = outer_groups.any(|outer| groups.contains(&outer.group));
+        // Whether the changed object has joined or left one of the app's groups by its deletion or
+        // restore, or by a membership rule. Other changes of members are in the group's record.
+        let joins_or_leaves = record
+            .groups
+            .iter()
+            .any(|outer| groups.contains(&outer.group));
         match record.kind {
             ObjectKind::User => {
+                let is_created_or_removed = record.change_kind != ObjectChangeKind::Changed;
                 let email = record.attributes.get(&MAIL);
-                // These changes can give or take the access of this one user: a creation, deletion
-                // or restore, a block, a membership, or the loss of the email address.
-                let is_exempt = record.change_kind != ObjectChangeKind::Changed
+                let loses_email = email.is_some_and(|email| email.after.is_empty());
+                // Each of these can give or take the access of this one user only. A restore counts
+                // as a creation.
+                if is_created_or_removed
                     || may_affect_login(record)
                     || joins_or_leaves
-                    || email.is_some_and(|email| email.after.is_empty());
-                if is_exempt {
+                    || loses_email
+                {
                     consequences.exempt_users.push(record.id);
                 } else {
                     consequences.changed_objects.push(record.id);
                 }
             }
             ObjectKind::Service => {
+                // A change to one of these options of the app itself can affect any of its users.
                 let mut options = [SUBJECT, SAML_SCOPE, OPEN_TO, NEEDS_CONFIRMED_NAME]
                     .iter()
                     .chain(&Options::ATTRIBUTES);

@@ -3,16 +3,26 @@
 //! **Invariant:** only an [`Observation`] of the target adds or resolves evidence. No change in the
 //! directory does, so a renamed user keeps the accounts that were found under the old name.
 //!
-//! The evidence is part of the user's [`RemoteCopy`]. Its `id` is the account that Quorid manages,
-//! its `namesake` is an active account of the user that Quorid does not manage, and `other_ids` are
-//! all others that were ever found. A *conflict* is a creation that the target rejected with 409:
-//! it proves that there is an account, but not which.
+//! The evidence is in these fields of the user's [`RemoteCopy`], where an empty id means none:
+//!
+//! - `id`: the account that Quorid manages.
+//! - `namesake`: an active account of the user that Quorid does not manage.
+//! - `other_ids`: all other accounts that were ever found.
+//! - `conflicts`: the creations that the target rejected with 409. Each proves that there is an
+//!   account, but not which.
 
 use super::{CopyState, RemoteCopy};
 use crate::model::Revision;
 
 /// Maximum number of other accounts, and of conflicts, that are stored for one user.
 const KNOWN_MAX: usize = 16;
+
+/// A conflict without names. It stands for all accounts and conflicts beyond [`KNOWN_MAX`] and is
+/// never resolved, so the user never counts as deprovisioned.
+const OVERFLOW: SentNames = SentNames {
+    user_name: String::new(),
+    mail: String::new(),
+};
 
 /// The names with which the creation of a user was sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -69,16 +79,19 @@ impl RemoteCopy {
     pub fn record(&mut self, observation: Observation<'_>) {
         match observation {
             Observation::Conflict(names) => self.add_conflict(names.clone()),
+            // Any of a conflict's names may have caused it, so all of them must have been free.
             Observation::Created(names) => self.resolve_conflicts(|conflict| {
                 let mut sent = conflict.iter();
                 sent.all(|sent| names.iter().any(|name| name.eq_ignore_ascii_case(sent)))
             }),
+            // An account with just one of a conflict's names is enough to explain it.
             Observation::Names(shown) => self.resolve_conflicts(|conflict| {
                 let mut sent = conflict.iter();
                 sent.any(|sent| shown.iter().any(|name| name.eq_ignore_ascii_case(sent)))
             }),
             Observation::Active(id) => {
                 self.remember(id);
+                // There is room for one namesake only, so the previous one moves to `other_ids`.
                 self.dismiss_namesake();
                 id.clone_into(&mut self.namesake);
             }
@@ -100,7 +113,8 @@ impl RemoteCopy {
         }
     }
 
-    /// The status of a user whose evidence must be newer than `after`. `None` accepts any age.
+    /// The user's status. It is pending unless the target has confirmed, later than the revision
+    /// `after`, that the user has no active account. With `None`, evidence of any age counts.
     pub fn deprovisioning(&self, after: Option<Revision>) -> Deprovisioning {
         let is_stale = after.is_some_and(|after| self.check_revision <= after);
         if is_stale || self.state != CopyState::Inactive || !self.namesake.is_empty() {
@@ -139,8 +153,7 @@ impl RemoteCopy {
         self.has_conflict = false;
     }
 
-    /// Adds an account to `other_ids`. If the list is full, a conflict without names is stored
-    /// instead, so that the user never counts as deprovisioned.
+    /// Adds an account to `other_ids`, or stores [`OVERFLOW`] if that list is full.
     fn remember(&mut self, id: &str) {
         if id.is_empty() || id == self.id || self.other_ids.iter().any(|other| other == id) {
             return;
@@ -148,15 +161,14 @@ impl RemoteCopy {
         if self.other_ids.len() < KNOWN_MAX {
             self.other_ids.push(id.to_owned());
         } else {
-            self.add_conflict(SentNames::default());
+            self.add_conflict(OVERFLOW);
         }
     }
 
-    /// Stores a conflict. If the list is full, it is stored without its names. Such an entry stands
-    /// for all that did not fit, and is never resolved.
+    /// Stores a conflict, or [`OVERFLOW`] in its place if the list is full.
     fn add_conflict(&mut self, mut names: SentNames) {
         if self.conflicts.len() >= KNOWN_MAX && !self.conflicts.contains(&names) {
-            names = SentNames::default();
+            names = OVERFLOW;
         }
         if !self.conflicts.contains(&names) {
             self.conflicts.push(names);
@@ -164,12 +176,12 @@ impl RemoteCopy {
         self.has_conflict = true;
     }
 
-    /// Removes the conflicts for which `is_resolved` is true, except the one without names.
+    /// Removes the conflicts for which `is_resolved` is true, except [`OVERFLOW`].
     ///
     /// Below feature level 15, only `has_conflict` is stored, so any call clears it.
     fn resolve_conflicts(&mut self, is_resolved: impl Fn(&SentNames) -> bool) {
         self.conflicts
-            .retain(|conflict| *conflict == SentNames::default() || !is_resolved(conflict));
+            .retain(|conflict| *conflict == OVERFLOW || !is_resolved(conflict));
         self.has_conflict = !self.conflicts.is_empty();
     }
 }

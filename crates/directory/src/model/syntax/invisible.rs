@@ -24,9 +24,9 @@ impl ValueError {
         stored: &[AttributeValue],
         text: &str,
     ) -> Result<AttributeValue, Self> {
-        let mut stored = stored.iter();
         stored
-            .find(|value| matches!(value, AttributeValue::Text(stored) if stored == text))
+            .iter()
+            .find(|value| value.as_text() == Some(text))
             .cloned()
             .ok_or(self)
     }
@@ -67,19 +67,20 @@ pub(super) fn trim(text: &str) -> &str {
 /// Rejects a name that would look like another one because of an invisible character or an unusual
 /// space.
 pub(super) fn check_visible(name: String) -> Result<String, ValueError> {
-    let mut previous = ' ';
+    let mut previous: Option<char> = None;
     for (index, character) in name.chars().enumerate() {
         // The ideographic space is wider than the plain one, and usual in Chinese and Japanese.
         let is_odd_space = character.is_whitespace() && !matches!(character, ' ' | '\u{3000}');
         // A joiner or selector does nothing after an ASCII character or at the start of the name.
-        let has_no_effect = is_joiner_or_selector(character) && previous.is_ascii();
+        let has_no_effect =
+            is_joiner_or_selector(character) && previous.is_none_or(|c| c.is_ascii());
         if is_invisible(character) || is_odd_space || has_no_effect {
             return Err(ValueError::Invisible {
                 code_point: character.into(),
                 position: index + 1,
             });
         }
-        previous = character;
+        previous = Some(character);
     }
     Ok(name)
 }

@@ -1,4 +1,5 @@
-//! Syntaxes for APIs, their scopes, and the claims and credentials of OAuth clients.
+//! Syntaxes for APIs, their scopes, and the claims and credentials of OAuth clients. Despite its
+//! name, this module also has those for SAML apps, SCIM targets and upstream identity providers.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use strum::{IntoStaticStr, VariantArray};
@@ -54,12 +55,12 @@ pub const IDENTITY_SCOPES: [&str; 8] = [
 ];
 
 /// Claims that a standard or Quorid gives a meaning, separated by spaces.
-const REGISTERED_CLAIMS: &str = "iss sub aud exp nbf iat jti typ azp nonce at_hash c_hash s_hash acr amr auth_time sid \
+const RESERVED_CLAIMS: &str = "iss sub aud exp nbf iat jti typ azp nonce at_hash c_hash s_hash acr amr auth_time sid \
     events client_id scope scp act may_act cnf authorization_details rev grant_id credential_id account_id roles groups \
     entitlements active token_type username name given_name family_name preferred_username email email_verified \
     phone_number phone_number_verified address locale zoneinfo updated_at sub_jwk _claim_names _claim_sources";
 
-/// The registered claims that only describe a user, so a mapping may replace them. `email` is
+/// The reserved claims that only describe a user, so a mapping may replace them. `email` is
 /// excluded, because `email_verified` vouches for it.
 const REPLACEABLE_CLAIMS: [&str; 6] = [
     "preferred_username",
@@ -78,7 +79,8 @@ const P256_PREFIX: &[u8] =
 /// Algorithm identifier of an RSA key (RFC 3279).
 const RSA_ALGORITHM: &[u8] = b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 
-/// Syntax of an attribute for OAuth.
+/// Syntax of an attribute for single sign-on or provisioning. A *provider* is an upstream identity
+/// provider; it is stored as a service account, so it has a username.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum OauthSyntax {
@@ -185,18 +187,12 @@ impl OauthSyntax {
                 check_chars(text, SCOPE, is_scope_character)?;
                 accept_if(!IDENTITY_SCOPES.contains(&text), NON_OIDC_SCOPE)
             }
-            Self::Grant => {
-                let (service, name) = text.split_once(':').unwrap_or_default();
-                let has_valid_length = (1..=Self::Scope.bytes_max()).contains(&name.len());
-                check_shape(has_valid_length, GRANT)?;
-                check_shape(name.chars().all(is_scope_character), GRANT)?;
-                Ok(format!("{}:{name}", Username::parse(service)?.as_str()))
-            }
+            Self::Grant => grant(text),
             Self::Claim => {
                 check_chars(text, CLAIM, |c| c.is_ascii_graphic())?;
                 let (name, attribute) = text.split_once('=').unwrap_or_default();
                 check_shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
-                accept_if(!is_registered(name), UNRESERVED_CLAIM)
+                accept_if(!is_reserved(name), UNRESERVED_CLAIM)
             }
             Self::Subject => accept_if(
                 Subject::parse(text).is_some(),
@@ -210,13 +206,7 @@ impl OauthSyntax {
             Self::Flow => accept_if(Flow::ALL.map(Flow::as_str).contains(&text), FLOW),
             Self::ScimUserName => accept_if(text.parse::<UserName>().is_ok(), "login_name or mail"),
             Self::ScimFeature => accept_if(text.parse::<Feature>().is_ok(), SCIM_FEATURE),
-            Self::SamlConsumer => {
-                let (index, address) = text.split_once('=').unwrap_or_default();
-                let expected = "an index and an ACS URL, such as 1=https://wiki.example.org/acs";
-                let index: u16 = index.parse().or(Err(ValueError::Shape { expected }))?;
-                let address = AttributeSyntax::RedirectUri.normal(address)?;
-                Ok(format!("{index}={address}"))
-            }
+            Self::SamlConsumer => saml_consumer(text),
             Self::SamlScope => {
                 let is_domain = text.starts_with(|c: char| c.is_ascii_alphanumeric())
                     && text
@@ -226,22 +216,7 @@ impl OauthSyntax {
                 Ok(text.to_ascii_lowercase())
             }
             Self::RefreshLifetime => app_tokens::refresh_lifetime(text),
-            Self::MappedClaim => {
-                check_chars(text, MAPPED_CLAIM, |c| !c.is_control())?;
-                // The form is `[condition]name=value`, with an optional condition. Dots in the name
-                // separate the parts of a nested claim.
-                let (_, claim) = split_condition(text);
-                let (name, _) = claim.split_once('=').unwrap_or_default();
-                let path = claim_path(name);
-                let is_path = name.bytes().all(|byte| byte.is_ascii_graphic())
-                    && path.len() <= PATH_MAX
-                    && !path.contains(&String::new());
-                check_shape(is_path && is_template(claim), MAPPED_CLAIM)?;
-                // `path[0]` is the top-level claim. Only the whole name can be a replaceable one,
-                // so nothing can be nested in a registered claim.
-                let is_mappable = !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name);
-                accept_if(is_mappable, MAPPABLE_CLAIM)
-            }
+            Self::MappedClaim => mapped_claim(text),
             Self::TokenFormat => accept_if(text == KEYCLOAK, KEYCLOAK),
             Self::AcrLevel => accept_if(Level::parse(text).is_some(), ACR_LEVEL),
             Self::Verbatim => {
@@ -274,20 +249,61 @@ impl OauthSyntax {
     /// loses a path that is only `/`, because clients differ in how they write these.
     pub(super) fn key(self, text: &str) -> Vec<u8> {
         if self == Self::Link {
-            return text.split(' ').next().unwrap_or_default().into();
+            let without_label = text.split(' ').next().unwrap_or_default();
+            return without_label.into();
         }
-        let (Self::ApiAddress, Some((scheme, rest))) = (self, text.split_once("://")) else {
-            return text.into();
-        };
-        let (host, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        let origin = format!("{scheme}://{host}").to_ascii_lowercase();
-        (origin + if path == "/" { "" } else { path }).into_bytes()
+        if self == Self::ApiAddress
+            && let Some((scheme, rest)) = text.split_once("://")
+        {
+            let (host, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+            let origin = format!("{scheme}://{host}").to_ascii_lowercase();
+            let path = if path == "/" { "" } else { path };
+            return (origin + path).into_bytes();
+        }
+        text.into()
     }
 }
 
+/// Parses `service:name`, where the name is one of the service's scopes or roles.
+fn grant(text: &str) -> Result<String, ValueError> {
+    let (service, name) = text.split_once(':').unwrap_or_default();
+    let has_valid_length = (1..=OauthSyntax::Scope.bytes_max()).contains(&name.len());
+    check_shape(has_valid_length, GRANT)?;
+    check_shape(name.chars().all(is_scope_character), GRANT)?;
+    Ok(format!("{}:{name}", Username::parse(service)?.as_str()))
+}
+
+/// Parses `index=URL`.
+fn saml_consumer(text: &str) -> Result<String, ValueError> {
+    let (index, address) = text.split_once('=').unwrap_or_default();
+    let expected = "an index and an ACS URL, such as 1=https://wiki.example.org/acs";
+    let index: u16 = index.parse().or(Err(ValueError::Shape { expected }))?;
+    let address = AttributeSyntax::RedirectUri.normal(address)?;
+    Ok(format!("{index}={address}"))
+}
+
+/// Parses `[condition]name=value`, where the condition is optional. Dots in the name separate the
+/// parts of a nested claim.
+fn mapped_claim(text: &str) -> Result<String, ValueError> {
+    check_chars(text, MAPPED_CLAIM, |c| !c.is_control())?;
+    let (_condition, claim) = split_condition(text);
+    let (name, _value) = claim.split_once('=').unwrap_or_default();
+    let path = claim_path(name);
+    let is_path = name.bytes().all(|byte| byte.is_ascii_graphic())
+        && path.len() <= PATH_MAX
+        && !path.iter().any(String::is_empty);
+    check_shape(is_path && is_template(claim), MAPPED_CLAIM)?;
+    // A few reserved claims can be replaced, but only as a whole: `roles` is allowed, while
+    // `roles.admin` is not.
+    let top_level_claim = &path[0];
+    let is_mappable = !is_reserved(top_level_claim) || REPLACEABLE_CLAIMS.contains(&name);
+    check_shape(is_mappable, MAPPABLE_CLAIM)?;
+    Ok(text.to_owned())
+}
+
 /// Whether a claim name is reserved. Ignores case, as some libraries do.
-fn is_registered(claim: &str) -> bool {
-    REGISTERED_CLAIMS
+fn is_reserved(claim: &str) -> bool {
+    RESERVED_CLAIMS
         .split(' ')
         .any(|name| name.eq_ignore_ascii_case(claim))
 }
@@ -315,14 +331,20 @@ fn public_key(text: &str) -> Result<String, ValueError> {
     let body: String = body.unwrap_or(text).split_ascii_whitespace().collect();
     let der = BASE64_STANDARD.decode(&body).unwrap_or_default();
     let is_p256 = der.len() == 91 && der.starts_with(P256_PREFIX);
-    // A DER sequence (0x30) with a two-byte length (0x82) that covers the rest. The range of that
-    // length corresponds to keys of 2,048 to 8,192 bits.
-    let is_rsa = matches!(der.split_first_chunk(), Some((&[0x30, 0x82, high, low], content))
-        if usize::from(u16::from_be_bytes([high, low])) == content.len()
-            && (288..=1060).contains(&content.len())
-            && content.starts_with(RSA_ALGORITHM));
-    check_shape(is_p256 || is_rsa, PUBLIC_KEY)?;
+    check_shape(is_p256 || is_rsa_key(&der), PUBLIC_KEY)?;
     Ok(body)
+}
+
+/// Whether `der` has the outline of the `SubjectPublicKeyInfo` of an RSA key of 2,048 to 8,192
+/// bits.
+fn is_rsa_key(der: &[u8]) -> bool {
+    // 0x30 begins a sequence, and 0x82 says that its length is in the next two bytes.
+    let Some((&[0x30, 0x82, high, low], content)) = der.split_first_chunk() else {
+        return false;
+    };
+    let length = usize::from(u16::from_be_bytes([high, low]));
+    let has_allowed_size = (288..=1060).contains(&length);
+    length == content.len() && has_allowed_size && content.starts_with(RSA_ALGORITHM)
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Parsers for the syntaxes that custom attributes can have. Each parser returns the normalised
-//! text.
+//! Parsers for the syntaxes that a site can choose for its custom attributes. Built-in attributes
+//! use them too. Each parser returns the normalised text.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
@@ -89,7 +89,7 @@ pub(super) fn phone(text: String) -> Result<String, ValueError> {
     });
     let text: String = ascii.collect();
     let text = text.strip_prefix("tel:").unwrap_or(&text).trim_start();
-    let (number, extension) = split_extension(text).unwrap_or((text, ""));
+    let (number, extension) = split_extension(text);
     check_chars(number, PHONE, |c| {
         c.is_ascii_digit() || "+ -.()/".contains(c)
     })?;
@@ -97,21 +97,27 @@ pub(super) fn phone(text: String) -> Result<String, ValueError> {
     let is_plus_only_first = number.rfind('+').is_none_or(|position| position == 0);
     check_shape(digits >= 2 && is_plus_only_first, PHONE)?;
     let normal = match extension {
-        "" => number.to_owned(),
-        _ => format!("{number} x{extension}"),
+        None => number.to_owned(),
+        Some(extension) => format!("{number} x{extension}"),
     };
     check_length(&normal, AttributeSyntax::Phone.bytes_max())?;
     Ok(normal)
 }
 
-/// Splits a telephone number in lower case into the number and the digits of its extension. `None`
-/// if it has none.
-fn split_extension(text: &str) -> Option<(&str, &str)> {
-    let before = text.trim_end_matches(|c: char| c.is_ascii_digit());
-    let extension = &text[before.len()..];
-    let mut marks = EXTENSION_MARKS.iter();
-    let number = marks.find_map(|mark| before.trim_end().strip_suffix(mark))?;
-    (!extension.is_empty()).then(|| (number.trim_end_matches([' ', ',', ';']), extension))
+/// Splits a telephone number in lower case into the number and the digits of its extension, if it
+/// has one.
+fn split_extension(text: &str) -> (&str, Option<&str>) {
+    let before_digits = text.trim_end_matches(|c: char| c.is_ascii_digit());
+    let digits = &text[before_digits.len()..];
+    let before_mark = EXTENSION_MARKS
+        .iter()
+        .find_map(|mark| before_digits.trim_end().strip_suffix(mark));
+    match before_mark {
+        Some(number) if !digits.is_empty() => {
+            (number.trim_end_matches([' ', ',', ';']), Some(digits))
+        }
+        Some(_) | None => (text, None),
+    }
 }
 
 /// Returns the language with the highest weight in a list such as `da, en;q=0.8`, which SCIM sends
@@ -175,13 +181,16 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let key_type = fields.next().unwrap_or_default();
     let key = fields.next().unwrap_or_default();
     let blob = STANDARD.decode(key).unwrap_or_default();
-    // The data begins with the length of the key type in four bytes, and then the type.
-    let embedded_type = blob
-        .split_first_chunk::<4>()
-        .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
-    let has_same_type = embedded_type == Some(key_type.as_bytes());
+    let has_same_type = embedded_key_type(&blob) == Some(key_type.as_bytes());
     check_shape(!key_type.is_empty() && has_same_type, SSH_KEY)?;
     Ok(text)
+}
+
+/// The key type at the start of SSH key data, where it follows its length in four bytes.
+fn embedded_key_type(blob: &[u8]) -> Option<&[u8]> {
+    let (length, rest) = blob.split_first_chunk::<4>()?;
+    let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
+    rest.get(..length)
 }
 
 /// Parses the id or the username of an account. The two cannot be confused, because a UUID is not a
@@ -198,7 +207,8 @@ pub(super) fn reference(text: &str) -> Result<String, ValueError> {
     }
 }
 
-/// The account id in a stored reference; `None` if the value is not an id in its normalised form.
+/// The id of the account or group in a stored reference; `None` if the value is not an id in its
+/// normalised form.
 pub(crate) fn referenced(value: &AttributeValue) -> Option<ObjectId> {
     let text = value.as_text()?;
     let id: ObjectId = text.parse().ok()?;

@@ -39,7 +39,9 @@ pub(super) fn absolute(text: &str, expected: &'static str) -> Result<String, Val
         .iter()
         .any(|known| scheme.eq_ignore_ascii_case(known));
     check_shape(is_scheme && !is_forbidden, expected)?;
-    check_shape(!is_web(scheme) || has_host(rest), expected)?;
+    if is_web(scheme) {
+        check_shape(has_plain_host(rest), expected)?;
+    }
     Ok(text.to_owned())
 }
 
@@ -56,8 +58,8 @@ fn is_web(scheme: &str) -> bool {
         .any(|known| scheme.eq_ignore_ascii_case(known))
 }
 
-/// Whether a web address, given without its scheme, names a host and neither user nor password.
-fn has_host(rest: &str) -> bool {
+/// Whether the part of a URL after `scheme:` names a host, and neither user nor password.
+fn has_plain_host(rest: &str) -> bool {
     let authority = rest
         .strip_prefix("//")
         .and_then(|rest| rest.split(['/', '?']).next());
