@@ -207,7 +207,7 @@ impl SyncSource {
         let has_waited = |run: &SourceRun| now.0.abs_diff(run.ended.0) >= self.interval_ms();
         let is_scheduled =
             !self.settings.is_paused && self.last_run.as_ref().is_none_or(has_waited);
-        self.settings.ldap.is_some() && (self.request.is_some() || is_scheduled)
+        !self.is_file() && (self.request.is_some() || is_scheduled)
     }
 
     /// Whether no sync has succeeded for two intervals and five minutes.
@@ -222,10 +222,17 @@ impl SyncSource {
         (!error.is_empty()).then_some(error)
     }
 
+    /// Whether the source is an HR file rather than an LDAP server.
+    fn is_file(&self) -> bool {
+        self.settings.ldap.is_none()
+    }
+
     fn interval_ms(&self) -> u64 {
         u64::from(self.settings.interval_minutes()) * MINUTE_MS
     }
 
+    /// Replaces the settings, and drops what no longer applies: the preview of other LDAP settings,
+    /// and a sync request if the source is now a file, which the leader cannot sync.
     fn configure(&mut self, settings: &SourceSettings, now: Time) {
         if self.settings.is_paused && !settings.is_paused {
             self.active_since = now;
@@ -297,9 +304,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .configure(settings, now),
             SourceStep::Remove(_) => source = None,
             SourceStep::Request { request, .. } => {
-                if let Some(source) = source
-                    .as_mut()
-                    .filter(|source| source.settings.ldap.is_some())
+                if let Some(source) = &mut source
+                    && !source.is_file()
                 {
                     source.request = Some(SyncRequest {
                         revision: self.revision,
@@ -308,10 +314,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
             SourceStep::Record { is_file, run, .. } => {
-                source = source.or_else(|| is_file.then(new_source));
-                let kind_matches =
-                    |source: &&mut SyncSource| source.settings.ldap.is_none() == *is_file;
-                if let Some(source) = source.as_mut().filter(kind_matches) {
+                if *is_file {
+                    source.get_or_insert_with(new_source);
+                }
+                if let Some(source) = &mut source
+                    && source.is_file() == *is_file
+                {
                     source.record(SourceRun {
                         ended: now,
                         ..run.clone().shortened()
@@ -325,8 +333,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         if before.is_none() {
             check_limit(DirectoryLimit::Sources, self.view.sources()?.len() + 1)?;
         }
-        // Only a change of settings gets a history record, as a change of the single sign-on
-        // settings.
+        // Only a change of settings gets a history record. It appears as a change of the single
+        // sign-on settings, so there is none unless single sign-on is set up.
         let sso = match step {
             SourceStep::Set(_) | SourceStep::Remove(_) => self.view.sso_configuration()?,
             SourceStep::Request { .. } | SourceStep::Record { .. } => None,
@@ -403,8 +411,8 @@ pub(crate) fn hash_for_link(
     Some(unmatched_hash(revision))
 }
 
-/// A hash that matches no password. It differs for each revision, so that earlier logins become
-/// invalid.
+/// A hash that matches no password. Its salt is the revision, so it differs from the hash that it
+/// replaces, and earlier logins become invalid.
 pub(crate) fn unmatched_hash(revision: Revision) -> StoredHash {
     let text = format!(
         "$argon2id$v=19$m=19456,t=2,p=1${:016x}${NO_DIGEST}",

@@ -118,6 +118,7 @@ impl RelyingParty {
         self.registration(user, existing, challenge, /* is_passwordless */ true)
     }
 
+    /// Builds the browser's options and the state for both kinds of registration.
     fn registration(
         &self,
         user: &PasskeyOwner<'_>,
@@ -126,7 +127,7 @@ impl RelyingParty {
         is_passwordless: bool,
     ) -> Result<PasskeyChallenge, PasskeyError> {
         let (descriptors, id_digests) = describe(existing)?;
-        // "preferred" also admits security keys that have no PIN and no storage for credentials.
+        // `preferred` also admits security keys that have no PIN and no storage for credentials.
         let requirement = if is_passwordless {
             "required"
         } else {
@@ -206,7 +207,8 @@ impl RelyingParty {
             user_handle: owner.to_vec(),
             is_backup_eligible: Some(data.is_backup_eligible()),
             // A security key without a PIN stays a second factor: anyone who finds it can set a
-            // PIN, so later user verification proves nothing.
+            // PIN, so later user verification proves nothing. Such a key is recognized by being
+            // neither synced (backup eligible) nor able to verify its user now.
             needs_password: !data.is_backup_eligible() && !data.is_user_verified(),
             id: response.id,
             transports: response.transports,
@@ -269,6 +271,7 @@ impl RelyingParty {
             PasskeyCeremonyKind::Registration { .. } => return Err(PasskeyError::InvalidState),
         };
         let passkey = StoredPasskey::decode(stored).ok_or(PasskeyError::InvalidRecord)?;
+        // A passwordless login lists no passkeys in advance, because the user is not known yet.
         let is_allowed = is_passwordless || state.id_digests.contains(&assertion.id_digest());
         if assertion.id != passkey.id || !is_allowed {
             return Err(PasskeyError::WrongPasskey);
@@ -289,6 +292,7 @@ impl RelyingParty {
         if !passkey.public_key.verifies(&message, &assertion.signature) {
             return Err(PasskeyError::WrongSignature);
         }
+        // Backup eligibility is fixed when a passkey is created. A record may not have it.
         if passkey
             .is_backup_eligible
             .is_some_and(|is_eligible| is_eligible != data.is_backup_eligible())
@@ -357,6 +361,8 @@ fn describe(records: &[&[u8]]) -> Result<(Vec<Value>, Vec<[u8; 32]>), PasskeyErr
 fn sha256(bytes: &[u8]) -> [u8; 32] {
     Sha256::digest(bytes).into()
 }
+
+// The submodules share the following two functions to decode binary formats.
 
 /// Removes the first `N` bytes from a slice and returns them, or `None` if the slice is shorter.
 fn read_array<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {

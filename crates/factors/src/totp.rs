@@ -30,6 +30,7 @@ pub struct TotpSeed(Zeroizing<Vec<u8>>);
 impl TotpSeed {
     /// Creates a seed from random bytes.
     pub fn new(bytes: [u8; 20]) -> Self {
+        // The inner `Zeroizing` wipes the array once it is copied to the heap.
         Self(Zeroizing::new(Zeroizing::new(bytes).to_vec()))
     }
 
@@ -99,7 +100,7 @@ impl TotpSeed {
 
     fn code_of_step(&self, step: u64) -> String {
         // The library requires at least 16 bytes. Padding does not change the code, because HMAC
-        // pads a short key with zeros anyway.
+        // pads a short key with zeros anyway. The constructors allow no seed of more than 64 bytes.
         let mut key = Zeroizing::new([0; 64]);
         key[..self.0.len()].copy_from_slice(&self.0);
         let totp = Builder::new()
@@ -130,6 +131,7 @@ pub fn is_totp_code(text: &str) -> bool {
 }
 
 /// Returns the ASCII digits of a typed TOTP code, or `None` if the text has another form.
+/// `typed::characters` has already converted the digits of other scripts to ASCII.
 fn digits(text: &str) -> Option<[u8; DIGITS as usize]> {
     let mut characters = typed::characters(text);
     let mut digits = [0; DIGITS as usize];

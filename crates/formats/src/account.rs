@@ -131,57 +131,12 @@ impl ParsedAccount {
     /// Adds the values of a field to an imported account. Several columns can provide values of one
     /// attribute. Fails if a field that can have only one value gets a second one.
     pub fn put(&mut self, field: AccountField<'_>, values: Vec<String>) -> Result<(), String> {
-        let single = |values: Vec<String>| match <[String; 1]>::try_from(values) {
-            Ok([value]) => Ok(value),
-            Err(values) => Err(format!(
-                "{} has {} values instead of one",
-                field.name(),
-                values.len()
-            )),
-        };
-        let duplicate_error = || Err(format!("{} is given twice", field.name()));
-        let values = if let AccountField::Attribute(attribute) = field {
-            self.usable_values(attribute, values)
-        } else {
-            values
-        };
+        let single = |values: Vec<String>| single_value(field, values);
         match field {
-            AccountField::Attribute(_) if values.is_empty() => {}
-            AccountField::Attribute(attribute) if attribute.number == LOGIN_NAME => {
-                if !self.login_name.is_empty() {
-                    return duplicate_error();
-                }
-                self.login_name = single(values)?;
-            }
-            AccountField::Attribute(attribute) if attribute.number == REAL_NAME => {
-                if self.real_name.replace(single(values)?).is_some() {
-                    return duplicate_error();
-                }
-            }
-            AccountField::Attribute(attribute)
-                if attribute.name == "disabled" || attribute.name == "expires" =>
-            {
-                self.limit_logins(&attribute.name, single(values)?);
-            }
-            // The manager's employee number takes precedence over the `manager` column.
-            AccountField::Attribute(attribute)
-                if attribute.name == "manager" && self.has_manager_number() => {}
-            AccountField::Attribute(attribute) => {
-                let mut attributes = self.attributes.iter_mut();
-                match attributes.find(|known| known.name == attribute.name) {
-                    Some(_) if field.is_single() => return duplicate_error(),
-                    Some(known) => known.values.extend(values),
-                    None => self.attributes.push(Attribute {
-                        name: attribute.name.to_string(),
-                        values,
-                    }),
-                }
-            }
+            AccountField::Attribute(attribute) => self.put_attribute(attribute, values)?,
             AccountField::Id => {
                 let id = parse_uuid(&single(values)?).map_err(|why| format!("id: {why}"))?;
-                if self.id.replace(id).is_some() {
-                    return duplicate_error();
-                }
+                set_once(&mut self.id, id, field)?;
             }
             AccountField::Kind => {
                 let kind = single(values)?;
@@ -240,22 +195,52 @@ impl ParsedAccount {
             }
             AccountField::PasswordHash => {
                 let hash = single(values)?.trim().to_owned();
-                if self.password_hash.replace(hash).is_some() {
-                    return duplicate_error();
-                }
+                set_once(&mut self.password_hash, hash, field)?;
             }
             AccountField::Password => {
                 // Many systems export the hash under this name. If it were used as the password,
                 // anyone who can read the file could log in.
                 let text = single(values)?;
-                let earlier = if is_hash(&text) {
-                    self.password_hash.replace(text.trim().to_owned())
+                if is_hash(&text) {
+                    set_once(&mut self.password_hash, text.trim().to_owned(), field)?;
                 } else {
-                    self.password.replace(text)
-                };
-                if earlier.is_some() {
-                    return duplicate_error();
+                    set_once(&mut self.password, text, field)?;
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// The part of [`Self::put`] for the attributes of the schema.
+    fn put_attribute(
+        &mut self,
+        attribute: &SchemaAttribute,
+        values: Vec<String>,
+    ) -> Result<(), String> {
+        let field = AccountField::Attribute(attribute);
+        let values = self.usable_values(attribute, values);
+        // The manager's employee number takes precedence over the `manager` column.
+        if values.is_empty() || (attribute.name == "manager" && self.has_manager_number()) {
+            return Ok(());
+        }
+        if attribute.number == LOGIN_NAME {
+            if !self.login_name.is_empty() {
+                return Err(given_twice(field));
+            }
+            self.login_name = single_value(field, values)?;
+        } else if attribute.number == REAL_NAME {
+            set_once(&mut self.real_name, single_value(field, values)?, field)?;
+        } else if attribute.name == "disabled" || attribute.name == "expires" {
+            self.limit_logins(&attribute.name, single_value(field, values)?);
+        } else {
+            let mut attributes = self.attributes.iter_mut();
+            match attributes.find(|known| known.name == attribute.name) {
+                Some(_) if field.is_single() => return Err(given_twice(field)),
+                Some(known) => known.values.extend(values),
+                None => self.attributes.push(Attribute {
+                    name: attribute.name.to_string(),
+                    values,
+                }),
             }
         }
         Ok(())
@@ -289,14 +274,15 @@ impl ParsedAccount {
             // A reference can be checked only when all accounts are known.
             let is_checked =
                 attribute.is_descriptive() && attribute.syntax != AttributeSyntax::Reference;
-            match is_checked.then(|| attribute.syntax.parse(&text)) {
-                Some(Err(_)) if text.is_empty() => {}
-                Some(Err(why)) => {
+            if is_checked && let Err(why) = attribute.syntax.parse(&text) {
+                // An empty value is merely absent, so it needs no message.
+                if !text.is_empty() {
                     self.left_out.push(left_out(&attribute.name, &text, why));
                     self.invalid_attributes.push(attribute.name.to_string());
                 }
-                Some(Ok(_)) | None => usable.push(text),
+                continue;
             }
+            usable.push(text);
         }
         usable
     }
@@ -305,7 +291,9 @@ impl ParsedAccount {
     /// wins. An invalid value wins over all others, so that the server rejects it.
     pub(super) fn limit_logins(&mut self, name: &str, value: String) {
         // The sort key orders values from strict to lenient. An invalid value (`None`) is first.
-        // Then `disabled` has `true` before `false`, and `expires` has earlier times first.
+        // For `disabled`, the pair's first part puts `true` before `false`. For `expires`, that
+        // part is always the same, and the second one, the normalized text, puts earlier times
+        // first.
         let leniency = |text: &str| {
             let row = Schema::builtin().by_name(name).ok()?;
             let value = row.syntax.parse(text).ok()?.to_string();
@@ -395,6 +383,30 @@ impl ParsedAccount {
         let joined = (!parts.is_empty()).then(|| parts.join(" "));
         self.real_name.clone().or(joined)
     }
+}
+
+/// The value of a field that must have exactly one.
+fn single_value(field: AccountField<'_>, values: Vec<String>) -> Result<String, String> {
+    match <[String; 1]>::try_from(values) {
+        Ok([value]) => Ok(value),
+        Err(values) => Err(format!(
+            "{} has {} values instead of one",
+            field.name(),
+            values.len()
+        )),
+    }
+}
+
+/// Stores the value of `field` in `slot`. Fails if the slot already had one.
+fn set_once<T>(slot: &mut Option<T>, value: T, field: AccountField<'_>) -> Result<(), String> {
+    match slot.replace(value) {
+        Some(_) => Err(given_twice(field)),
+        None => Ok(()),
+    }
+}
+
+fn given_twice(field: AccountField<'_>) -> String {
+    format!("{} is given twice", field.name())
 }
 
 /// Message for a value that an account is imported without. A long value is shortened.

@@ -32,13 +32,15 @@ impl JsonFileShape {
         }
         // The first object is either a record or a wrapper of the array, so look at its members.
         // Each iteration begins at the `{` or `,` before a member. `get(1..)` skips the `:`.
+        // Where the text runs out, the result is `None`. Invalid JSON counts as `Lines`.
+        let shape_after = |error: serde_json::Error| (!error.is_eof()).then_some(Self::Lines);
         while matches!(rest.first()?, b'{' | b',') {
             let (key, value) = match split_value::<String>(&rest[1..]) {
                 Ok((key, rest)) => (
                     key.to_lowercase(),
                     rest.trim_ascii_start().get(1..)?.trim_ascii_start(),
                 ),
-                Err(error) => return (!error.is_eof()).then_some(Self::Lines),
+                Err(error) => return shape_after(error),
             };
             // An object with a username is a record, whatever arrays it has.
             if key == "login_name" {
@@ -52,7 +54,7 @@ impl JsonFileShape {
             }
             rest = match split_value::<IgnoredAny>(value) {
                 Ok((_, rest)) => rest.trim_ascii_start(),
-                Err(error) => return (!error.is_eof()).then_some(Self::Lines),
+                Err(error) => return shape_after(error),
             };
         }
         Some(Self::Lines)
@@ -92,7 +94,8 @@ pub(super) fn next_element(
             }
             Some(_) => {}
         }
-        let why = match split_value::<IgnoredAny>(text) {
+        let unreadable = |why: String| ImportReadError::io(line, &io::Error::other(why));
+        match split_value::<IgnoredAny>(text) {
             // An object is complete at its `}`. Another value that fills the look-ahead, such as a
             // number, may continue after it.
             Ok((_, rest)) if !rest.is_empty() || text.starts_with(b"{") => {
@@ -100,16 +103,20 @@ pub(super) fn next_element(
                 input.consume(element.len());
                 return Ok(Some((line, element)));
             }
-            Err(error) if !error.is_eof() => json::bad_line(&error, line).message,
-            // The element is incomplete. `peek` returns less than requested only at the file's end.
-            _ if text.len() < peek_bytes => return Err(ImportReadError::truncated(line, CUT_OFF)),
-            _ if text.len() > bytes_max => "the object that begins here does not end".to_owned(),
-            _ => {
-                peek_bytes = 2 * text.len();
-                continue;
+            Err(error) if !error.is_eof() => {
+                return Err(unreadable(json::bad_line(&error, line).message));
             }
-        };
-        return Err(ImportReadError::io(line, &io::Error::other(why)));
+            Ok(_) | Err(_) => {}
+        }
+        // The element is incomplete. `peek` returns less than requested only at the file's end.
+        if text.len() < peek_bytes {
+            return Err(ImportReadError::truncated(line, CUT_OFF));
+        }
+        if text.len() > bytes_max {
+            let why = "the object that begins here does not end";
+            return Err(unreadable(why.to_owned()));
+        }
+        peek_bytes = 2 * text.len();
     }
 }
 

@@ -1,4 +1,7 @@
 //! Names that users and other systems give to the columns of files with accounts.
+//!
+//! Known names map to account fields. For unknown ones, heuristics tell whether the column may say
+//! who must not log in, so that an import does not silently ignore it.
 
 /// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and
 /// others, by the field that they provide. They are written as [`loose_name`] returns them.
@@ -99,7 +102,7 @@ const STATUS_PARTS: [&str; 13] = [
     "terminat",
 ];
 
-/// Columns of well-known exports that contain such a substring, but do not affect logins.
+/// Columns of well-known exports that contain one of [`STATUS_PARTS`], but do not affect logins.
 const HARMLESS: [&str; 7] = [
     "directorysyncenabled",
     "dirsyncenabled",

@@ -1,7 +1,15 @@
 //! Mapping from the columns of a CSV import file, or the keys of JSON objects, to account fields.
 //!
-//! A column gets its fields by *name* (`--map`, or the field's own name), or else by *alias* (a
-//! preset for an HR system, or a name that another system uses).
+//! The first of these rules that applies to a column decides:
+//!
+//! 1. `--map` assigns fields to it.
+//! 2. `--ignore` or the preset for an HR system skips it.
+//! 3. The preset assigns fields to it.
+//! 4. It has the name of a field, or of a value that the server manages and the import skips.
+//! 5. It has an alias: another spelling of a field's name, or a name that another system uses.
+//!
+//! `named_fields` applies rules 1, 2 and 4, and `alias_fields` rules 3 and 5. Any other column is
+//! unknown, which is an error unless `--ignore-others` or a preset allows ignoring it.
 //!
 //! A *late* field is one that was added after version 0.2.0. Existing files may use its name for
 //! something else, so a column provides it only under the conditions in `may_provide` and
@@ -204,7 +212,8 @@ impl ImportColumnMapping {
             (meaning, name),
             ("active", "disabled") | ("disabled", "active")
         );
-        // A column named "status" or "state" can have either meaning, so `--map` may choose.
+        // A name with `stat`, as in `status` or `state`, can have either meaning, so `--map` may
+        // choose.
         if is_opposite && !loose.contains("stat") {
             return Err(format!(
                 "the column `{column}` has the opposite meaning of {name}; it is read correctly without --map"
@@ -329,7 +338,8 @@ impl<'s> ImportColumnRules<'s> {
         !may_be_end_date(column) && self.ignores_unless_status(column)
     }
 
-    /// Like [`Self::ignores_unknown`], for groups, which have no end dates.
+    /// Like [`Self::ignores_unknown`], for groups, which have no end dates. It also records the
+    /// column.
     pub(super) fn ignores_unless_status(&self, column: &str) -> bool {
         let Some(others) = &self.ignored_unknown else {
             return false;
@@ -344,6 +354,11 @@ impl<'s> ImportColumnRules<'s> {
         true
     }
 
+    /// Whether `--ignore-others` applies. A preset implies it.
+    fn may_ignore_unknown(&self) -> bool {
+        self.ignored_unknown.is_some()
+    }
+
     /// Whether a column may provide the attribute of the same name.
     ///
     /// Older versions skipped the columns of newer attributes ([`is_skipped`]) under
@@ -355,7 +370,7 @@ impl<'s> ImportColumnRules<'s> {
         attribute: &SchemaAttribute,
         origin: Origin,
     ) -> bool {
-        self.ignored_unknown.is_none()
+        !self.may_ignore_unknown()
             || !is_skipped(attribute)
             || may_be_status(column)
             || (origin == Origin::Export && column == attribute.name)
@@ -365,7 +380,7 @@ impl<'s> ImportColumnRules<'s> {
     fn may_provide_field(&self, column: &str, field: AccountField<'_>, origin: Origin) -> bool {
         let AccountField::Attribute(attribute) = field else {
             // Scripts for 0.4 rely on `--ignore-others` to skip a column of this name.
-            return field != AccountField::ManagerNumber || self.ignored_unknown.is_none();
+            return field != AccountField::ManagerNumber || !self.may_ignore_unknown();
         };
         self.may_provide(column, attribute, origin)
     }
@@ -392,7 +407,8 @@ impl<'s> ImportColumnRules<'s> {
     }
 
     /// Account fields that a column of an import file provides. Empty for a column that is ignored,
-    /// `None` for an unknown column.
+    /// `None` for an unknown column. The file counts as an export of Quorid, which may provide the
+    /// most fields.
     pub fn fields(&self, column: &str) -> Option<Vec<AccountField<'s>>> {
         self.fields_in(column, Origin::Export)
     }
@@ -414,6 +430,7 @@ impl<'s> ImportColumnRules<'s> {
         let loose = loose_name(column);
         let is_match = |field: &AccountField<'s>| {
             let name = field.name();
+            // This column of Google Workspace provides the username besides the email address.
             let is_login = name == "login_name" && same_column(column, GOOGLE_LOGIN);
             let has_name = Some(name) == aliased_field || loose_name(name) == loose || is_login;
             has_name
@@ -427,6 +444,23 @@ impl<'s> ImportColumnRules<'s> {
         if fields.iter().any(|field| !field.is_late()) {
             fields.retain(|field| !field.is_late());
         }
+        (!fields.is_empty()).then_some(fields)
+    }
+
+    /// Like [`Self::alias_fields`], for a CSV header. If only one column may provide a field, an
+    /// alias yields to any column that provides it by name, and to any `earlier` column.
+    fn free_alias_fields(
+        &self,
+        column: &str,
+        origin: Origin,
+        provided_by_name: &[AccountField<'s>],
+        earlier: &[(AccountField<'s>, usize)],
+    ) -> Option<Vec<AccountField<'s>>> {
+        let is_provided = |field: &AccountField<'s>| {
+            provided_by_name.contains(field) || earlier.iter().any(|(other, _)| other == field)
+        };
+        let mut fields = self.alias_fields(column, origin)?;
+        fields.retain(|field| !field.has_one_column() || !is_provided(field));
         (!fields.is_empty()).then_some(fields)
     }
 
@@ -611,6 +645,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     }
 
     fn values_in(field: AccountField<'s>, cell: &str) -> Vec<String> {
+        // Remove the mark by which a spreadsheet keeps a cell as text, as in `'=1+1`. Other fields,
+        // such as passwords, keep the cell as it is.
         let cell = if matches!(
             field,
             AccountField::Attribute(_)
@@ -627,7 +663,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
         } else if field.is_single() {
             return vec![cell.to_owned()];
         } else if ["mail", "phone"].contains(&field.name()) && !cell.contains(";ext=") {
-            // Users separate these by semicolons, which no valid value has.
+            // Users separate these by semicolons, which a valid value has only before the
+            // extension of a phone number.
             &['\n', ';']
         } else {
             &['\n']
@@ -711,18 +748,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 unnamed.push(index);
                 continue;
             }
-            // A column that is only recognized by an alias yields to any other column for the same
-            // field.
-            let is_free = |field: &AccountField<'s>| {
-                !field.has_one_column()
-                    || (!provided_by_name.contains(field)
-                        && fields.iter().all(|(other, _)| other != field))
-            };
-            let by_alias = || {
-                let mut free = self.alias_fields(cell, origin)?;
-                free.retain(is_free);
-                (!free.is_empty()).then_some(free)
-            };
+            let by_alias = || self.free_alias_fields(cell, origin, &provided_by_name, &fields);
             let Some(read_as) = self.named_fields(cell, origin).or_else(by_alias) else {
                 if !self.ignores_unknown(cell) {
                     unknown.push(cell.as_str());
@@ -730,11 +756,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 has_skipped = true;
                 continue;
             };
-            if !self.skips(cell)
-                && cells[..index]
-                    .iter()
-                    .any(|before| same_column(before, cell))
-            {
+            let is_repeated = || cells[..index].iter().any(|other| same_column(other, cell));
+            if !self.skips(cell) && is_repeated() {
                 return Err(format!("the column `{cell}` appears twice"));
             }
             for field in read_as {

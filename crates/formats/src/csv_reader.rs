@@ -74,25 +74,19 @@ impl<R: Read> CsvReader<R> {
         if !read.map_err(|error| ImportReadError::io(line, &error.into()))? {
             return Ok(None);
         }
-        let mut is_valid = is_well_quoted(&feeder.record, &fields);
-        // Try again without spaces around the quotes, which people often type.
-        if !is_valid {
-            let text = without_spaces_around_quotes(&feeder.record, self.separator);
-            let read = parser(self.separator)
-                .from_reader(&*text)
-                .read_byte_record(&mut fields);
-            is_valid = read.is_ok() && is_well_quoted(&text, &fields);
+        let is_valid = is_well_quoted(&feeder.record, &fields)
+            || parse_without_spaces(&feeder.record, self.separator, &mut fields);
+        // A line break in a misquoted record means that the parser has treated the following rows,
+        // or the end of the file, as part of a field. No later row can be trusted.
+        if !is_valid && fields.as_slice().iter().any(is_break) {
+            let why = "a quote is opened here and never closed: is the file cut off?";
+            return Err(ImportReadError::truncated(line, why));
         }
+        // The raw record includes one byte of its line break, which does not count.
+        let is_too_long = feeder.record.len() > self.limit.bytes + 1;
         let fields = if !is_valid {
-            // A line break in a misquoted record means that the parser has treated the following
-            // rows, or the end of the file, as part of a field. No later row can be trusted.
-            if fields.as_slice().iter().any(is_break) {
-                let why = "a quote is opened here and never closed: is the file cut off?";
-                return Err(ImportReadError::truncated(line, why));
-            }
             Err(MISQUOTED)
-        } else if feeder.record.len() > self.limit.bytes + 1 {
-            // The 1 in the condition is for the record's line break.
+        } else if is_too_long {
             Err(self.limit.exceeded)
         } else {
             Ok(fields.iter().map(<[u8]>::to_vec).collect())
@@ -118,6 +112,7 @@ fn parser(separator: u8) -> csv::ReaderBuilder {
 /// The separator that yields the most column names in one of the first rows, and their number.
 /// Without any, it is the one that yields the most fields.
 fn best_separator(text: &[u8], is_column: &impl Fn(&str) -> bool) -> (u8, usize) {
+    // A row scores the pair (known column names, fields), and a separator that of its best row.
     let score = |separator: u8| {
         let rows = parser(separator).from_reader(text).into_byte_records();
         let scores = rows.flatten().take(TITLE_LINES_MAX + 1).map(|row| {
@@ -158,6 +153,14 @@ fn is_well_quoted(mut text: &[u8], fields: &csv::ByteRecord) -> bool {
     true
 }
 
+/// Parses a misquoted record into `fields` again, without the spaces that people often type around
+/// quotes. Returns whether it is then well quoted.
+fn parse_without_spaces(record: &[u8], separator: u8, fields: &mut csv::ByteRecord) -> bool {
+    let text = without_spaces_around_quotes(record, separator);
+    let mut reader = parser(separator).from_reader(&*text);
+    reader.read_byte_record(fields).is_ok() && is_well_quoted(&text, fields)
+}
+
 /// Repairs a row that was typed as `ana, "Lima, Ana"`.
 fn without_spaces_around_quotes(record: &[u8], separator: u8) -> Vec<u8> {
     let is_boundary = |byte: &u8| *byte == separator || is_break(byte);
@@ -190,6 +193,8 @@ struct LineFeeder<R> {
     input: TextDecodingReader<R>,
     /// The raw text that the parser has got for the current record.
     record: Vec<u8>,
+    /// Size of a record at which the whole file is rejected. It is far above the limit for one
+    /// record, so that the reader can skip a record that is merely too long.
     bytes_max: usize,
     /// Number of the line in which the current record begins.
     first_line: u64,
@@ -225,6 +230,7 @@ impl<R: Read> Read for LineFeeder<R> {
             self.record.extend_from_slice(text);
         }
         if let Some(&last) = text.last() {
+            // A CRLF arrives in two reads, and its CR has already counted the line.
             let ends_crlf = self.previous == b'\r' && text == b"\n";
             if is_break(&last) && !ends_crlf {
                 self.line += 1;

@@ -43,13 +43,14 @@ pub(crate) struct Calendar {
 
 impl Calendar {
     /// Converts a date to RFC 3339 in UTC. `None` for an empty date such as `0000-00-00`. The error
-    /// completes a sentence about the text, such as "is not a date".
+    /// completes a sentence about the text, as [`NOT_A_DATE`] does.
     pub(crate) fn convert(
         &self,
         text: &str,
         boundary: Boundary,
     ) -> Result<Option<String>, &'static str> {
         let text = text.trim();
+        // Some systems write zeros for a missing date, as in `0000-00-00` or `00/00/0000`.
         let is_zero = text.starts_with("00") && text.chars().all(|c| "0-/.: TZ".contains(c));
         if is_zero || text.is_empty() {
             return Ok(None);
@@ -59,14 +60,14 @@ impl Calendar {
         }
         let (parts, rest) = split_date(text).ok_or(NOT_A_DATE)?;
         let is_dotted = text[parts[0].len()..].starts_with('.');
-        let date = self.date(parts, is_dotted)?;
+        let date = self.read_date(parts, is_dotted)?;
         let (time, offset) = time_of_day(rest).ok_or(NOT_A_DATE)?;
         let local = date.to_datetime(time.unwrap_or_default());
         // Times before 1970 cannot be stored. Such a start is long past, so 1970 serves as well.
         match date.year() {
             ..1970 if boundary == Boundary::Start => return Ok(Some("1970-01-01".to_owned())),
             ..1970 => return Err("is before 1970; leave the field empty if there is no date"),
-            // This year stands for "never", and has no room for an offset or another day.
+            // This year means that there is no end, and has no room for an offset or another day.
             9999 => return Ok(Some(local.strftime(RFC_3339).to_string())),
             _ => {}
         }
@@ -95,37 +96,41 @@ impl Calendar {
 
     /// Decides which of three parts is the day, the month and the year. `is_dotted` means a date
     /// such as `31.12.2026`, which by convention has the day first.
-    fn date(&self, parts: [&str; 3], is_dotted: bool) -> Result<Date, &'static str> {
+    fn read_date(&self, parts: [&str; 3], is_dotted: bool) -> Result<Date, &'static str> {
         use DateFormat::{Dmy, Mdy, Ymd};
         let [first, second, third] = parts;
         let is_word = |part: &str| part.starts_with(char::is_alphabetic);
         let read = |format| match format {
-            Dmy => date(third, second, first),
-            Mdy => date(third, first, second),
-            Ymd => date(first, second, third),
+            Dmy => build_date(third, second, first),
+            Mdy => build_date(third, first, second),
+            Ymd => build_date(first, second, third),
         };
-        // A month's name or a leading four-digit year shows the order. Otherwise `--date-format`
-        // decides, and without that option only an unambiguous date is accepted.
-        let format = match self.format {
-            _ if is_word(first) => Mdy,
-            _ if first.len() == 4 => Ymd,
-            format if is_word(second) && format != Some(Ymd) => Dmy,
-            Some(format) => return read(format).ok_or("does not match --date-format"),
-            None if third.len() == 2 => {
-                return Err("has a two-digit year; add --date-format dmy, mdy or ymd");
+        // A month's name or a leading four-digit year shows the order.
+        if is_word(first) {
+            return read(Mdy).ok_or(NOT_A_DATE);
+        }
+        if first.len() == 4 {
+            return read(Ymd).ok_or(NOT_A_DATE);
+        }
+        if is_word(second) && self.format != Some(Ymd) {
+            return read(Dmy).ok_or(NOT_A_DATE);
+        }
+        if let Some(format) = self.format {
+            return read(format).ok_or("does not match --date-format");
+        }
+        // Without `--date-format`, only an unambiguous date is accepted.
+        if third.len() == 2 {
+            return Err("has a two-digit year; add --date-format dmy, mdy or ymd");
+        }
+        if is_dotted {
+            return read(Dmy).ok_or(NOT_A_DATE);
+        }
+        match (read(Dmy), read(Mdy)) {
+            (Some(day_first), Some(month_first)) if day_first != month_first => {
+                Err("is ambiguous; add --date-format dmy (day first) or mdy (month first)")
             }
-            None if is_dotted => Dmy,
-            None => match (read(Dmy), read(Mdy)) {
-                (Some(one), Some(other)) if one != other => {
-                    return Err(
-                        "is ambiguous; add --date-format dmy (day first) or mdy (month first)",
-                    );
-                }
-                (Some(_), _) => Dmy,
-                (None, _) => Mdy,
-            },
-        };
-        read(format).ok_or(NOT_A_DATE)
+            (day_first, month_first) => day_first.or(month_first).ok_or(NOT_A_DATE),
+        }
     }
 }
 
@@ -155,12 +160,13 @@ fn split_date(text: &str) -> Option<([&str; 3], &str)> {
 
 /// Builds a date from its parts. The year has two or four digits, and the month is a number or an
 /// English name.
-fn date(year: &str, month: &str, day: &str) -> Option<Date> {
+fn build_date(year: &str, month: &str, day: &str) -> Option<Date> {
     let year_format = match year.len() {
         4 => "%Y",
         2 => "%y",
         _ => return None,
     };
+    // `%b` knows September only as `sep`.
     let text = format!("{year} {month} {day}")
         .to_ascii_lowercase()
         .replace("sept ", "sep ");
@@ -169,7 +175,8 @@ fn date(year: &str, month: &str, day: &str) -> Option<Date> {
     ["%m", "%b", "%B"].into_iter().find_map(parse)
 }
 
-/// Parses what follows a date, such as `T18:00:00+01:00` or `6:00 PM`. Both parts are optional.
+/// Parses what follows a date, such as `T18:00:00+01:00` or `6:00 PM`. The time and the UTC
+/// offset are each optional; the outer `None` means that the text is invalid.
 fn time_of_day(text: &str) -> Option<(Option<Time>, Option<Offset>)> {
     let mut text = text
         .trim_start_matches(['T', ',', ' '])

@@ -43,7 +43,7 @@ pub use tracking::ID_ATTRIBUTES;
 use tracking::MaintainedAttributes;
 
 /// LDAP object classes of groups, in lower case.
-const GROUPS: [&str; 8] = [
+const GROUP_CLASSES: [&str; 8] = [
     "groupofnames",
     "groupofuniquenames",
     "groupofmembers",
@@ -53,13 +53,9 @@ const GROUPS: [&str; 8] = [
     "ipausergroup",
     "group",
 ];
-/// LDAP object classes of users, in lower case.
-const PEOPLE: [&str; 4] = [
-    "person",
-    "organizationalperson",
-    "inetorgperson",
-    "posixaccount",
-];
+/// LDAP object classes of users, in lower case. A user may also have only `posixaccount`, which is
+/// not listed because a service can have it too.
+const PERSON_CLASSES: [&str; 3] = ["person", "organizationalperson", "inetorgperson"];
 
 /// Where entries come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -217,7 +213,7 @@ pub fn stored_username(name: &str) -> String {
 pub struct LdifGroup {
     /// Position of the group's line or entry in the import file.
     pub position: FilePosition,
-    /// Name, attributes and members of the group.
+    /// Name, attributes and members of the group, in the form that a line of CSV or JSON yields.
     pub line: ParsedGroup,
     /// DNs of an LDIF group's members. After `LdifImportConverter::finish`, only DNs that refer to
     /// no account or group. Empty for groups of CSV and JSON files.
@@ -238,8 +234,8 @@ fn private_group_key(name: &str, number: &str) -> NameDigest {
 pub struct IgnoredLdifItemCounts {
     /// Number of ignored LDIF entries that are neither accounts nor groups.
     pub entries: u64,
-    /// Number of ignored LDIF values of accounts and groups, by a description such as "further
-    /// values of cn".
+    /// Number of ignored LDIF values of accounts and groups, by a description such as
+    /// `further values of cn`.
     pub values: BTreeMap<String, u64>,
 }
 
@@ -336,10 +332,8 @@ impl<'e> ParsedLdifEntry<'e> {
     fn is_service(&self) -> bool {
         let is_unit =
             |rdn: &Rdn| rdn.attribute == "ou" && rdn.value.eq_ignore_ascii_case("services");
-        // All but `posixaccount`, which a service can have too.
-        let person_classes = &PEOPLE[..3];
         self.has_class(&["account"])
-            && !self.has_class(person_classes)
+            && !self.has_class(&PERSON_CLASSES)
             && self.parent_rdns.iter().any(is_unit)
     }
 
@@ -401,7 +395,7 @@ impl<'s> LdifImportConverter<'s> {
             self.ignored.entries += 1;
             return;
         }
-        if parsed.has_class(&GROUPS) {
+        if parsed.has_class(&GROUP_CLASSES) {
             return self.add_group(position, &parsed);
         }
         let kind = if parsed.is_service() {
@@ -411,7 +405,7 @@ impl<'s> LdifImportConverter<'s> {
         };
         let account = if self.has_username(&parsed) {
             self.read_account(position, &parsed, kind)
-        } else if parsed.has_class(&PEOPLE) {
+        } else if parsed.has_class(&PERSON_CLASSES) || parsed.has_class(&["posixaccount"]) {
             let why = format!(
                 "`{}` has no uid to use as its username; to use another attribute, add for example --map \
                  mail=login_name",
@@ -496,12 +490,13 @@ impl<'s> LdifImportConverter<'s> {
         if self.names.is_active_directory() {
             self.windows_groups.add_group(parsed, self.groups.len());
         }
+        let sam_name = parsed.texts("samaccountname").next().unwrap_or_default();
         self.groups.push(LdifGroup {
             position,
             line,
             members,
             key: tracking::id(parsed).unwrap_or_default(),
-            sam_name: parsed.texts("samaccountname").take(1).collect(),
+            sam_name: sam_name.to_owned(),
         });
     }
 
@@ -542,6 +537,7 @@ impl<'s> LdifImportConverter<'s> {
         }
         self.resolve_members();
         std::mem::take(&mut self.windows_groups).resolve(&mut self.groups, &mut self.ignored);
+        self.drop_private_groups();
         self.add_primary_group_members();
         self.deduplicate_members();
         let rows = self.names.schema.rows().iter();
@@ -565,6 +561,8 @@ impl<'s> LdifImportConverter<'s> {
         })
     }
 
+    /// Moves the members that are given by DN to `line`, by name or handle. Only the DNs that are
+    /// reported as unknown remain in [`LdifGroup::members`].
     fn resolve_members(&mut self) {
         for group in &mut self.groups {
             // A `memberUid` means every entry with that username.
@@ -590,18 +588,14 @@ impl<'s> LdifImportConverter<'s> {
         }
     }
 
-    /// Adds accounts to their primary groups, whose LDIF entries do not list them as members.
-    /// Private groups, which have the name and number of their only member, are dropped, because
-    /// Quorid stores that number with the account.
-    fn add_primary_group_members(&mut self) {
-        let number = |group: &LdifGroup| {
-            let numbers = group.line.attributes.get(names::POSIX_NUMBER)?;
-            numbers.first().cloned()
-        };
+    /// Drops the private groups of accounts, because Quorid stores their number with the account.
+    /// A group with any other member is kept.
+    fn drop_private_groups(&mut self) {
         let before = self.groups.len();
         self.groups.retain(|group| {
             let line = &group.line;
-            let key = number(group).map(|number| private_group_key(&line.group_name, &number));
+            let key =
+                posix_number(group).map(|number| private_group_key(&line.group_name, &number));
             let is_owner = |name: &String| name.eq_ignore_ascii_case(&line.group_name);
             let only_owner = line.members.iter().all(is_owner) && line.member_groups.is_empty();
             let is_private =
@@ -610,9 +604,13 @@ impl<'s> LdifImportConverter<'s> {
         });
         let dropped = before - self.groups.len();
         self.ignored.add("private groups of accounts", dropped);
+    }
+
+    /// Adds accounts to their primary groups, whose LDIF entries do not list them as members.
+    fn add_primary_group_members(&mut self) {
         let mut groups_by_number = HashMap::<_, Vec<_>>::new();
         for (index, group) in self.groups.iter().enumerate() {
-            if let Some(number) = number(group) {
+            if let Some(number) = posix_number(group) {
                 groups_by_number.entry(number).or_default().push(index);
             }
         }
@@ -635,6 +633,11 @@ impl<'s> LdifImportConverter<'s> {
             }
         }
     }
+}
+
+fn posix_number(group: &LdifGroup) -> Option<String> {
+    let numbers = group.line.attributes.get(names::POSIX_NUMBER)?;
+    numbers.first().cloned()
 }
 
 fn extra_values_label(attribute: &str) -> String {

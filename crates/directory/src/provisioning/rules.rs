@@ -1,5 +1,5 @@
-//! The commands that change targets. They leave no record in the history, which would have to be
-//! delivered in turn.
+//! The commands that change provisioning targets. They leave no record in the history: targets are
+//! sent the history's changes, so such a record would itself have to be delivered.
 //!
 //! A *target* is an app's SCIM server or webhook endpoint. A *copy* ([`RemoteCopy`]) records what a
 //! SCIM target has of one user, group or membership.
@@ -26,7 +26,8 @@ use crate::{
     permissions::Action,
 };
 
-/// The events that add, restart or remove the targets of an app whose addresses have changed.
+/// The events that add, restart or remove the targets of an app if the change in `record` has set,
+/// replaced or removed its SCIM or webhook URL.
 pub(crate) fn follow_addresses<V: StateView>(
     view: &V,
     revision: Revision,
@@ -96,8 +97,9 @@ impl ProvisioningTarget {
         }
     }
 
-    /// Pauses a target of a restored cluster. The former cluster may have changed it after the
-    /// backup, which has this revision and level.
+    /// Pauses a target of a restored cluster. `revision` and `level` are those of the backup. The
+    /// former cluster may have sent more since then, so the target must be listed again, and its
+    /// earlier responses no longer prove that a user is deprovisioned.
     pub fn pause_after_restore(&mut self, revision: Revision, level: FeatureLevel) {
         self.pause.get_or_insert(Pause::Restored);
         self.progress.last_listing = None;
@@ -126,7 +128,32 @@ impl ProvisioningTarget {
     }
 }
 
+/// Starts a comparison that may make `count` changes which the threshold has held back. They cover
+/// the pending deactivations first; if creations are pending too, these get the rest.
+fn approve(progress: &mut Progress, count: u64) {
+    progress.is_comparing = true;
+    progress.approved_deactivations = count;
+    if progress.pending_creations > 0 {
+        progress.approved_deactivations = count.min(progress.pending_deactivations);
+        progress.approved_creations = count - progress.approved_deactivations;
+    }
+}
+
+/// Makes webhooks continue after the revision `to`, which may also be ahead of the cursor. Updates
+/// the range of skipped changes: those after `lost_after`, up to `lost_until`.
+fn rewind(progress: &mut Progress, to: Revision) {
+    if to > progress.cursor {
+        progress.skip_to(to);
+    } else if to <= progress.lost_after {
+        // All skipped changes will be sent after all, so the range becomes empty.
+        progress.lost_until = progress.lost_after;
+    }
+    progress.cursor = to;
+}
+
 impl<V: StateView> OperationExecution<'_, V> {
+    /// Applies an admin's request to a target. A request that is meant for the other protocol still
+    /// advances the target's revisions, but changes nothing else.
     pub(crate) fn control_target(self, request: &ControlRequest) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
         let app = find(self.view, &request.app)?.id;
@@ -149,30 +176,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .filter(|feature| *feature == Feature::MemberList)
                     .collect();
             }
-            (Control::Approve(count), Protocol::Scim) => {
-                progress.approved_deactivations = *count;
-                progress.is_comparing = true;
-                // If creations wait too, `count` covers the pending deactivations first, and what
-                // is left of it approves creations.
-                if progress.pending_creations > 0 {
-                    progress.approved_creations =
-                        count.saturating_sub(progress.pending_deactivations);
-                    progress.approved_deactivations = progress.pending_deactivations.min(*count);
-                }
-            }
-            (Control::Rewind(to), Protocol::Webhook) => {
-                // Webhooks continue after `to`, which may also be ahead of the cursor. Those after
-                // `lost_after`, up to `lost_until`, were skipped.
-                let to = self.revision.min(*to);
-                if to > progress.cursor {
-                    progress.skip_to(to);
-                } else if to <= progress.lost_after {
-                    // All skipped changes will be sent after all, so the skipped range becomes
-                    // empty.
-                    progress.lost_until = progress.lost_after;
-                }
-                progress.cursor = to;
-            }
+            (Control::Approve(count), Protocol::Scim) => approve(progress, *count),
+            (Control::Rewind(to), Protocol::Webhook) => rewind(progress, self.revision.min(*to)),
             (Control::SetSecret(secret), _) => {
                 target.secrets.insert(0, secret.clone());
                 // A webhook endpoint keeps the replaced key too, for the time of a rotation.
@@ -197,9 +202,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         else {
             return Ok(self.no_change());
         };
+        // Copies are stored under the revision that added their target.
         let target_revision = target.added_revision;
         let mut events = Vec::new();
-        // The last value of each item counts.
+        // If the report has several changes of one item, the last one wins.
         let mut copies = BTreeMap::new();
         if target.id.protocol == Protocol::Scim {
             for change in &report.copies {
@@ -219,7 +225,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
         }
         target.progress = report.progress.clone();
-        target.pause = target.pause.or(report.is_gone.then_some(Pause::Gone));
+        if report.is_gone {
+            target.pause.get_or_insert(Pause::Gone);
+        }
         target.revision = self.revision;
         events.push(StateChangeEvent::TargetStored(Box::new(target)));
         Ok(self.without_record(events))
@@ -259,6 +267,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 copy.state = CopyState::Unknown;
             }
             copy.retry_at = Some(now);
+            // 0 means that the target has not confirmed the deprovisioning.
             copy.check_revision = Revision(0);
             target.recheck_revision = self.revision;
             events.push(StateChangeEvent::CopySet {

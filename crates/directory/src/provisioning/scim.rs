@@ -9,7 +9,9 @@
 
 use sha2::{Digest as _, Sha256};
 
-use super::{CopyState, Feature, Item, Options, ProvisioningTarget, RemoteCopy, UserName};
+use super::{
+    CopyState, Feature, Item, Options, ProvisioningTarget, RemoteCopy, UserName, has_left,
+};
 use crate::{
     apps::access::{self, Applicant, Refusal, Target},
     engine::{level::FeatureLevel, view::StateView},
@@ -102,6 +104,19 @@ pub struct Plan {
     /// Revision after which the target must have shown that a user is deprovisioned; `None` if
     /// nothing has to be shown.
     pub evidence_after: Option<Revision>,
+}
+
+/// What the directory requires of the target for one user or group.
+#[derive(Default)]
+struct Assessment {
+    /// `None` if the object does not concern the target.
+    desired_state: Option<DesiredState>,
+    /// The groups in which the target should list a user.
+    groups: Vec<ObjectId>,
+    /// See [`Plan::lacks_access`].
+    lacks_access: bool,
+    /// See [`Plan::is_for_checklist`].
+    is_for_checklist: bool,
 }
 
 impl Plan {
@@ -230,30 +245,32 @@ impl<'v, V: StateView> Scope<'v, V> {
     pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
         let mut membership_copies = self.view.copies_of(self.target.added_revision, id)?;
         let own_copy = membership_copies.remove(&Item::from(*id));
-        let mut plan = Plan::default();
-        let mut groups = Vec::new();
+        let assessment = self.assess(id, own_copy.as_ref())?;
+        let mut plan = Plan {
+            lacks_access: assessment.lacks_access,
+            is_for_checklist: assessment.is_for_checklist,
+            ..Plan::default()
+        };
         // First, the step of the object itself.
-        let desired_state = self.desired_state(id, own_copy.as_ref(), &mut plan, &mut groups)?;
-        if matches!(desired_state, Some(DesiredState::Inactive { .. })) {
+        if let Some(DesiredState::Inactive { .. }) = assessment.desired_state {
             plan.evidence_after = self.evidence_after(id)?;
         }
-        let remote_user_id = own_copy
-            .as_ref()
-            .map(|copy| copy.id.clone())
-            .unwrap_or_default();
-        let item = Item::from(*id);
-        plan.steps.extend(desired_state.map(|desired_state| Step {
-            item,
-            copy: own_copy,
-            desired_state,
-        }));
+        let remote_user_id = own_copy.as_ref().map_or("", |copy| &copy.id).to_owned();
+        if let Some(desired_state) = assessment.desired_state {
+            plan.steps.push(Step {
+                item: Item::from(*id),
+                copy: own_copy,
+                desired_state,
+            });
+        }
         // Then a step for each membership that the user should have.
-        for group in groups {
+        for group in assessment.groups {
             let item = Item {
                 object: *id,
                 group: Some(group),
             };
             let group_copies = self.view.copies_of(self.target.added_revision, &group)?;
+            // The copies of memberships are stored with the user, so a group has only its own.
             let remote = group_copies.into_values().next();
             // Skip a group that the target does not have yet. Its creation causes a comparison,
             // which adds its members.
@@ -280,73 +297,84 @@ impl<'v, V: StateView> Scope<'v, V> {
         Ok(plan)
     }
 
-    /// The state that the object itself should have; `None` if it does not concern the target. Also
-    /// sets `lacks_access` and `is_for_checklist` of `plan`, and adds to `groups` those in which
-    /// the target should list a user.
-    fn desired_state(
-        &self,
-        id: &ObjectId,
-        own_copy: Option<&RemoteCopy>,
-        plan: &mut Plan,
-        groups: &mut Vec<ObjectId>,
-    ) -> Result<Option<DesiredState>, V::Error> {
-        Ok(match self.view.object(id)? {
+    /// Decides what the target should have of an object, which may have been deleted.
+    fn assess(&self, id: &ObjectId, own_copy: Option<&RemoteCopy>) -> Result<Assessment, V::Error> {
+        let desired_state = match self.view.object(id)? {
             _ if !self.has_groups && own_copy.is_some_and(|copy| copy.is_group) => {
                 Some(DesiredState::Unmanaged)
             }
-            Some(account) if account.kind == ObjectKind::User => {
-                let applicant = Applicant::without_grants(self.view, account, self.now)?;
-                let account = &applicant.account;
-                let was_sent = own_copy.is_some_and(|copy| !copy.is_only_observed());
-                let target = if self.adopts_by_name && !was_sent {
-                    Target::Adoption(self.app)
-                } else {
-                    Target::Provisioning(self.app)
-                };
-                match access::decide(self.view, &applicant, target, self.now)? {
-                    Ok(admission) => {
-                        if self.has_groups {
-                            // Each path is a chain of nested groups that ends at one that is
-                            // assigned to the app.
-                            groups.extend(admission.paths.iter().filter_map(|path| path.last()));
-                        }
-                        Some(DesiredState::User(Box::new(self.scim_user(account))))
-                    }
-                    // The user passes all checks of access, but may not log in. Even if they were
-                    // never provisioned, they may already have an account at the target.
-                    Err(Refusal::Blocked(_)) => {
-                        Some(self.inactive(account, /* is_admitted */ true))
-                    }
-                    // The user is disabled or has expired. Even if they were never sent, their
-                    // offboarding checklist needs to know whether the target has an account.
-                    Err(_) if super::has_left(account, self.now) => {
-                        plan.is_for_checklist = own_copy.is_none();
-                        Some(self.inactive(account, /* is_admitted */ false))
-                    }
-                    Err(refusal) => {
-                        // `Stranger` means that an unauthenticated client has created the account
-                        // or set its password.
-                        plan.lacks_access =
-                            refusal != Refusal::Stranger && account.may_log_in(self.now);
-                        was_sent.then(|| self.inactive(account, /* is_admitted */ false))
-                    }
-                }
-            }
+            Some(user) if user.kind == ObjectKind::User => return self.assess_user(user, own_copy),
+            // A group that the target already has stays there, even if it is no longer assigned.
             Some(group) if own_copy.is_some() || self.groups().binary_search(id).is_ok() => {
                 Some(DesiredState::Group(group.group_name().to_owned()))
             }
             Some(_) => None,
             // The object is deleted. It has a tombstone for as long as it can be restored.
             None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
-                Some(account) if account.kind == ObjectKind::User => {
-                    plan.is_for_checklist = own_copy.is_none();
-                    Some(self.inactive(&account, /* is_admitted */ false))
+                Some(user) if user.kind == ObjectKind::User => {
+                    return Ok(self.assess_leaver(&user, own_copy));
                 }
                 _ if own_copy.is_none() => None,
                 Some(group) => Some(DesiredState::Group(group.group_name().to_owned())),
                 None => Some(DesiredState::Purged),
             },
+        };
+        Ok(Assessment {
+            desired_state,
+            ..Assessment::default()
         })
+    }
+
+    /// Assesses an existing user by their access to the app.
+    fn assess_user(
+        &self,
+        user: DirectoryObject,
+        own_copy: Option<&RemoteCopy>,
+    ) -> Result<Assessment, V::Error> {
+        let applicant = Applicant::without_grants(self.view, user, self.now)?;
+        let user = &applicant.account;
+        let was_sent = own_copy.is_some_and(|copy| !copy.is_only_observed());
+        let target = if self.adopts_by_name && !was_sent {
+            Target::Adoption(self.app)
+        } else {
+            Target::Provisioning(self.app)
+        };
+        let mut assessment = Assessment::default();
+        match access::decide(self.view, &applicant, target, self.now)? {
+            Ok(admission) => {
+                if self.has_groups {
+                    // Each path is a chain of nested groups that ends at one that is assigned to
+                    // the app.
+                    let assigned = admission.paths.iter().filter_map(|path| path.last());
+                    assessment.groups.extend(assigned);
+                }
+                assessment.desired_state = Some(DesiredState::User(Box::new(self.scim_user(user))));
+            }
+            // The user passes all checks of access, but may not log in. Even if they were never
+            // provisioned, they may already have an account at the target.
+            Err(Refusal::Blocked(_)) => {
+                assessment.desired_state = Some(self.inactive(user, /* is_admitted */ true));
+            }
+            Err(_) if has_left(user, self.now) => return Ok(self.assess_leaver(user, own_copy)),
+            Err(refusal) => {
+                // `Stranger` means that an unauthenticated client has created the account or set
+                // its password.
+                assessment.lacks_access = refusal != Refusal::Stranger && user.may_log_in(self.now);
+                assessment.desired_state =
+                    was_sent.then(|| self.inactive(user, /* is_admitted */ false));
+            }
+        }
+        Ok(assessment)
+    }
+
+    /// Assesses a user who is disabled, has expired or was deleted. Even if they were never sent,
+    /// their offboarding checklist needs to know whether the target has an account.
+    fn assess_leaver(&self, user: &DirectoryObject, own_copy: Option<&RemoteCopy>) -> Assessment {
+        Assessment {
+            desired_state: Some(self.inactive(user, /* is_admitted */ false)),
+            is_for_checklist: own_copy.is_none(),
+            ..Assessment::default()
+        }
     }
 
     /// The revision after which a response counts as evidence: the user's departure or the last

@@ -147,7 +147,8 @@ impl Acme {
         })
     }
 
-    /// Whether the leader should contact the CA now. An interrupted order continues at once.
+    /// Whether the leader should contact the CA now. The back-off delays neither an interrupted
+    /// order nor the first attempt for another host name.
     pub fn is_due(&self, host: &str, secret: &[u8], now: Time) -> bool {
         let attempts = &self.attempts;
         let is_from_wrong_clock = now.after(PAUSE_MAX_MS) < attempts.retry_at;
@@ -157,6 +158,7 @@ impl Acme {
     }
 
     /// Whether an order was started and has neither succeeded nor failed, as after a failover.
+    /// Success removes the order, whereas a failure sets `error`.
     fn is_interrupted(&self) -> bool {
         self.order.is_some() && self.attempts.error.is_empty()
     }
@@ -175,6 +177,7 @@ impl Acme {
         if !self.is_interrupted() {
             self.attempts.count = self.attempts.count.saturating_add(1);
             self.attempts.error.clear();
+            // Set in advance, so that the back-off also applies if the leader dies in this attempt.
             self.attempts.retry_at = now.after(self.backoff_ms());
         }
     }
@@ -218,6 +221,7 @@ impl Acme {
             self.account = None;
         }
         if is_other_account || old.profile != settings.profile {
+            // `renew_now` would keep a running order, but that was placed with the old settings.
             self.order = None;
             self.renew_now();
         } else if !self.attempts.error.is_empty() {
@@ -227,6 +231,7 @@ impl Acme {
         self.settings = settings;
     }
 
+    /// The pause that follows the latest attempt, which `attempts.count` already includes.
     fn backoff_ms(&self) -> u64 {
         let earlier = self.attempts.count.saturating_sub(1) as usize;
         BACKOFF_MS[earlier.min(BACKOFF_MS.len() - 1)]

@@ -109,7 +109,8 @@ impl Expiring {
     /// before the last quarter of their lifetime.
     pub fn threshold(&self, now: Time) -> Option<u32> {
         let remaining_ms = self.expires.0.saturating_sub(now.0);
-        if remaining_ms > self.expires.0.saturating_sub(self.begins.0) / 4 {
+        let lifetime_ms = self.expires.0.saturating_sub(self.begins.0);
+        if remaining_ms > lifetime_ms / 4 {
             return None;
         }
         let mut thresholds = Self::THRESHOLDS_DAYS.into_iter();
@@ -151,6 +152,7 @@ impl Certificates {
             return None;
         }
         let days = expiring.threshold(now)?;
+        // A warning for fewer days is more urgent, so it also covers this one.
         let was_sent = self.warnings.iter().any(|sent| {
             sent.item == expiring.item && sent.expires == expiring.expires && sent.days <= days
         });
@@ -205,7 +207,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         if stored.version != new.version {
             return Ok(self.no_change());
         }
-        // Only an admin's change gets a history record, as a change of the single sign-on settings.
+        // Only an admin's change gets a history record. It appears as a change of the single
+        // sign-on settings, so there is none unless single sign-on is set up.
         let mut change = None;
         if new.needs_admin(&stored) {
             self.check_permissions(Action::Operate)?;
@@ -223,6 +226,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             let holder = HolderName::renewals_of(&old.server);
             let successor = new.renewals_of(old.server.as_str());
             let is_dropped = successor.is_none_or(|successor| successor.signed > old.signed);
+            // `None`, for a holder without revocations, is less than any `Some`.
             if is_dropped && self.view.revoked_until(&holder)? < Some(old.signed) {
                 events.push(StateChangeEvent::Revoked(HolderRevocation {
                     holder,

@@ -11,6 +11,8 @@ impl RgbColor {
     pub const WHITE: Self = Self([255; 3]);
     /// Minimum contrast of text (WCAG 2.2, level AA).
     pub const CONTRAST_MIN: f64 = 4.5;
+    /// Colours are mixed in steps of 5%.
+    const MIX_STEPS: u16 = 20;
 
     /// Parses a colour such as `#1f5fa8`.
     pub fn parse(text: &str) -> Option<Self> {
@@ -56,17 +58,19 @@ impl RgbColor {
     /// `background`.
     #[must_use]
     pub fn readable_on(self, background: Self, mix_color: Self) -> Self {
-        // `share` is the part of `mix_color` in twentieths, so each step adds 5%.
-        let mixed = (0..=20_u16).map(|share| {
-            let mut parts = self.0;
-            for (part, other) in parts.iter_mut().zip(mix_color.0) {
-                let sum = u16::from(*part) * (20 - share) + u16::from(other) * share;
-                *part = u8::try_from(sum / 20).unwrap_or(u8::MAX);
-            }
-            Self(parts)
-        });
-        let mut readable = mixed.filter(|color| color.contrast(background) >= Self::CONTRAST_MIN);
-        readable.next().unwrap_or(mix_color)
+        (0..=Self::MIX_STEPS)
+            .map(|steps| self.mixed_with(mix_color, steps))
+            .find(|color| color.contrast(background) >= Self::CONTRAST_MIN)
+            .unwrap_or(mix_color)
+    }
+
+    /// The colour that lies `steps` of [`Self::MIX_STEPS`] on the way from this one to `other`.
+    fn mixed_with(self, other: Self, steps: u16) -> Self {
+        Self(std::array::from_fn(|part| {
+            let sum = u16::from(self.0[part]) * (Self::MIX_STEPS - steps)
+                + u16::from(other.0[part]) * steps;
+            u8::try_from(sum / Self::MIX_STEPS).unwrap_or(u8::MAX)
+        }))
     }
 }
 

@@ -3,6 +3,15 @@
 //!
 //! The *feature level* of a directory says which features its servers may use. An upgrade raises
 //! it. Each setting exists from a certain level, and some defaults depend on the level.
+//!
+//! A default is meant for new directories. An upgraded one keeps its behavior:
+//!
+//! - A new setting starts with the value that equals the behavior without it, if it is listed in
+//!   `behavior_preserving`.
+//! - If a default changes, the old one is stored as the setting's value (`former_defaults`).
+//!
+//! The exception is the level `SAFE_DEFAULTS`, which deliberately turns on the protections in
+//! `ON_SINCE_SAFE_DEFAULTS` and the log archive.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -145,7 +154,8 @@ const MIB: u64 = 1024 * 1024;
 const SESSION_MIN_MS: u64 = 10 * MINUTE_MS;
 
 impl DirectorySetting {
-    /// The protections whose default is 0 below feature level 16. Raising the level turns them on.
+    /// The protections whose default is 0 below the feature level `SAFE_DEFAULTS`. Reaching that
+    /// level turns them on.
     pub(crate) const ON_SINCE_SAFE_DEFAULTS: [Self; 2] =
         [Self::RolesNeedSecondFactor, Self::RefreshTokenLimit];
 
@@ -184,8 +194,8 @@ impl DirectorySetting {
     }
 
     /// The default in a directory of this feature level. It differs from [`Self::default_value`] in
-    /// two cases: some protections are off below `SAFE_DEFAULTS`, and `confirmations` is on at
-    /// level 12.
+    /// two cases: some protections are off below `SAFE_DEFAULTS`, and `confirmations` is on from
+    /// the level that introduced it until just before `OPTIONAL_CONFIRMATIONS`.
     pub fn default_at(self, level: FeatureLevel) -> u64 {
         if level < FeatureLevel::SAFE_DEFAULTS && Self::ON_SINCE_SAFE_DEFAULTS.contains(&self) {
             return 0;
@@ -202,9 +212,14 @@ impl DirectorySetting {
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the
     /// state.
     ///
-    /// If the level does not have the setting yet, the value that equals the behavior without it
-    /// takes precedence, where there is one.
+    /// The first of these that exists applies:
+    ///
+    /// 1. If the level does not have the setting yet, the value that equals the behavior without
+    ///    it.
+    /// 2. The stored value.
+    /// 3. The default at this level.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
+        // The levels from here to `SUPPORTED` add exactly the settings that are still missing.
         let mut preserved = SettingChange::behavior_preserving(level, FeatureLevel::SUPPORTED);
         preserved
             .find(|change| change.setting == self)
