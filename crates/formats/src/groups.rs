@@ -99,8 +99,9 @@ impl<'s> GroupField<'s> {
     }
 }
 
-/// Parser for the columns of files with groups. It uses only the schema and the ignored columns of
-/// the rules.
+/// Parser for the columns of files with groups. Of the rules, it uses only the schema, `--ignore`
+/// and `--ignore-others`. The rules call the latter `ignores_unless_status`, because it never skips
+/// a column that may hold a status.
 #[derive(Clone)]
 pub struct GroupFileColumns<'s>(pub ImportColumnRules<'s>);
 
@@ -111,6 +112,7 @@ impl<'s> GroupFileColumns<'s> {
     fn field(&self, column: &str, origin: Origin) -> Option<GroupField<'s>> {
         let similar = GroupField::all(self.0.schema)
             .filter(|field| loose_name(field.name()) == loose_name(column));
+        // Under `--ignore-others`, the column may not provide some of the newer attributes.
         similar
             .filter(|field| {
                 field
@@ -148,8 +150,11 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
         let mut unnamed = Vec::new();
         let mut unknown = Vec::new();
         for (index, cell) in cells.iter().enumerate() {
+            if cell.is_empty() {
+                unnamed.push(index);
+                continue;
+            }
             match self.field(cell, origin) {
-                _ if cell.is_empty() => unnamed.push(index),
                 _ if self.0.ignores(cell) => {}
                 None if self.0.ignores_unless_status(cell) => {}
                 Some(field) if fields.iter().any(|(before, _)| *before == field) => {
@@ -169,15 +174,15 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
                 known.join(", ")
             ));
         }
-        let name = fields.iter().find(|(field, _)| *field == GroupField::Name);
-        let Some(name) = name.map(|(_, index)| *index) else {
+        let name_column = fields.iter().find(|(field, _)| *field == GroupField::Name);
+        let Some(&(_, name_index)) = name_column else {
             return Err("the header has no column `group_name`".to_owned());
         };
         Ok(CsvHeader {
             count: cells.len(),
             fields,
             unnamed,
-            name: Some(name),
+            name: Some(name_index),
         })
     }
 

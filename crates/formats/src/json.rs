@@ -60,22 +60,23 @@ pub(super) fn line(
     mut members: JsonObjectMembers,
     columns: &ImportColumnRules<'_>,
 ) -> Result<ParsedAccount, InvalidImportLine> {
-    let mut line = Row::default();
+    let mut row = Row::default();
     // Convert the objects of other systems to flat ones with Quorid's keys. An error of `rewrite`
     // is returned only below, once the username for its message is known.
-    let error_prefix = foreign::rewrite(&mut members, columns, &mut line.account);
+    let rewritten = foreign::rewrite(&mut members, columns, &mut row.account);
     if columns.reads_nested() {
         members = nested::flatten(members, &|path| columns.skips(path));
     }
     let username = members.username(columns);
     let bad = |message: String| InvalidImportLine::new(&username, message);
-    let error_prefix = error_prefix.map_err(bad)?;
+    let error_prefix = rewritten.map_err(bad)?.unwrap_or_default();
+    // Whether Quorid exported the object decides which keys may provide newer attributes.
     let origin = Origin::detect(|name| members.0.iter().any(|(key, _)| key == name));
     // Add each member to the account. Unknown keys are collected, so that one error names them all.
     let mut seen_keys = BTreeSet::new();
     let mut fields_with_value = BTreeSet::new();
     let mut unknown = Vec::new();
-    let mut has_skipped = false;
+    let mut has_unknown_key = false;
     let mut has_name_key = false;
     for (key, value) in &members.0 {
         if !seen_keys.insert(key) {
@@ -84,19 +85,19 @@ pub(super) fn line(
         let fields = match columns.fields_in(key, origin) {
             Some(fields) => fields,
             None if key == "attributes" => {
-                put_attributes(&mut line, value, columns, origin).map_err(bad)?;
+                put_attributes(&mut row, value, columns, origin).map_err(bad)?;
                 continue;
             }
             None => {
                 if !columns.ignores_unknown(key) {
                     unknown.push(key.as_str());
                 }
-                has_skipped = true;
+                has_unknown_key = true;
                 continue;
             }
         };
         for field in fields {
-            put(&mut line, field, key, value, columns).map_err(bad)?;
+            put(&mut row, field, key, value, columns).map_err(bad)?;
             has_name_key |= field.name() == "login_name";
             if !value.is_null() {
                 fields_with_value.insert(field.name());
@@ -110,23 +111,21 @@ pub(super) fn line(
         )));
     }
     let has = |name: &str| fields_with_value.contains(name);
-    // Without a username key, the email address may serve as the username.
+    // Without a username key, the email address may serve as the username, unless an unknown key
+    // that `--ignore-others` skipped might hold the real one.
     let uses_email =
-        !has_name_key && !line.account.is_foreign && defaults_to_email(has, has_skipped);
-    let line = columns.finish(line, uses_email).map_err(bad)?;
+        !has_name_key && !row.account.is_foreign && defaults_to_email(has, has_unknown_key);
+    let account = columns.finish(row, uses_email).map_err(bad)?;
     // An update needs no username, because it can find the account by other fields.
     if columns.update {
-        return Ok(line);
+        return Ok(account);
     }
-    // Only objects without the username key are rejected here. Empty names are left for the server
-    // to reject.
-    if line.login_name.is_empty()
-        && !line.has_derived_name
-        && !fields_with_value.contains("login_name")
-    {
+    // Only an absent or `null` username is rejected here. An empty one is left for the server to
+    // reject.
+    if account.login_name.is_empty() && !account.has_derived_name && !has("login_name") {
         return Err(bad(format!("`login_name` is missing; {DERIVE}")));
     }
-    Ok(line)
+    Ok(account)
 }
 
 /// Adds the value of a JSON member to an imported account. An empty text counts as no value.
@@ -166,21 +165,23 @@ fn put_attributes(
         .map_err(|error| format!("`attributes`: {error}"))?;
     for (key, value) in members.0 {
         let mapped = columns.mapped(&key);
-        for field in &mapped {
-            put(line, *field, &key, &value, columns)?;
+        if !mapped.is_empty() {
+            for field in mapped {
+                put(line, field, &key, &value, columns)?;
+            }
+            continue;
         }
-        let is_ignored =
-            columns.ignores(&key) || super::is_read_only_attribute(columns.schema, &key);
-        if !mapped.is_empty() || is_ignored {
+        if columns.ignores(&key) || super::is_read_only_attribute(columns.schema, &key) {
             continue;
         }
         if line.account.attribute(&key).is_some() {
             return Err(format!("{key} is given twice"));
         }
-        let row = columns.schema.by_name(&key).ok();
-        match row.filter(|row| columns.may_provide(&key, row, origin)) {
-            Some(row) if !row.required => {
-                put(line, AccountField::Attribute(row), &key, &value, columns)?
+        let attribute = columns.schema.by_name(&key).ok();
+        match attribute.filter(|attribute| columns.may_provide(&key, attribute, origin)) {
+            Some(attribute) if !attribute.required => {
+                let field = AccountField::Attribute(attribute);
+                put(line, field, &key, &value, columns)?;
             }
             None if columns.ignores_unknown(&key) => {}
             // A required attribute, or one that is unknown or that this key may not provide, is

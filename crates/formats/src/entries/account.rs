@@ -37,6 +37,7 @@ struct AccountBuilder<'s> {
     primary_group: Option<String>,
     /// Whether an attribute of another LDAP server, such as `nsAccountLock`, disables the account.
     disabled: bool,
+    /// The expiry that `shadowExpire` sets.
     expires: Option<String>,
     /// Whether the entry has one of the `LOCK_ATTRIBUTES`.
     has_quorid_lock: bool,
@@ -75,21 +76,7 @@ impl<'s> LdifImportConverter<'s> {
     ) -> Result<ParsedAccount, InvalidImportLine> {
         let mut builder = AccountBuilder::default();
         builder.line.service = Some(kind == ObjectKind::Service);
-        // The value in the DN goes first, because a single-valued field keeps its first value.
-        let from_rdn = parsed.rdn.iter();
-        let from_rdn = from_rdn.map(|rdn| (rdn.attribute.as_str(), vec![rdn.value.as_bytes()]));
-        let from_body = parsed.values.iter();
-        let from_body = from_body.map(|(name, values)| (name.as_str(), values.clone()));
-        let mut attributes: Vec<_> = from_rdn.chain(from_body).collect();
-        // In LDIF accounts, `displayName` is read first, because only the first value becomes the
-        // full name. For the same reason `sAMAccountName` is read after `uid`, and
-        // `unixHomeDirectory` before `homeDirectory`.
-        attributes.sort_by_key(|(name, _)| {
-            let is_preferred = ["displayname", "unixhomedirectory"].contains(name);
-            let is_fallback = *name == "samaccountname";
-            (!is_preferred, is_fallback)
-        });
-        for (name, values) in attributes {
+        for (name, values) in attributes_by_precedence(parsed) {
             let added = self.add_attribute(&mut builder, name, &values, kind);
             added.map_err(|why| InvalidImportLine::new(&builder.line.login_name, why))?;
         }
@@ -116,8 +103,8 @@ impl<'s> LdifImportConverter<'s> {
         if self.names.reads_windows_attribute("primarygroupid") {
             self.windows_groups.add_user(parsed, &handle);
         }
-        // Only entries from a live server are tracked, so that the next run can find the account
-        // and see what has changed.
+        // `maintained` is set only for a live server. Its accounts get a key and the time of their
+        // password, so that the next run can find them and see what has changed.
         if let Some(maintained) = &mut self.maintained {
             maintained.add(self.names.schema, &line);
             line.attributes
@@ -148,10 +135,9 @@ impl<'s> LdifImportConverter<'s> {
             ImportTarget::Fields(fields) => {
                 // When reading from a server, invalid UTF-8 in an optional field drops only that
                 // value. Otherwise it makes the entry invalid.
+                let is_from_server = self.names.origin != Origin::File;
                 let texts = match texts() {
-                    Err(_)
-                        if self.names.origin != Origin::File && fields.iter().all(is_optional) =>
-                    {
+                    Err(_) if is_from_server && fields.iter().all(is_optional) => {
                         let message = left_out(name, "?", "it is not valid UTF-8");
                         builder.line.left_out.push(message);
                         let texts = values.iter().map(|value| str::from_utf8(value));
@@ -162,7 +148,8 @@ impl<'s> LdifImportConverter<'s> {
                 builder.has_quorid_lock |=
                     LOCK_ATTRIBUTES.contains(&name) && texts.iter().any(|text| !text.is_empty());
                 for field in fields {
-                    if !builder.put(field, &texts)? {
+                    let kept_all_values = builder.put(field, &texts)?;
+                    if !kept_all_values {
                         self.ignored.count_value(extra_values_label(name));
                     }
                 }
@@ -206,12 +193,12 @@ impl<'s> LdifImportConverter<'s> {
         primary_group: Option<String>,
     ) {
         let name = &line.login_name;
-        let number = line.attribute(POSIX_NUMBER);
-        let number = number.and_then(|attribute| attribute.values.first());
-        if let Some(number) = number {
+        let attribute = line.attribute(POSIX_NUMBER);
+        let user_number = attribute.and_then(|attribute| attribute.values.first());
+        if let Some(number) = user_number {
             self.private_groups.insert(private_group_key(name, number));
         }
-        if let Some(group) = primary_group.filter(|group| Some(group) != number) {
+        if let Some(group) = primary_group.filter(|group| Some(group) != user_number) {
             self.primary_groups.push(PrimaryGroupMembership {
                 position,
                 number: group,
@@ -219,6 +206,25 @@ impl<'s> LdifImportConverter<'s> {
             });
         }
     }
+}
+
+/// The names and values of an entry's attributes, in the order in which they must be read.
+///
+/// A single-valued field keeps its first value, so the preferred source goes first: `displayName`
+/// for the full name, `unixHomeDirectory` before `homeDirectory`, and `uid` before
+/// `sAMAccountName`. Otherwise the value in the DN precedes those in the body.
+fn attributes_by_precedence<'p>(parsed: &'p ParsedLdifEntry<'_>) -> Vec<(&'p str, Vec<&'p [u8]>)> {
+    let from_rdn = parsed.rdn.iter();
+    let from_rdn = from_rdn.map(|rdn| (rdn.attribute.as_str(), vec![rdn.value.as_bytes()]));
+    let from_body = parsed.values.iter();
+    let from_body = from_body.map(|(name, values)| (name.as_str(), values.clone()));
+    let mut attributes: Vec<_> = from_rdn.chain(from_body).collect();
+    attributes.sort_by_key(|(name, _)| {
+        let is_preferred = ["displayname", "unixhomedirectory"].contains(name);
+        let is_fallback = *name == "samaccountname";
+        (!is_preferred, is_fallback)
+    });
+    attributes
 }
 
 /// Whether a user can be synced without this field: it neither names nor locks the account.
@@ -240,8 +246,8 @@ impl<'s> AccountBuilder<'s> {
             }
             (*text).to_owned()
         });
-        // Fields with several values take them all. So do `disabled` and `expires`, for which
-        // `ParsedAccount::put` keeps the strictest.
+        // `has_one_column` is false for fields with several values, and for `disabled` and
+        // `expires`, of which `ParsedAccount::put` keeps the strictest. These take all values.
         if !field.has_one_column() {
             values.try_for_each(|value| self.line.put(field, vec![value]))?;
             return Ok(true);
@@ -264,14 +270,16 @@ impl<'s> AccountBuilder<'s> {
         // password.
         let means_no_password =
             |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
-        match scheme {
-            Some((scheme, hash))
-                if scheme.eq_ignore_ascii_case("crypt") && means_no_password(hash) => {}
-            _ if has_hash_scheme(text) || text.starts_with('$') || is_hash(text) => {
-                self.line.password_hash = Some(text.to_owned())
-            }
-            _ if text.is_empty() => {}
-            _ => self.line.password = Some(text.to_owned()),
+        if let Some((scheme, hash)) = scheme
+            && scheme.eq_ignore_ascii_case("crypt")
+            && means_no_password(hash)
+        {
+            return;
+        }
+        if has_hash_scheme(text) || text.starts_with('$') || is_hash(text) {
+            self.line.password_hash = Some(text.to_owned());
+        } else if !text.is_empty() {
+            self.line.password = Some(text.to_owned());
         }
     }
 

@@ -158,7 +158,10 @@ impl<'s> AttributeMapping<'s> {
         self.is_active_directory() && !self.columns.ignores(name)
     }
 
-    /// Returns the use of an LDAP attribute in an import. `name` is in lower case.
+    /// How an import treats an LDAP attribute. `name` is in lower case.
+    ///
+    /// The first rule that applies wins: `--map`, [`Self::is_ignored`], the well-known attributes
+    /// of other servers, the LDAP names in Quorid's schema, and aliases for an account's status.
     pub(super) fn meaning(&self, name: &str, kind: ObjectKind) -> ImportTarget<'s> {
         let mapped = self.columns.mapped(name);
         if !mapped.is_empty() {
@@ -199,7 +202,7 @@ impl<'s> AttributeMapping<'s> {
         }
     }
 
-    /// Returns the use of an LDAP attribute according to the schema attribute with this LDAP name.
+    /// How an import treats the attribute of Quorid's schema that has this LDAP name.
     fn by_schema(&self, name: &str, kind: ObjectKind) -> ImportTarget<'s> {
         match self.attribute(name, kind) {
             Ok(row) if row.is_read_only() => ImportTarget::ReadOnly,
@@ -210,18 +213,20 @@ impl<'s> AttributeMapping<'s> {
         }
     }
 
-    /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is
-    /// then no error in a group either.
+    /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. Such an
+    /// attribute is not reported as unknown in a group's entry either.
     pub(super) fn is_account_attribute(&self, name: &str) -> bool {
         self.meaning(name, ObjectKind::User) != ImportTarget::Unknown
     }
 
+    /// Whether `--ignore-others` skips this unknown attribute. If so, it is recorded for the
+    /// report.
     pub(super) fn ignores_unknown(&self, name: &str) -> bool {
         self.columns.ignores_unknown(name)
     }
 
     /// Whether the import ignores the LDAP attribute, because of the option `--ignore` or because
-    /// servers maintain it.
+    /// LDAP servers maintain it and Quorid's schema has no attribute with this LDAP name.
     pub(super) fn is_ignored(&self, name: &str) -> bool {
         self.columns.ignores(name)
             || (SERVER_MANAGED.contains(&name) && self.schema.by_ldap_name(name).next().is_none())

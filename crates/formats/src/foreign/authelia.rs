@@ -6,10 +6,12 @@ use serde_json::Value;
 use super::{Entry, member};
 use crate::{json::JsonObjectMembers, lines::InvalidImportLine};
 
+/// Maximum nesting of mappings and sequences in a user's properties.
 const DEPTH_MAX: usize = 8;
 
 struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
+    /// Line of the last event or error.
     line: u64,
 }
 
@@ -53,6 +55,8 @@ impl<'a> Reader<'a> {
             let first = self.next()?;
             entries.push((line, account(&name, self.value(first, 0)?)));
         }
+        // The loop consumed the end of `users`. Only the ends of the top-level mapping, the
+        // document and the stream may follow.
         match [self.next()?, self.next()?, self.next()?] {
             [Event::MappingEnd, Event::DocumentEnd, Event::StreamEnd] => Ok(entries),
             _ => Err("unexpected content after the users; check the indentation".to_owned()),
@@ -85,21 +89,27 @@ impl<'a> Reader<'a> {
             }
             items.push(self.value(event, depth + 1)?);
         }
-        if !is_map {
-            return Ok(items.into());
+        if is_map {
+            object(&items)
+        } else {
+            Ok(items.into())
         }
-        // In a mapping, `items` alternates between keys and values.
-        let mut map = serde_json::Map::new();
-        for [key, value] in items.as_chunks().0 {
-            let key = key.as_str().unwrap_or_default();
-            if map.insert(key.to_owned(), value.clone()).is_some() {
-                return Err(format!("the key `{key}` appears twice"));
-            }
-        }
-        Ok(map.into())
     }
 }
 
+/// Builds an object from the items of a YAML mapping, which alternate between keys and values.
+fn object(items: &[Value]) -> Result<Value, String> {
+    let mut map = serde_json::Map::new();
+    for [key, value] in items.as_chunks().0 {
+        let key = key.as_str().unwrap_or_default();
+        if map.insert(key.to_owned(), value.clone()).is_some() {
+            return Err(format!("the key `{key}` appears twice"));
+        }
+    }
+    Ok(map.into())
+}
+
+/// Converts a user's properties to a JSON object with Quorid's keys.
 fn account(name: &str, properties: Value) -> Result<JsonObjectMembers, InvalidImportLine> {
     let Value::Object(properties) = properties else {
         return Err(InvalidImportLine::new(

@@ -23,15 +23,15 @@ pub(crate) fn is_realm(ahead: &[u8]) -> bool {
     text.contains("\"realm\"") && text.contains("\"accessTokenLifespan\"")
 }
 
-/// Recognizes a user of Keycloak, Auth0 or Okta by its keys, and renames them to Quorid's, except
-/// those that `--map` or `--ignore` names. Any other object stays as it is. What cannot be imported
-/// is recorded in `line`. Returns a prefix for the error message about unknown keys, which is empty
-/// except for Keycloak.
-pub(crate) fn rewrite(
-    JsonObjectMembers(members): &mut JsonObjectMembers,
-    columns: &ImportColumnRules<'_>,
-    line: &mut ParsedAccount,
-) -> Result<&'static str, String> {
+/// The identity server that exported a user.
+enum Vendor {
+    Keycloak,
+    Auth0,
+    Okta,
+}
+
+/// Recognizes the vendor by an object's keys. An object with `login_name` already has Quorid's.
+fn detect_vendor(members: &[(String, Value)]) -> Option<Vendor> {
     let has = |key: &str| members.iter().any(|(name, _)| name == key);
     let has_auth0_id = members
         .iter()
@@ -41,18 +41,35 @@ pub(crate) fn rewrite(
     let is_auth0_user =
         has("user_id") && (has("email_verified") || has("identities") || has_auth0_id);
     let is_auth0_hash = (has("_id") || has("_ID")) && (has("tenant") || has("connection"));
-    // Choose the converter. An object with `login_name` already has Quorid's keys, and of a
-    // Keycloak user only the password is converted.
-    let convert = if has("login_name") {
-        return Ok("");
+    if has("login_name") {
+        None
     } else if is_keycloak {
-        return from_keycloak(members, columns, &mut line.left_out).map(|()| KEYCLOAK);
+        Some(Vendor::Keycloak)
     } else if is_auth0_user || is_auth0_hash {
-        from_auth0
-    } else if has("profile") && has("status") && has("id") {
-        from_okta
+        Some(Vendor::Auth0)
     } else {
-        return Ok("");
+        (has("profile") && has("status") && has("id")).then_some(Vendor::Okta)
+    }
+}
+
+/// Renames the keys of an Auth0 or Okta user to Quorid's, except those that `--map` or `--ignore`
+/// names. Of a Keycloak user, only the password is converted. Any other object stays as it is.
+/// What cannot be imported is recorded in `line`.
+///
+/// Returns the prefix for an error message about unknown keys, which only a Keycloak user has.
+pub(crate) fn rewrite(
+    JsonObjectMembers(members): &mut JsonObjectMembers,
+    columns: &ImportColumnRules<'_>,
+    line: &mut ParsedAccount,
+) -> Result<Option<&'static str>, String> {
+    let convert = match detect_vendor(members) {
+        None => return Ok(None),
+        Some(Vendor::Keycloak) => {
+            from_keycloak(members, columns, &mut line.left_out)?;
+            return Ok(Some(KEYCLOAK));
+        }
+        Some(Vendor::Auth0) => from_auth0,
+        Some(Vendor::Okta) => from_okta,
     };
     let is_in_options = |key: &str| columns.ignores(key) || !columns.mapped(key).is_empty();
     let (in_options, remaining): (Vec<_>, Vec<_>) = std::mem::take(members)
@@ -80,7 +97,7 @@ pub(crate) fn rewrite(
         .chain(in_options)
         .chain(remaining)
         .collect();
-    Ok("")
+    Ok(None)
 }
 
 /// Converts a record of Auth0's user export or of its password hash export. The hash of a user with
@@ -126,7 +143,8 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
             ));
         }
     }
-    // The file of hashes has the id as `{"$oid": …}`, or as a text.
+    // The subject is `user_id`. Without that, as in the hash export, it is built from `alt_id` or
+    // else `_id`, which is a string or an object with the key `$oid`.
     let stored_id = take("_id").or(take("_ID"));
     let id = take("alt_id").or(stored_id.map(|id| id.get("$oid").cloned().unwrap_or(id)));
     let subject =

@@ -42,6 +42,12 @@ const BUILT_IN_CLIENTS: [&str; 7] = [
 ];
 /// The version since which Keycloak introspects only tokens for the caller's audience.
 const AUDIENCE_CHECK_SINCE: [u32; 3] = [26, 6, 2];
+/// The grants by which a client gets tokens for users.
+const LOGIN_FLOWS: [Flow; 3] = [
+    Flow::AuthorizationCode,
+    Flow::DeviceCode,
+    Flow::RefreshToken,
+];
 const DAY_S: u64 = 24 * 60 * 60;
 /// Maximum lifetime of refresh tokens, used to represent "unlimited".
 const UNLIMITED_S: u64 = 3_650 * DAY_S;
@@ -64,7 +70,7 @@ pub struct Client {
     pub rules: String,
     /// Whether users log in to it.
     pub has_logins: bool,
-    /// Whether it gets tokens for itself.
+    /// Whether it gets tokens for itself, with the client credentials grant.
     pub(super) is_machine: bool,
 }
 
@@ -79,7 +85,7 @@ pub enum Secret {
 }
 
 /// Whether a client is a part of Keycloak. The realm `master` has one for each realm.
-pub(super) fn is_own(realm: &Realm, client_id: &str) -> bool {
+pub(super) fn is_built_in(realm: &Realm, client_id: &str) -> bool {
     BUILT_IN_CLIENTS.contains(&client_id)
         || (realm.name == "master" && client_id.ends_with("-realm"))
 }
@@ -94,7 +100,7 @@ pub(super) fn translate(
     let mut clients = Vec::new();
     for source in &realm.clients {
         let id = &source.client_id;
-        if is_own(realm, id) {
+        if is_built_in(realm, id) {
             continue;
         }
         if [OIDC, SAML].contains(&source.protocol()) {
@@ -124,18 +130,16 @@ impl Client {
             has_logins: false,
             is_machine: false,
         };
-        client.record.put(TOKEN_FORMAT, KEYCLOAK);
+        let record = &mut client.record;
+        record.put(TOKEN_FORMAT, KEYCLOAK);
         // A name such as `${client_account}` is a key for Keycloak's translations, and is dropped.
         let title = text(&source.rest, "name");
-        client
-            .record
-            .put(APP_NAME, if title.starts_with("${") { "" } else { title });
-        client
-            .record
-            .put_flag(ASKS_CONSENT, source.flag_or("consentRequired", false));
+        record.put(APP_NAME, if title.starts_with("${") { "" } else { title });
+        record.put_flag(ASKS_CONSENT, source.flag_or("consentRequired", false));
         client.has_logins = if source.protocol() == SAML {
             saml::translate(source, &mut client.record);
-            // Without its entity id, it would be a client of OAuth.
+            // If its entity ID could not be stored, Quorid would treat it as an OAuth client, so it
+            // must get no redirect URIs.
             !client.record.values(SAML_ENTITY).is_empty()
         } else {
             client.translate_oidc(context, source)
@@ -166,7 +170,27 @@ impl Client {
     /// Translates the client ID, grants, token settings and secret of an OIDC client. Returns
     /// whether users log in to it.
     fn translate_oidc(&mut self, context: &Context<'_>, source: &realm::Client) -> bool {
-        // The client keeps its ID only if Quorid would store it unchanged.
+        self.translate_client_id(source);
+        let has_logins = self.translate_grants(context, source);
+        let record = &mut self.record;
+        record.put_flag(
+            NEEDS_PUSHED_REQUESTS,
+            source.has("require.pushed.authorization.requests"),
+        );
+        record.put_flag(NEEDS_DPOP, source.has("dpop.bound.access.tokens"));
+        put_algorithm(context.realm, source, record);
+        put_lifetimes(context.realm, source, has_logins, record);
+        if !source.flag_or("publicClient", false) {
+            self.secret = translate_authentication(source, record);
+            let is_exempt = source.has("allow.token.introspection.without.audience.check");
+            let checks_audience = context.realm.version() >= AUDIENCE_CHECK_SINCE && !is_exempt;
+            record.put_flag(INTROSPECTS_OWN_AUDIENCE, checks_audience);
+        }
+        has_logins
+    }
+
+    /// Keeps the client ID as an alias, but only if Quorid would store it unchanged.
+    fn translate_client_id(&mut self, source: &realm::Client) {
         match AttributeSyntax::Oauth(OauthSyntax::ClientId).parse(&source.client_id) {
             Ok(id) if id.to_string() == source.client_id => {
                 self.alias = Some(source.client_id.clone())
@@ -177,7 +201,12 @@ impl Client {
                 "",
             ),
         }
-        // Choose the grants. A bearer-only client is an API: it accepts tokens, but requests none.
+    }
+
+    /// Translates the OAuth grants and their settings, and sets `is_machine`. Returns whether users
+    /// log in to the client.
+    fn translate_grants(&mut self, context: &Context<'_>, source: &realm::Client) -> bool {
+        // A bearer-only client is an API: it accepts tokens, but requests none.
         let is_bearer_only = source.flag_or("bearerOnly", false);
         let is_public = source.flag_or("publicClient", false);
         let service_account = context.survey.service_accounts.get(&source.client_id);
@@ -198,8 +227,8 @@ impl Client {
             (Flow::DeviceCode, has_device_flow),
             (Flow::RefreshToken, has_refresh_tokens),
             (Flow::ClientCredentials, self.is_machine),
-            // An empty list would mean the default flows. Token exchange is a harmless placeholder:
-            // it needs an API and `calls_api`, which only an admin can set.
+            // A client without any flow would get Quorid's default flows. Token exchange is a
+            // harmless placeholder: it needs an API and `calls_api`, which only an admin can set.
             (Flow::TokenExchange, !has_logins && !self.is_machine),
         ];
         let record = &mut self.record;
@@ -225,10 +254,8 @@ impl Client {
                 put_service_account(context, user, record);
             }
         }
-
-        // Translate the protections of requests and tokens, and then the credentials.
-        let pkce = source.attribute("pkce.code.challenge.method");
         record.put_flag(PUBLIC_CLIENT, is_public);
+        let pkce = source.attribute("pkce.code.challenge.method");
         record.put_flag(NEEDS_PKCE, !pkce.is_empty());
         if !["", "S256"].contains(&pkce.as_str()) {
             record.note(format!("must use PKCE with S256 instead of `{pkce}`"));
@@ -241,19 +268,6 @@ impl Client {
                 "--pkce",
             );
         }
-        record.put_flag(
-            NEEDS_PUSHED_REQUESTS,
-            source.has("require.pushed.authorization.requests"),
-        );
-        record.put_flag(NEEDS_DPOP, source.has("dpop.bound.access.tokens"));
-        put_algorithm(context.realm, source, record);
-        put_lifetimes(context.realm, source, has_logins, record);
-        if !is_public {
-            self.secret = credential(source, record);
-            let is_exempt = source.has("allow.token.introspection.without.audience.check");
-            let checks_audience = context.realm.version() >= AUDIENCE_CHECK_SINCE && !is_exempt;
-            record.put_flag(INTROSPECTS_OWN_AUDIENCE, checks_audience);
-        }
         has_logins
     }
 
@@ -265,21 +279,13 @@ impl Client {
         let has_no_redirect =
             record.values(REDIRECT_URI).is_empty() && record.values(REDIRECT_PATTERN).is_empty();
         if has_no_redirect && self.is_machine {
-            // Nobody can log in, so the login flow must not disable the service account. Remove the
-            // login grants instead, so that a redirect URI added later does not allow weaker
-            // logins.
-            let logins = [
-                Flow::AuthorizationCode,
-                Flow::DeviceCode,
-                Flow::RefreshToken,
-            ]
-            .map(Flow::as_str);
-            if requirements.needs_factor || requirements.unknown.is_some() {
-                record
-                    .attributes
-                    .entry(CLIENT_FLOW)
-                    .or_default()
-                    .retain(|flow| !logins.contains(&flow.as_str()));
+            // Nobody can log in, so the login flow must not disable the service account. If the
+            // flow asks for more than a password, remove the login grants instead, so that a
+            // redirect URI added later does not allow weaker logins.
+            if requirements.needs_factor || requirements.restriction.is_some() {
+                let login_flows = LOGIN_FLOWS.map(Flow::as_str);
+                let flows = record.attributes.entry(CLIENT_FLOW).or_default();
+                flows.retain(|flow| !login_flows.contains(&flow.as_str()));
             }
             return;
         }
@@ -294,7 +300,7 @@ impl Client {
         for level in &requirements.levels {
             record.put(ACR_LEVEL, level);
         }
-        if let Some(why) = requirements.unknown {
+        if let Some(why) = requirements.restriction {
             self.restrictions.push(why);
             self.rules += &requirements.digest;
         }
@@ -398,10 +404,8 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
         if seconds < 60 {
             record.note("gets tokens that are valid for one minute, the minimum in Quorid");
         }
-        record.put(
-            attribute,
-            &format!("{}m", (seconds.min(UNLIMITED_S) / 60).max(1)),
-        );
+        let minutes = (seconds.min(UNLIMITED_S) / 60).max(1);
+        record.put(attribute, &format!("{minutes}m"));
     }
     let idle = [
         "client.session.idle.timeout",
@@ -412,8 +416,8 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
     }
 }
 
-/// Translates the authentication method of a confidential client.
-fn credential(source: &realm::Client, record: &mut Record) -> Secret {
+/// Translates the authentication method of a confidential client, and returns its secret.
+fn translate_authentication(source: &realm::Client, record: &mut Record) -> Secret {
     match text(&source.rest, "clientAuthenticatorType") {
         "" | "client-secret" => {}
         "client-jwt" if source.has("use.jwks.url") => {
@@ -440,6 +444,7 @@ fn credential(source: &realm::Client, record: &mut Record) -> Secret {
             source.seconds("client.secret.expiration.time"),
         );
     }
+    // A bearer-only client requests no tokens, so its admin is not asked for a new secret.
     if !source.flag_or("bearerOnly", false) {
         let why = if is_hidden {
             "the export does not include the original"

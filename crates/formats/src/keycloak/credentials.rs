@@ -28,8 +28,9 @@ pub(super) struct Credential(Map<String, Value>);
 
 impl From<Map<String, Value>> for Credential {
     fn from(mut all: Map<String, Value>) -> Self {
-        // Normalize the old and new formats: `clearValue` is a secret in clear text, and `value` is
-        // the stored hash or seed.
+        // At the top level, `value` is a secret in clear text, and the old format has the stored
+        // hash or seed in `hashedSaltedValue`. The new format has that in `secretData`, as `value`.
+        // Flatten both, so that `clearValue` is the clear text and `value` is what was stored.
         if let Some(value) = all.remove("value") {
             all.insert("clearValue".to_owned(), value);
         }
@@ -59,7 +60,8 @@ impl Credential {
         self.0.get(key).and_then(Value::as_u64).unwrap_or_default()
     }
 
-    /// Decodes either alphabet of base64, with or without padding.
+    /// Decodes either alphabet of base64, with or without padding. Empty if it is absent or
+    /// invalid.
     fn bytes(&self, key: &str) -> Vec<u8> {
         let text = self.text(key).trim_end_matches('=');
         BASE64_STANDARD_NO_PAD
@@ -72,10 +74,12 @@ impl Credential {
         !["", "password", "password-history"].contains(&self.kind())
     }
 
-    /// Converts a password hash to a PHC string. A bcrypt hash is returned as it is.
+    /// Converts a password hash to a PHC string, `$ALGORITHM$PARAMETERS$SALT$HASH`. A bcrypt hash
+    /// is returned as it is.
     fn hash(&self) -> Result<String, String> {
         let mut hash = self.bytes("value");
         let rounds = self.number("hashIterations");
+        // Keycloak stores each additional parameter as a list of strings.
         let parameter = |name: &str| {
             self.0
                 .get("additionalParameters")
@@ -85,6 +89,7 @@ impl Credential {
         let head = match self.text("algorithm") {
             "bcrypt" => return Ok(self.text("value").to_owned()),
             "argon2" => {
+                // A PHC string has Argon2's versions 1.0 and 1.3 as 16 (0x10) and 19 (0x13).
                 let version = if parameter("version") == "1.0" {
                     16
                 } else {
@@ -94,7 +99,7 @@ impl Credential {
                 format!("$argon2{kind}$v={version}$m={memory},t={rounds},p={lanes}")
             }
             name => {
-                let (function, bytes) = match name {
+                let (function, block_bytes) = match name {
                     "pbkdf2" => ("sha1", 20),
                     "pbkdf2-sha256" => ("sha256", 32),
                     "pbkdf2-sha512" => ("sha512", 64),
@@ -102,7 +107,7 @@ impl Credential {
                 };
                 // Keycloak derives 64 bytes with every function. Each block after the first only
                 // repeats the work and adds no security, so keep one block.
-                hash.truncate(bytes);
+                hash.truncate(block_bytes);
                 format!("$pbkdf2-{function}$i={rounds},l={}", hash.len())
             }
         };
@@ -176,7 +181,8 @@ impl User {
             return Err(left_out(why));
         };
         // Somebody else knows a temporary password, and no login here would ask for a new one.
-        if self.requires("UPDATE_PASSWORD") || credential.0.get("temporary") == Some(&true.into()) {
+        let is_temporary = credential.0.get("temporary") == Some(&Value::Bool(true));
+        if self.requires("UPDATE_PASSWORD") || is_temporary {
             return Err(left_out("it is temporary"));
         }
         let clear_text = credential.text("clearValue");
@@ -187,6 +193,7 @@ impl User {
             return Ok(Some(Password::Clear(clear_text.to_owned())));
         }
         let hash = credential.hash().map_err(|why| left_out(&why))?;
+        // This only checks that the servers will accept the hash.
         import_hash(&hash).map_err(|why| left_out(&why.to_string()))?;
         Ok(Some(Password::Hash(hash)))
     }

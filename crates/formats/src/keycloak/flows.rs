@@ -46,14 +46,14 @@ const STEPS_MAX: usize = 256;
 /// The weakest login that a client accepts.
 #[derive(Debug, Default)]
 pub(super) struct Requirements {
-    /// Whether a password is not enough, even if all unknown steps let the user pass.
+    /// Whether a password is not enough, even if all required unknown steps let the user pass.
     pub(super) needs_factor: bool,
     /// Whether a session is not enough.
     pub(super) needs_fresh_login: bool,
     /// The levels that the client can request, as values of `acr_level`.
     pub(super) levels: Vec<String>,
-    /// A requirement that Quorid cannot enforce or does not recognize.
-    pub(super) unknown: Option<String>,
+    /// A requirement that Quorid cannot enforce or does not recognize, as a reason for the admin.
+    pub(super) restriction: Option<String>,
     /// A digest of all steps, with their settings.
     pub(super) digest: String,
 }
@@ -79,7 +79,7 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
         let is_built_in = (override_id, realm_alias) == (None, "browser");
         return Requirements {
             needs_factor: client_level > 1,
-            unknown: (!is_built_in).then(|| "its login flow is not in the export".to_owned()),
+            restriction: (!is_built_in).then(|| "its login flow is not in the export".to_owned()),
             ..Requirements::default()
         };
     };
@@ -87,7 +87,7 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
     let mut all_steps = Vec::new();
     if let Err(subflow) = flatten(realm, flow, &mut all_steps) {
         return Requirements {
-            unknown: Some(format!(
+            restriction: Some(format!(
                 "the flow `{subflow}` within `{alias}` is missing or repeated"
             )),
             ..Requirements::default()
@@ -114,19 +114,18 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
     let expires_at_once = effective_level.is_some_and(|(_, seconds)| *seconds == Some(0));
     // Quorid cannot enforce a flow that has an unknown step, or that even a password and a code do
     // not pass.
-    let names = all_steps
-        .iter()
-        .filter(|step| !step["flowAlias"].is_string())
-        .map(|step| authenticator(step));
-    let unknown_steps: Vec<_> = names.filter(|name| !is_known(name)).collect();
-    let unknown = if unknown_steps.is_empty() {
-        (!passes(Proof::Code))
-            .then(|| format!("the flow `{alias}` let nobody in by a password and a code"))
-    } else {
+    let unknown_steps = unknown_authenticators(&all_steps);
+    let restriction = if !unknown_steps.is_empty() {
+        let names = unknown_steps.join("`, `");
         Some(format!(
-            "`{}` in the flow `{alias}` decided who gets in",
-            unknown_steps.join("`, `")
+            "`{names}` in the flow `{alias}` decided who gets in"
         ))
+    } else if !passes(Proof::Code) {
+        Some(format!(
+            "the flow `{alias}` let nobody in by a password and a code"
+        ))
+    } else {
+        None
     };
     let descriptions = all_steps.iter().map(|step| {
         json!([
@@ -137,11 +136,23 @@ pub(super) fn requirements(realm: &Realm, client: &realm::Client) -> Requirement
     });
     Requirements {
         needs_factor: !passes(Proof::Password),
-        needs_fresh_login: unknown.is_none() && (expires_at_once || !passes(Proof::Session)),
+        needs_fresh_login: restriction.is_none() && (expires_at_once || !passes(Proof::Session)),
         levels,
-        unknown,
+        restriction,
         digest: digest(&[&descriptions.collect::<Value>().to_string()], 8),
     }
+}
+
+/// The authenticators and conditions among these steps that the simulation does not know.
+fn unknown_authenticators<'a>(all_steps: &[&'a Value]) -> Vec<&'a str> {
+    let leaves = all_steps
+        .iter()
+        .copied()
+        .filter(|step| !step["flowAlias"].is_string());
+    leaves
+        .map(authenticator)
+        .filter(|name| !is_known(name))
+        .collect()
 }
 
 /// Each level of a flow, with the seconds for which a session keeps it, if the flow sets them.
@@ -228,8 +239,8 @@ fn level_maps(realm: &Realm, client: &realm::Client) -> [Value; 2] {
     maps.map(|map| serde_json::from_str(map).unwrap_or_default())
 }
 
-/// Collects the steps of a flow, and of those within it. Fails with a flow that is missing or
-/// occurs again.
+/// Collects the steps of a flow and of its subflows. The error is the alias of a subflow that is
+/// missing, occurs twice or exceeds `STEPS_MAX`. After a success, the simulation meets no cycle.
 fn flatten<'a>(realm: &'a Realm, flow: &'a Value, all: &mut Vec<&'a Value>) -> Result<(), &'a str> {
     for step in steps(flow) {
         let alias = step["flowAlias"].as_str();
@@ -300,19 +311,21 @@ impl Login<'_> {
     /// Whether the login passes `flow`. If a flow has required steps, its alternative steps are
     /// ignored. A flow in which no step runs fails.
     fn passes(&mut self, flow: &Value) -> bool {
-        let steps: Vec<_> = steps(flow).filter(|step| !is_condition(step)).collect();
-        let is_required = |step: &&&Value| {
+        let is_required = |step: &&Value| {
             step["requirement"] == "REQUIRED" || step["requirement"] == "CONDITIONAL"
         };
-        if !steps.iter().any(|step| is_required(&step)) {
-            let mut alternatives = steps
-                .iter()
+        let (required, others): (Vec<_>, Vec<_>) = steps(flow)
+            .filter(|step| !is_condition(step))
+            .partition(is_required);
+        if required.is_empty() {
+            let mut alternatives = others
+                .into_iter()
                 .filter(|step| step["requirement"] == "ALTERNATIVE");
             return alternatives.any(|step| self.passes_step(step));
         }
         let mut has_run = false;
-        for step in steps.iter().filter(is_required) {
-            if step["requirement"] == "REQUIRED" || self.applies(step) {
+        for step in required {
+            if step["requirement"] == "REQUIRED" || self.enters_conditional(step) {
                 if !self.passes_step(step) {
                     return false;
                 }
@@ -334,36 +347,44 @@ impl Login<'_> {
         }
     }
 
-    /// Whether a conditional flow has conditions, and all of them hold.
-    fn applies(&mut self, step: &Value) -> bool {
-        let all: Vec<_> = subflow(self.realm, step)
-            .into_iter()
-            .flat_map(steps)
-            .collect();
-        let conditions: Vec<_> = all.iter().filter(|step| is_condition(step)).collect();
-        let holds = |condition: &&&Value| match authenticator(condition) {
+    /// Whether the login enters a conditional subflow: it has conditions, and all of them hold.
+    /// Entering the subflow of a level sets `has_run_level`.
+    fn enters_conditional(&mut self, step: &Value) -> bool {
+        let Some(flow) = subflow(self.realm, step) else {
+            return false;
+        };
+        let conditions: Vec<_> = steps(flow).filter(|step| is_condition(step)).collect();
+        if conditions.is_empty() || !conditions.iter().all(|step| self.meets(step, flow)) {
+            return false;
+        }
+        self.has_run_level |= conditions
+            .iter()
+            .any(|condition| authenticator(condition) == LEVEL_CONDITION);
+        true
+    }
+
+    /// Whether the login meets a condition of the subflow `flow`.
+    fn meets(&self, condition: &Value, flow: &Value) -> bool {
+        match authenticator(condition) {
             // The simulated user has set up only what `proof` passes.
-            USER_CONFIGURED_CONDITION => all
-                .iter()
-                .any(|step| self.proof.passes(authenticator(step))),
+            USER_CONFIGURED_CONDITION => {
+                steps(flow).any(|step| self.proof.passes(authenticator(step)))
+            }
             LEVEL_CONDITION => {
                 let level = settings(self.realm, condition)
                     .and_then(|config| number(&config["loa-condition-level"]));
                 // A condition without a readable level counts as level 2.
                 !self.has_run_level || level.unwrap_or(2) <= self.level
             }
+            // `NO_PASSKEY_CONDITION` holds, because no `Proof` is a passkey. An unknown condition
+            // is assumed to hold.
             _ => true,
-        };
-        let applies = !conditions.is_empty() && conditions.iter().all(holds);
-        self.has_run_level |= applies
-            && conditions
-                .iter()
-                .any(|condition| authenticator(condition) == LEVEL_CONDITION);
-        applies
+        }
     }
 }
 
-/// Whether the realm's flow for clients accepts a secret, and has only Keycloak's own steps.
+/// Whether the realm's flow for clients accepts a secret, and has only Keycloak's own steps, each
+/// as an alternative. A flow that is not in the export is assumed to do so.
 pub(super) fn accepts_secrets(realm: &Realm) -> bool {
     let Some(flow) = find(realm, text(&realm.rest, "clientAuthenticationFlow")) else {
         return true;

@@ -60,30 +60,33 @@ impl Groups {
         let mut name_counts = HashMap::new();
         count_names(&realm.groups, &mut name_counts);
         groups.add_groups(realm, &realm.groups, None, &name_counts);
-        // Add the service accounts of clients to their groups. One that is not in the export gets
-        // the realm's default role.
-        for (index, client) in clients.iter().enumerate() {
-            if !client.is_machine {
-                continue;
-            }
-            let joined = match survey.service_accounts.get(&client.record.source_name) {
-                Some(user) => groups.indexes_for(user, &mut Vec::new()),
-                None => groups
-                    .by_role
-                    .get(&roles.default())
-                    .into_iter()
-                    .copied()
-                    .collect(),
-            };
-            for group in joined {
-                groups.all[group].member_clients.push(index);
-            }
-        }
+        groups.add_service_accounts(roles, clients, survey);
         // This group must be added last: `Site::factor_group` relies on its position.
         let name = format!("{}: needs a second factor", realm.name);
         let index = groups.add(realm.source_id(None, "factor", ""), &name, &name, None);
         groups.all[index].record.put_flag(NEEDS_SECOND_FACTOR, true);
         groups
+    }
+
+    /// Adds the service accounts of clients to their groups. One that is not in the export gets the
+    /// realm's default role.
+    fn add_service_accounts(&mut self, roles: &Roles<'_>, clients: &[Client], survey: &Survey) {
+        for (index, client) in clients.iter().enumerate() {
+            if !client.is_machine {
+                continue;
+            }
+            let groups = match survey.service_accounts.get(&client.record.source_name) {
+                // Remarks are reported only for regular users.
+                Some(user) => self.indexes_for(user, &mut Vec::new()),
+                None => {
+                    let default_group = self.by_role.get(&roles.default());
+                    default_group.into_iter().copied().collect()
+                }
+            };
+            for group in groups {
+                self.all[group].member_clients.push(index);
+            }
+        }
     }
 
     /// Adds a group, and returns its index. Its name gets a number if another group has the same
@@ -131,37 +134,15 @@ impl Groups {
             }
             let id = definition.and_then(|definition| definition.id.as_deref());
             let source_id = realm.source_id(id, "role", &role.text());
-            let grants_custom_roles = || {
-                !roles
-                    .expand([role.clone()].into_iter())
-                    .iter()
-                    .all(roles::is_own)
-            };
-            // A built-in role needs no group if all users or none have it, unless it includes a
-            // custom role.
-            let is_built_in = roles::is_own(role);
-            let is_held_by_all_or_none = roles.common.contains(role) || !assigned.contains(role);
-            if is_built_in && is_held_by_all_or_none && !grants_custom_roles() {
+            if is_spare(role, roles, &assigned) {
                 self.spare_roles.insert(source_id);
                 continue;
             }
-            let name = match &role.client {
-                None => format!("role:{}", role.name),
-                Some(id) => {
-                    let client = clients
-                        .iter()
-                        .find(|client| client.record.source_name == *id);
-                    format!(
-                        "role:{}:{}",
-                        client.map_or(id, |client| &client.record.name),
-                        role.name
-                    )
-                }
-            };
+            let name = role_group_name(role, clients);
             let description = definition.and_then(|definition| definition.description.as_deref());
             let index = self.add(source_id, &role.text(), &name, description);
             self.all[index].record.put(SHARED_ROLE, &role.text());
-            if !is_built_in {
+            if !roles::is_own(role) {
                 self.all[index].grants = grants(role, roles, clients);
             }
             self.by_role.insert(role.clone(), index);
@@ -206,11 +187,8 @@ impl Groups {
             } else {
                 path.trim_start_matches('/')
             };
-            let escaped = format!(
-                "{}/{}",
-                parent.map_or("", |parent| &parent.escaped),
-                escape(&group.name)
-            );
+            let escaped_parent = parent.map_or("", |parent| &parent.escaped);
+            let escaped = format!("{escaped_parent}/{}", escape(&group.name));
             let source_id = realm.source_id(group.id.as_deref(), "group", &escaped);
             let index = self.add(source_id, &group.name, name, group.description.as_deref());
             self.all[index].record.put(GROUP_PATH, &escaped);
@@ -222,10 +200,8 @@ impl Groups {
             if let Some(parent) = parent {
                 self.all[parent.index].member_groups.push(index);
             }
-            self.assign_roles(
-                index,
-                roles::listed(&group.realm_roles, &group.client_roles),
-            );
+            let direct_roles = roles::listed(&group.realm_roles, &group.client_roles);
+            self.assign_roles(index, direct_roles);
             self.by_path
                 .insert(path.trim_start_matches('/').to_owned(), index);
             let parent = Parent {
@@ -265,9 +241,33 @@ impl Groups {
 /// The group above some subgroups.
 struct Parent {
     index: usize,
+    /// Its path in Keycloak, by which users name their groups.
     path: String,
-    /// Its value of `group_path`.
+    /// Its value of `group_path`: the path with each name escaped.
     escaped: String,
+}
+
+/// Whether a role needs no group: it is built in (`is_own`), all users or none have it, and it
+/// includes no custom role. `assigned` has the roles of all users and groups, with composites.
+fn is_spare(role: &Role, roles: &Roles<'_>, assigned: &BTreeSet<Role>) -> bool {
+    let is_held_by_all_or_none = roles.common.contains(role) || !assigned.contains(role);
+    if !roles::is_own(role) || !is_held_by_all_or_none {
+        return false;
+    }
+    let included = roles.expand([role.clone()].into_iter());
+    included.iter().all(roles::is_own)
+}
+
+/// `role:NAME` for a realm role, and `role:CLIENT:NAME` for a client role. `CLIENT` is the client's
+/// name in Quorid, or its client ID if it is not migrated.
+fn role_group_name(role: &Role, clients: &[Client]) -> String {
+    let Some(id) = &role.client else {
+        return format!("role:{}", role.name);
+    };
+    let mut records = clients.iter().map(|client| &client.record);
+    let owner = records.find(|record| record.source_name == *id);
+    let owner_name = owner.map_or(id, |record| &record.name);
+    format!("role:{owner_name}:{}", role.name)
 }
 
 /// Candidate names for a group: `name`, then `name (2)`, `name (3)` and so on.
@@ -309,6 +309,8 @@ fn grants(role: &Role, roles: &Roles<'_>, clients: &[Client]) -> Vec<(usize, Str
             None => filter == [ALL_ROLES] || filter.contains(&role.text()),
         }
     };
+    // The value `CLIENT:ROLE` must be stored unchanged, but `grant_value` may shorten the role's
+    // name, and the parser may normalize it.
     let is_valid = |client: &Client| {
         let value = format!("{}:{}", client.record.name, role.name);
         let parsed = AttributeSyntax::Oauth(OauthSyntax::Grant).parse(&value);

@@ -47,13 +47,14 @@ impl<'a> Roles<'a> {
         for role in roles.expand(survey.roles.iter().cloned()) {
             roles.all.entry(role).or_default();
         }
-        // `common` is the intersection of the expanded roles of all users.
+        // `own_roles` has each distinct set of own roles that some user has directly. Their
+        // intersection, with composites, is what every user has.
         let assigned = survey
             .own_roles
             .iter()
             .map(|assigned| roles.expand(assigned.iter().cloned()));
         roles.common = assigned
-            .reduce(|one, other| &one & &other)
+            .reduce(|one, other| one.intersection(&other).cloned().collect())
             .unwrap_or_default();
         roles.common.retain(is_own);
         roles
@@ -71,10 +72,8 @@ impl<'a> Roles<'a> {
 
     /// The role that a new user gets.
     pub(super) fn default(&self) -> Role {
-        named(
-            None,
-            &format!("{DEFAULT_PREFIX}{}", self.realm.name.to_lowercase()),
-        )
+        let realm_name = self.realm.name.to_lowercase();
+        named(None, &format!("{DEFAULT_PREFIX}{realm_name}"))
     }
 
     /// The roles that a composite role directly includes.
@@ -86,11 +85,8 @@ impl<'a> Roles<'a> {
         let account = |name| named(Some("account"), name);
         if *role == self.default() {
             let of_realm = DEFAULT_REALM_ROLES.map(|name| named(None, name));
-            [
-                of_realm,
-                [account("view-profile"), account("manage-account")],
-            ]
-            .concat()
+            let of_account = [account("view-profile"), account("manage-account")];
+            [of_realm, of_account].concat()
         } else if *role == account("manage-account") {
             vec![account("manage-account-links")]
         } else {
@@ -111,10 +107,11 @@ impl<'a> Roles<'a> {
         all
     }
 
-    /// Whether a role administers Keycloak. Such a role is left out.
+    /// Whether a role administers Keycloak, and is therefore left out. That is every role of a
+    /// built-in client except those for ordinary users, and two realm roles of `master`.
     pub(super) fn administers(&self, role: &Role) -> bool {
         match role.client.as_deref() {
-            Some(client) => clients::is_own(self.realm, client) && !is_own(role),
+            Some(client) => clients::is_built_in(self.realm, client) && !is_own(role),
             None => {
                 self.realm.name == "master"
                     && ["admin", "create-realm"].contains(&role.name.as_str())
@@ -131,6 +128,8 @@ impl<'a> Roles<'a> {
                 roles.extend(texts(mapping.get("roles")).map(|role| named(owner, role)));
             }
         };
+        // Despite their names, `scopeMappings` has the realm roles, and `clientScopeMappings` has
+        // the client roles, by the client that owns them.
         add(None, self.realm.rest.get("scopeMappings"));
         if let Some(Value::Object(owners)) = self.realm.rest.get("clientScopeMappings") {
             for (client_id, mappings) in owners {

@@ -47,7 +47,7 @@ pub(super) struct Context<'a> {
     pub(super) roles: &'a Roles<'a>,
     /// The realm's restrictions that Quorid cannot enforce. They apply to every client.
     pub(super) restrictions: Vec<String>,
-    /// A digest of the policies behind them.
+    /// A digest of the realm's client policies and profiles, by which a later run notices changes.
     pub(super) rules: String,
     columns: &'a ImportColumnRules<'a>,
     claimed_attributes: BTreeMap<String, String>,
@@ -67,22 +67,27 @@ impl Context<'_> {
         if let [AccountField::Attribute(row), ..] = self.columns.mapped(name)[..] {
             return Ok(Some(row.name.to_string()));
         }
-        let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
-        let mut plain: String = name
-            .to_ascii_lowercase()
-            .chars()
-            .filter(|c| is_plain(*c))
-            .take(40)
-            .collect();
-        // The digest keeps names apart that are simplified to the same text.
-        if plain != name {
-            plain = format!("{plain}_{}", digest(&[name], 3));
-        }
-        let added = format!("{ADDED_PREFIX}{plain}");
+        let added = custom_attribute_name(name);
         self.claimed_attributes
             .insert(name.to_owned(), added.clone());
         Ok(Some(added))
     }
+}
+
+/// The name of the custom attribute that is added to Quorid's schema for a Keycloak user attribute.
+fn custom_attribute_name(name: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+    let mut plain: String = name
+        .to_ascii_lowercase()
+        .chars()
+        .filter(|c| is_plain(*c))
+        .take(40)
+        .collect();
+    // The digest keeps names apart that are simplified to the same text.
+    if plain != name {
+        plain = format!("{plain}_{}", digest(&[name], 3));
+    }
+    format!("{ADDED_PREFIX}{plain}")
 }
 
 /// Allocates usernames for clients and providers.
@@ -95,6 +100,7 @@ impl Names<'_> {
     /// Derives a free username from a client ID or a provider alias, and reserves it. Tries `ID`,
     /// then `ID-SUFFIX`, then `SUFFIX-2`, `SUFFIX-3` and so on.
     pub(super) fn allocate(&mut self, id: &str, suffix: &str) -> String {
+        // An ID may be a URL, such as a SAML entity ID. Its scheme is dropped.
         let id = id
             .rsplit_once("://")
             .map_or(id, |(_, rest)| rest)
@@ -166,7 +172,8 @@ impl Site {
         self.groups.all.len() - 1
     }
 
-    /// Whether the realm has a role with this id that needs no group, because all or none have it.
+    /// Whether this is the source ID of a built-in role that needs no group, because all users or
+    /// none have it.
     #[must_use]
     pub fn has_spare_role(&self, source_id: &str) -> bool {
         self.groups.spare_roles.contains(source_id)
@@ -191,16 +198,16 @@ fn restrictions(realm: &Realm) -> Vec<String> {
     let policies = list(realm.nested("clientPolicies", "policies"));
     let enabled = policies.filter(|policy| policy["enabled"] != false);
     restrictions.extend(enabled.map(|policy| {
-        format!(
-            "the client policy `{}` may have restricted it",
-            policy["name"].as_str().unwrap_or_default()
-        )
+        let name = policy["name"].as_str().unwrap_or_default();
+        format!("the client policy `{name}` may have restricted it")
     }));
     restrictions
 }
 
 /// Adds a note for each setting of the realm itself that is left out or works differently here.
 fn note_untranslated(realm: &Realm, notes: &mut Vec<String>) {
+    // `keys::others` yields the keys that are set but not in the given list of known ones, and
+    // `keys::loss` finds the advice for a feature that Quorid is known not to have.
     let mut unknown = Vec::new();
     for key in keys::others(&realm.rest, keys::REALM) {
         match keys::loss(&keys::REALM_LOSSES, key) {
@@ -209,17 +216,13 @@ fn note_untranslated(realm: &Realm, notes: &mut Vec<String>) {
         }
     }
     if let Some(Value::Object(attributes)) = realm.rest.get("attributes") {
-        unknown.extend(
-            keys::others(attributes, keys::REALM_ATTRIBUTES)
-                .filter(|key| !keys::has(keys::REALM, key)),
-        );
+        let others = keys::others(attributes, keys::REALM_ATTRIBUTES);
+        unknown.extend(others.filter(|key| !keys::has(keys::REALM, key)));
     }
     let mut note_left_out = |what: &str, names: Vec<&str>, advice: &str| {
         if !names.is_empty() {
-            notes.push(format!(
-                "the {what} `{}` are left out: {advice}",
-                names.join("`, `")
-            ));
+            let names = names.join("`, `");
+            notes.push(format!("the {what} `{names}` are left out: {advice}"));
         }
     };
     note_left_out(

@@ -22,14 +22,9 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     }
     // A start page that stays relative is on Keycloak's own host, and is left out.
     let start_page = absolute(source, text(&source.rest, "baseUrl"));
-    record.put(
-        APP_ADDRESS,
-        if start_page.starts_with('/') {
-            ""
-        } else {
-            &start_page
-        },
-    );
+    if !start_page.starts_with('/') {
+        record.put(APP_ADDRESS, &start_page);
+    }
     let mut redirects = source.redirect_uris.clone();
     if source.protocol() == SAML {
         // Quorid uses the first redirect URI as the default assertion consumer service.
@@ -39,32 +34,39 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
             redirects.insert(0, consumer.to_owned());
         }
     } else {
-        record.put(
-            LOGOUT_NOTICE_ADDRESS,
-            &absolute(source, &source.attribute("backchannel.logout.url")),
-        );
+        let backchannel = absolute(source, &source.attribute("backchannel.logout.url"));
+        record.put(LOGOUT_NOTICE_ADDRESS, &backchannel);
         // A wildcard would let any web site read the responses.
-        for origin in origins(source)
-            .iter()
-            .filter(|origin| !origin.contains('*'))
-        {
+        let origins = origins(source);
+        for origin in origins.iter().filter(|origin| !origin.contains('*')) {
             record.put(WEB_ORIGIN, origin);
         }
-        // Keycloak separates these URIs by `##`. `+` or an empty value stands for all redirect
-        // URIs, and `-` ends the list.
-        let logouts = source.attribute("post.logout.redirect.uris");
-        for address in logouts.split("##").take_while(|address| *address != "-") {
-            match address {
-                "" | "+" => redirects
-                    .iter()
-                    .for_each(|address| put(source, address, [LOGOUT_URI, LOGOUT_PATTERN], record)),
-                address => put(source, address, [LOGOUT_URI, LOGOUT_PATTERN], record),
-            }
-        }
+        put_logout_uris(source, record);
     }
     for address in &redirects {
         put(source, address, [REDIRECT_URI, REDIRECT_PATTERN], record);
     }
+    advise_exact_uris(record);
+    advise_path_wildcards(source, record);
+}
+
+/// Translates the post-logout redirect URIs. Keycloak separates them by `##`. `+` or an empty value
+/// stands for all redirect URIs, and `-` ends the list.
+fn put_logout_uris(source: &Client, record: &mut Record) {
+    let logouts = source.attribute("post.logout.redirect.uris");
+    for address in logouts.split("##").take_while(|address| *address != "-") {
+        if matches!(address, "" | "+") {
+            for redirect in &source.redirect_uris {
+                put(source, redirect, [LOGOUT_URI, LOGOUT_PATTERN], record);
+            }
+        } else {
+            put(source, address, [LOGOUT_URI, LOGOUT_PATTERN], record);
+        }
+    }
+}
+
+/// Tells the admin which patterns must be replaced by exact URIs.
+fn advise_exact_uris(record: &mut Record) {
     let mut patterns = [
         record.values(REDIRECT_PATTERN),
         record.values(LOGOUT_PATTERN),
@@ -79,7 +81,6 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
         );
         record.advise(text, "app show", "");
     }
-    advise_path_wildcards(source, record);
 }
 
 /// Suggests `--path-wildcards`, which allows all paths below a redirect URI, as a replacement for
@@ -120,7 +121,7 @@ fn advise_path_wildcards(source: &Client, record: &mut Record) {
     }
 }
 
-/// The value of the claim `allowed-origins`.
+/// The client's web origins, including wildcards. They are also the claim `allowed-origins`.
 pub(super) fn origins(source: &Client) -> Vec<String> {
     let mut origins = Vec::new();
     for origin in texts(source.rest.get("webOrigins")).filter(|origin| !origin.is_empty()) {

@@ -46,8 +46,8 @@ pub(super) struct Mappers<'a, 'r> {
     pub(super) source: &'a realm::Client,
     /// The translated client, which receives the values, notes and restrictions.
     pub(super) client: &'a mut Client,
-    /// Name of the scope; empty for the client.
-    pub(super) scope: &'a str,
+    /// Stored name of the client scope; `None` for the client's own mappers.
+    pub(super) scope: Option<&'a str>,
     /// Prefix of each stored value: `[SCOPE]` if the value applies only when that scope is granted,
     /// and empty if it always applies.
     pub(super) condition: &'a str,
@@ -104,13 +104,10 @@ impl Mappers<'_, '_> {
     }
 
     fn oidc(&mut self, kind: &str, config: Config<'_>) -> Mapped {
-        let claim = config.text("claim.name");
         // The audience-resolve and allowed-origins mappers also apply if this setting is missing.
         let is_in_access_token =
             config.0["access.token.claim"].is_null() || config.is_true("access.token.claim");
         match kind {
-            // The order matters: the arms before the `CLAIM_TARGETS` check also apply to a mapper
-            // that enables no target.
             "oidc-audience-resolve-mapper" if is_in_access_token => {
                 self.put(TOKEN_AUDIENCE, ROLE_OWNERS)
             }
@@ -120,16 +117,23 @@ impl Mappers<'_, '_> {
             "oidc-hardcoded-role-mapper" => self.fixed_role(config),
             "oidc-sha256-pairwise-sub-mapper" => Err("`sub` is always the user's ID".to_owned()),
             "oidc-acr-mapper" | "oidc-sub-mapper" | "oidc-organization-membership-mapper" => Ok(()),
-            _ if !CLAIM_TARGETS.iter().any(|place| config.is_true(place)) => Ok(()),
-            "oidc-full-name-mapper" => self.standard_claim("profile", "name"),
-            // No user has a postal address, so nothing is lost.
-            "oidc-address-mapper"
-                if ADDRESS_ATTRIBUTES
-                    .iter()
-                    .all(|name| !self.context.survey.attributes.contains(*name)) =>
-            {
-                Ok(())
+            _ if CLAIM_TARGETS.iter().any(|target| config.is_true(target)) => {
+                self.oidc_claim(kind, config)
             }
+            // Its claim appears in no token or response.
+            _ => Ok(()),
+        }
+    }
+
+    /// Translates an OIDC mapper that enables at least one of the `CLAIM_TARGETS`.
+    fn oidc_claim(&mut self, kind: &str, config: Config<'_>) -> Mapped {
+        let claim = config.text("claim.name");
+        let is_in_use = |name: &&str| self.context.survey.attributes.contains(*name);
+        let any_user_has_address = ADDRESS_ATTRIBUTES.iter().any(is_in_use);
+        match kind {
+            "oidc-full-name-mapper" => self.standard_claim("profile", "name"),
+            // Postal addresses are not supported, but without any, nothing is lost.
+            "oidc-address-mapper" if !any_user_has_address => Ok(()),
             "oidc-usermodel-property-mapper" | "oidc-usermodel-attribute-mapper" => {
                 self.attribute(claim, config)
             }
@@ -207,8 +211,10 @@ impl Mappers<'_, '_> {
             .map_or(Ok(()), |template| self.claim(claim, &template))
     }
 
-    /// The template for a property or an attribute of users; `None` if no user has it. `mode`
-    /// selects the values of an attribute: `first`, `all`, or `json` for the first one as JSON.
+    /// The template for a property or an attribute of users; `None` if no user has it.
+    ///
+    /// An attribute becomes the placeholder `{MODE:NAME}`, in which `mode` selects its values:
+    /// `first`, `all`, or `json` for the first one as JSON.
     fn template_for(&mut self, attribute: &str, mode: &str) -> Result<Option<String>, String> {
         if let Some((claim, ..)) = STANDARD_CLAIMS
             .iter()
@@ -232,7 +238,7 @@ impl Mappers<'_, '_> {
     /// that scope, nothing is needed. A mapper that always applies makes it a default scope.
     /// Otherwise the claim is mapped under the mapper's condition.
     fn standard_claim(&mut self, scope: &str, claim: &str) -> Mapped {
-        if self.scope == scope {
+        if self.scope == Some(scope) {
             Ok(())
         } else if self.condition.is_empty() {
             self.put(DEFAULT_SCOPE, scope)
@@ -246,6 +252,8 @@ impl Mappers<'_, '_> {
     fn client_roles(&mut self, claim: &str, config: Config<'_>) -> Mapped {
         let owner = config.text("usermodel.clientRoleMapping.clientId");
         let prefix = config.text("usermodel.clientRoleMapping.rolePrefix");
+        // Keycloak makes a claim for each client out of `${client_id}`. `{resource_access}` is the
+        // object that holds all of them in the usual shape.
         if owner.is_empty()
             && prefix.is_empty()
             && let Some(name) = claim.strip_suffix(".${client_id}.roles")
@@ -258,12 +266,12 @@ impl Mappers<'_, '_> {
             );
         }
         let claim = claim.replace("${client_id}", &owner.replace('.', "\\."));
-        let source = if owner.is_empty() {
-            "client_roles".to_owned()
+        let placeholder = if owner.is_empty() {
+            "{client_roles}".to_owned()
         } else {
-            format!("client_roles:{owner}")
+            format!("{{client_roles:{owner}}}")
         };
-        self.claim(&claim, &format!("{prefix}{{{source}}}"))
+        self.claim(&claim, &format!("{prefix}{placeholder}"))
     }
 
     fn audience(&mut self, config: Config<'_>) -> Mapped {
@@ -308,6 +316,7 @@ impl Mappers<'_, '_> {
         self.put(MAPPED_CLAIM, &format!("{name}={template}"))
     }
 
+    /// Stores a value under the condition of these mappers.
     fn put(&mut self, attribute: AttributeNumber, value: &str) -> Mapped {
         self.client
             .record
@@ -320,8 +329,8 @@ impl Mappers<'_, '_> {
 /// they lose their backslashes.
 fn claim_name(name: &str) -> Result<String, String> {
     let is_uri = name.contains("://") || name.starts_with("urn:");
-    let is_nested_uri = is_uri && name.replace("\\.", "").contains('.');
-    if is_nested_uri || name.starts_with('[') {
+    let has_unescaped_dot = name.replace("\\.", "").contains('.');
+    if (is_uri && has_unescaped_dot) || name.starts_with('[') {
         return Err(format!("the name `{name}` is not supported"));
     }
     let name = if is_uri {
