@@ -32,8 +32,8 @@ const TOTALS: [&str; 9] = [
     "gesamtergebnis",
 ];
 const EMPTY: &str = "it is empty: did the export fail?";
-/// Number of bytes that are skipped of a line that is too long, before the reader gives up on the
-/// whole file.
+/// How many more bytes the reader skips to find the end of a line that is too long. After that, it
+/// gives up on the whole file.
 pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of a CSV record, of a line with a JSON object, or of an element of a JSON array
@@ -51,7 +51,7 @@ pub(super) const ACCOUNT_LINE: ImportLineLengthLimit = ImportLineLengthLimit {
     exceeded: "the line is longer than 65,536 bytes",
 };
 
-/// Columns of an import file whose lines describe objects of one type: accounts or groups.
+/// Parses the lines of an import file into objects of one type: accounts or groups.
 pub trait ImportLineParser: Clone {
     /// Account or group that is parsed from one line of an import file.
     type Line;
@@ -237,18 +237,18 @@ enum FormatReader<R, C: ImportLineParser> {
         reader: Box<CsvReader<R>>,
         header: CsvHeader<C::Field>,
         /// Cells of the header, which are repeated in a file that was concatenated from several.
-        names: Vec<Vec<u8>>,
-        columns: C,
+        raw_header: Vec<Vec<u8>>,
+        parser: C,
     },
     Jsonl {
         input: TextDecodingReader<R>,
-        columns: C,
+        parser: C,
     },
     /// A JSON array. `is_in_object` says whether an object wraps it, as in `{"users": [...]}`.
     Array {
         input: TextDecodingReader<R>,
         is_in_object: bool,
-        columns: C,
+        parser: C,
     },
     /// Accounts of a file that was read whole when it was opened: LDIF, whose entries refer to each
     /// other, htpasswd or Authelia.
@@ -318,12 +318,12 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
 
 impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Opens a CSV file and reads its header.
-    pub fn open_csv(input: TextDecodingReader<R>, columns: &C) -> Result<Self, String> {
-        let (reader, names, _) = read_header(input, columns)?;
+    pub fn open_csv(input: TextDecodingReader<R>, parser: &C) -> Result<Self, String> {
+        let (reader, raw_header, _) = read_header(input, parser)?;
         // Fail if the header is not valid in the encoding of the file.
-        reader.input().decoded(&names.concat())?;
-        let texts = trimmed(&names);
-        let header = columns
+        reader.input().decoded(&raw_header.concat())?;
+        let texts = trimmed(&raw_header);
+        let header = parser
             .of_header(&texts)
             .map_err(|why| foreign::without_hashes(&why))?;
         let fields = header.fields.iter();
@@ -334,18 +334,18 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             ..Self::new(FormatReader::Csv {
                 reader: Box::new(reader),
                 header,
-                names,
-                columns: columns.clone(),
+                raw_header,
+                parser: parser.clone(),
             })
         })
     }
 
     /// Opens a JSON file. Detects whether it has one object on each line, an array of objects, or
     /// an object with such an array.
-    pub fn open_json(mut input: TextDecodingReader<R>, columns: C) -> Result<Self, String> {
+    pub fn open_json(mut input: TextDecodingReader<R>, parser: C) -> Result<Self, String> {
         reject_utf16(&mut input)?;
         let failed = |error: io::Error| error.to_string();
-        let is_array_key = |key: &str| C::ARRAY_KEYS.contains(&key) && !columns.knows(key);
+        let is_array_key = |key: &str| C::ARRAY_KEYS.contains(&key) && !parser.knows(key);
         let ahead = input.ahead_until(|ahead| JsonFileShape::detect(ahead, is_array_key).is_some());
         let ahead = ahead.map_err(failed)?;
         if let Some(JsonFileShape::Array {
@@ -358,7 +358,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             return Ok(Self::new(FormatReader::Array {
                 input,
                 is_in_object,
-                columns,
+                parser,
             }));
         }
         if foreign::is_realm(ahead) {
@@ -378,21 +378,18 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             }
             Some(_) => {}
         }
-        Ok(Self::new(FormatReader::Jsonl { input, columns }))
+        Ok(Self::new(FormatReader::Jsonl { input, parser }))
     }
 
     /// The fields that the columns of a CSV file are stored in, such as `expires` for `last_day`.
     /// Other files have none.
     pub fn header_fields(&self) -> Vec<C::Field> {
-        let FormatReader::Csv {
-            header, columns, ..
-        } = &self.format
-        else {
+        let FormatReader::Csv { header, parser, .. } = &self.format else {
             return Vec::new();
         };
         let fields = header.fields.iter();
         fields
-            .map(|(field, _)| columns.stored_field(*field))
+            .map(|(field, _)| parser.stored_field(*field))
             .collect()
     }
 }
@@ -403,6 +400,7 @@ impl<R: BufRead, C: ImportLineParser> Iterator for ImportFileReader<R, C> {
     fn next(&mut self) -> Option<Self::Item> {
         while !self.ended {
             let next = self.next_line();
+            // Both an error and the end of the file are final.
             self.ended = !matches!(next, Ok(Some(_)));
             let Ok(Some(mut line)) = next else {
                 return next.transpose();
@@ -428,10 +426,10 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
             FormatReader::Csv {
                 reader,
                 header,
-                names,
-                columns,
+                raw_header,
+                parser,
             } => {
-                let Some(record) = next_row::<R, C>(reader, names, &mut self.warnings)? else {
+                let Some(record) = next_row::<R, C>(reader, raw_header, &mut self.warnings)? else {
                     return Ok(None);
                 };
                 check_complete(&record, header.count, self.is_strict)?;
@@ -442,15 +440,15 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
                 Ok(Some(ParsedImportLine {
                     number: record.line,
                     bytes: reader.input().position(),
-                    content: csv_line(record, reader.input(), names, header, columns),
+                    content: csv_line(record, reader.input(), raw_header, header, parser),
                 }))
             }
-            FormatReader::Jsonl { input, columns } => next_json(input, columns),
+            FormatReader::Jsonl { input, parser } => next_json(input, parser),
             FormatReader::Array {
                 input,
                 is_in_object,
-                columns,
-            } => next_element(input, *is_in_object, columns),
+                parser,
+            } => next_element(input, *is_in_object, parser),
             FormatReader::Entries(lines) => lines.next().transpose(),
         }
     }
@@ -458,10 +456,10 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Asks the parser for its verdict on a valid CSV or JSON line.
     fn review(&self, line: &mut ParsedImportLine<C::Line>) -> Option<Verdict> {
         match &self.format {
-            FormatReader::Csv { columns, .. }
-            | FormatReader::Jsonl { columns, .. }
-            | FormatReader::Array { columns, .. } => {
-                columns.review(line.content.as_mut().ok()?, &self.column_names)
+            FormatReader::Csv { parser, .. }
+            | FormatReader::Jsonl { parser, .. }
+            | FormatReader::Array { parser, .. } => {
+                parser.review(line.content.as_mut().ok()?, &self.column_names)
             }
             FormatReader::Entries(_) => None,
         }
@@ -535,19 +533,13 @@ type CsvCells = Vec<Vec<u8>>;
 /// following record if the search has already consumed it.
 fn read_header<R: BufRead, C: ImportLineParser>(
     mut input: TextDecodingReader<R>,
-    columns: &C,
+    parser: &C,
 ) -> Result<(CsvReader<R>, CsvCells, Option<CsvCells>), String> {
     reject_utf16(&mut input)?;
-    let is_column = |name: &str| !name.is_empty() && columns.knows(name);
+    let is_column = |name: &str| !name.is_empty() && parser.knows(name);
     let mut reader =
         CsvReader::open(input, C::LIMIT, is_column).map_err(|error| error.to_string())?;
     let mut skipped: Vec<CsvCells> = Vec::new();
-    let filled_cells = |cells: &CsvCells| {
-        cells
-            .iter()
-            .filter(|cell| !cell.trim_ascii().is_empty())
-            .count()
-    };
     while skipped.len() <= TITLE_LINES_MAX {
         let Some(record) = reader.next_record().map_err(|error| error.to_string())? else {
             break;
@@ -560,22 +552,31 @@ fn read_header<R: BufRead, C: ImportLineParser>(
         // A title or a value may be a word that also names a column, such as `Groups` or `active`.
         // So a record with a single cell, or with one known name and no more cells than a skipped
         // record, counts as the header only if it parses as one.
-        let may_be_data = filled_cells(&cells) == 1
-            || (known == 1
-                && skipped
-                    .iter()
-                    .any(|other| filled_cells(other) >= filled_cells(&cells)));
-        if known > 0 && (!may_be_data || columns.of_header(&names).is_ok()) {
+        let width = filled_cells(&cells);
+        let is_widest = skipped.iter().all(|other| filled_cells(other) < width);
+        let may_be_data = width == 1 || (known == 1 && !is_widest);
+        if known > 0 && (!may_be_data || parser.of_header(&names).is_ok()) {
             return Ok((reader, cells, None));
         }
         skipped.push(cells);
     }
+    // No record qualifies as the header. Take the first with several cells, or else the very first.
     let header_index = skipped.iter().position(|cells| filled_cells(cells) > 1);
     let mut records = skipped.into_iter().skip(header_index.unwrap_or(0));
     let header = records
         .next()
         .ok_or("the file ends before its header line")?;
     Ok((reader, header, records.next()))
+}
+
+fn is_blank(cells: &[Vec<u8>]) -> bool {
+    cells.iter().all(|cell| cell.trim_ascii().is_empty())
+}
+
+/// Number of cells that are not blank.
+fn filled_cells(cells: &[Vec<u8>]) -> usize {
+    let filled = cells.iter().filter(|cell| !cell.trim_ascii().is_empty());
+    filled.count()
 }
 
 fn trimmed(cells: &[Vec<u8>]) -> Vec<String> {
@@ -586,16 +587,15 @@ fn trimmed(cells: &[Vec<u8>]) -> Vec<String> {
 /// Returns the next CSV record that is neither empty, the header again, nor a total.
 fn next_row<R: BufRead, C: ImportLineParser>(
     reader: &mut CsvReader<R>,
-    names: &[Vec<u8>],
+    raw_header: &[Vec<u8>],
     warnings: &mut Vec<(u64, String)>,
 ) -> Result<Option<CsvRecord>, ImportReadError> {
     while let Some(record) = reader.next_record()? {
         match &record.fields {
-            Ok(cells)
-                if cells == names || cells.iter().all(|cell| cell.trim_ascii().is_empty()) => {}
+            Ok(cells) if cells == raw_header || is_blank(cells) => {}
             // The end of a code block that was copied from Markdown.
             Ok(cells) if cells == &[b"```"] => {}
-            Ok(cells) if C::SKIPS_TOTALS && names.len() > 1 && is_total(cells) => {
+            Ok(cells) if C::SKIPS_TOTALS && raw_header.len() > 1 && is_total(cells) => {
                 warnings.push((
                     record.line,
                     "skipped, because it is a row of totals".to_owned(),
@@ -640,13 +640,13 @@ fn check_complete(
     Err(ImportReadError::truncated(record.line, why))
 }
 
-/// Converts a CSV record to an account or group. `names` has the untrimmed cells of the header.
+/// Converts a CSV record to an account or group. `raw_header` has the untrimmed header cells.
 fn csv_line<C: ImportLineParser>(
     record: CsvRecord,
     input: &TextDecodingReader<impl BufRead>,
-    names: &[Vec<u8>],
+    raw_header: &[Vec<u8>],
     header: &CsvHeader<C::Field>,
-    columns: &C,
+    parser: &C,
 ) -> Result<C::Line, InvalidImportLine> {
     let mut fields = record
         .fields
@@ -655,30 +655,7 @@ fn csv_line<C: ImportLineParser>(
     let name = name.map(|field| String::from_utf8_lossy(field).into_owned());
     let bad =
         |message: String| InvalidImportLine::new(name.as_deref().unwrap_or_default(), message);
-    if fields
-        .iter()
-        .skip(header.count)
-        .any(|field| !field.trim_ascii().is_empty())
-    {
-        return Err(bad(format!(
-            "{} fields instead of {}; a field that contains a separator needs quotes",
-            fields.len(),
-            header.count
-        )));
-    }
-    if fields.len() < header.count
-        && header
-            .fields
-            .iter()
-            .any(|(field, _)| C::limits_logins(*field))
-    {
-        return Err(bad(format!(
-            "{} fields instead of {}; add separators for the empty fields, because one of the columns controls who \
-             can log in",
-            fields.len(),
-            header.count
-        )));
-    }
+    check_field_count::<C>(&fields, header).map_err(bad)?;
     // Spreadsheets and users leave out the empty cells at the end of a row.
     fields.resize(header.count, Vec::new());
     let has_value = |index: &&usize| !fields[**index].trim_ascii().is_empty();
@@ -694,24 +671,45 @@ fn csv_line<C: ImportLineParser>(
             .decoded(&fields[*index])
             .map_err(|why| bad(why.to_owned()))?;
         // After a header such as `login_name, password`, the space is no part of the password.
-        if names[*index].starts_with(b" ") {
+        if raw_header[*index].starts_with(b" ") {
             text = text.trim_start_matches(' ');
         }
         if !text.trim().is_empty() {
-            columns
+            parser
                 .put(&mut line, *field, C::values_in(*field, text))
                 .map_err(bad)?;
         }
     }
-    columns
-        .finish_line(line, header.name.is_some())
-        .map_err(bad)
+    parser.finish_line(line, header.name.is_some()).map_err(bad)
+}
+
+/// Fails if the number of fields in a record suggests that its values are in the wrong columns.
+fn check_field_count<C: ImportLineParser>(
+    fields: &[Vec<u8>],
+    header: &CsvHeader<C::Field>,
+) -> Result<(), String> {
+    let found = fields.len();
+    let expected = header.count;
+    let mut surplus = fields.iter().skip(expected);
+    if surplus.any(|field| !field.trim_ascii().is_empty()) {
+        return Err(format!(
+            "{found} fields instead of {expected}; a field that contains a separator needs quotes"
+        ));
+    }
+    let limits_logins = |(field, _): &(C::Field, usize)| C::limits_logins(*field);
+    if found < expected && header.fields.iter().any(limits_logins) {
+        return Err(format!(
+            "{found} fields instead of {expected}; add separators for the empty fields, because one of the columns controls who \
+             can log in"
+        ));
+    }
+    Ok(())
 }
 
 /// Reads the next line of a JSON Lines file that is not blank.
 fn next_json<R: BufRead, C: ImportLineParser>(
     input: &mut TextDecodingReader<R>,
-    columns: &C,
+    parser: &C,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let limit = C::LIMIT;
     loop {
@@ -744,8 +742,9 @@ fn next_json<R: BufRead, C: ImportLineParser>(
             // off inside a character instead, which the JSON parser reports below.
             Err(InvalidImportLine::new("", why))
         } else {
-            match columns.of_json(&text) {
+            match parser.of_json(&text) {
                 Ok(content) => content,
+                // With CR as the line end, several objects were read as one line.
                 Err(_) if text.trim_ascii_end().contains(&b'\r') => {
                     Err(InvalidImportLine::new("", CARRIAGE_RETURNS))
                 }
@@ -772,7 +771,7 @@ fn next_json<R: BufRead, C: ImportLineParser>(
 fn next_element<R: BufRead, C: ImportLineParser>(
     input: &mut TextDecodingReader<R>,
     is_in_object: bool,
-    columns: &C,
+    parser: &C,
 ) -> Result<Option<ParsedImportLine<C::Line>>, ImportReadError> {
     let bytes_max = C::LIMIT.bytes + SKIPPED_BYTES_MAX;
     let Some((number, text)) = array_reader::next_element(input, is_in_object, bytes_max)? else {
@@ -783,7 +782,7 @@ fn next_element<R: BufRead, C: ImportLineParser>(
     } else if let Err(why) = input.decoded(&text) {
         Err(InvalidImportLine::new("", why))
     } else {
-        let parsed = columns.of_json(&text);
+        let parsed = parser.of_json(&text);
         parsed.unwrap_or_else(|error| Err(json::bad_line(&error, number)))
     };
     Ok(Some(ParsedImportLine {

@@ -27,6 +27,7 @@ pub(crate) struct Conventions {
 #[derive(Debug, Default)]
 pub struct Row {
     pub(crate) account: ParsedAccount,
+    /// Whether a status column says that the user is hired, but has not started yet.
     is_pre_hire: bool,
     invalid_dates: Vec<InvalidDate>,
 }
@@ -95,7 +96,8 @@ impl Conventions {
                 Ok(())
             }
             (AccountField::LastDay, [text]) => {
-                if let Some(end) = self.date(row, field, "expires", text, Boundary::LastDay) {
+                if let Some(end) = self.convert_date(row, field, "expires", text, Boundary::LastDay)
+                {
                     row.account.limit_logins("expires", end);
                 }
                 Ok(())
@@ -108,15 +110,17 @@ impl Conventions {
                 } else {
                     Boundary::End
                 };
-                let time = self.date(row, field, &attribute.name, text, boundary);
+                let time = self.convert_date(row, field, &attribute.name, text, boundary);
                 row.account.put(field, time.into_iter().collect::<Vec<_>>())
             }
             _ => row.account.put(field, values),
         }
     }
 
-    /// Converts a date. An empty or invalid one is recorded in the row.
-    fn date(
+    /// Converts the date in `field` to a value for `attribute`. Returns `None` for an empty date,
+    /// which is added to the account's `nulls`, and for an invalid one, which [`Row::finish`]
+    /// reports.
+    fn convert_date(
         &self,
         row: &mut Row,
         field: AccountField<'_>,
@@ -152,7 +156,8 @@ impl Row {
                 text,
                 why,
             } = date;
-            // A sync reports only this message if the rest of the row is unchanged.
+            // Every invalid date is noted in `left_out`. A sync reports only that note if the rest
+            // of the row is unchanged. Setting `invalid_date` is what rejects the row.
             let message = left_out(&field, &text, format!("it {why}"));
             account.left_out.push(message);
             if !is_disabled {
@@ -161,7 +166,8 @@ impl Row {
             }
             account.invalid_attributes.push(attribute);
         }
-        // Without a start date, only the status keeps a new hire out before the first day.
+        // A new hire must not log in before the first day. `valid_from` normally ensures that.
+        // Without it, the account is disabled.
         let is_rejected = account.invalid_date.is_some();
         if self.is_pre_hire && !is_rejected && account.value("valid_from").is_none() {
             account.limit_logins("disabled", true.to_string());

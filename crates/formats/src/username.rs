@@ -15,7 +15,11 @@ pub(crate) struct Template(Vec<Part>);
 #[derive(Clone, Debug)]
 enum Part {
     Text(String),
-    Value { source: Source, chars_max: usize },
+    /// A placeholder. `chars_max` is `usize::MAX` unless it has a limit, as in `{given_name:1}`.
+    Value {
+        source: Source,
+        chars_max: usize,
+    },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +47,7 @@ impl Template {
                  '{{given_name:1}}{{family_name}}'"
             )
         };
+        // The first piece is literal text. Each later one has the form `placeholder}literal`.
         let mut pieces = text.split('{');
         let mut parts = vec![Part::Text(pieces.next().unwrap_or_default().to_owned())];
         for piece in pieces {
@@ -147,6 +152,7 @@ fn simplified(name: &str) -> String {
         // The first part of the canonical decomposition is the letter without its accents.
         let mut base = None;
         decompose_canonical(letter, |part| base = base.or(Some(part)));
+        // A base that is not ASCII is ignored, so that other scripts keep their marks.
         match base.filter(char::is_ascii).unwrap_or(letter) {
             'ß' => simple.push_str("ss"),
             'æ' => simple.push_str("ae"),

@@ -41,6 +41,7 @@ pub struct BackupPlaces {
 }
 
 impl BackupPlaces {
+    /// Returns each place, with the latest state of its archive filled in.
     pub(crate) fn all(&self) -> BTreeMap<PlaceKind, BackupPlace> {
         let mut places = self.places.lock().clone();
         for (kind, place) in &mut places {
@@ -70,8 +71,9 @@ pub fn archive_problem(place: &BackupPlace, now: Time) -> Option<String> {
         return Some(format!("archiving is interrupted: {}", archive.error));
     }
     let until = Time(archive.recoverable_time_ms);
-    (until.0 > 0 && until.after(ARCHIVE_LAG_MAX_MS) < now)
-        .then(|| format!("archiving is behind: changes since {until} are not archived"))
+    // `after` adds a duration to a time.
+    let is_behind = until.0 > 0 && until.after(ARCHIVE_LAG_MAX_MS) < now;
+    is_behind.then(|| format!("archiving is behind: changes since {until} are not archived"))
 }
 
 impl Frontend {
@@ -101,8 +103,10 @@ impl Frontend {
     /// Records the state of a place, or that this server no longer uses it.
     pub fn note_backups(&self, kind: PlaceKind, place: Option<BackupPlace>) {
         let mut places = self.backups.places.lock();
-        places.remove(&kind);
-        places.extend(place.map(|place| (kind, place)));
+        match place {
+            Some(place) => places.insert(kind, place),
+            None => places.remove(&kind),
+        };
         // The time of the newest backup among the qualifying places, in Unix seconds; 0 if none.
         let newest = |qualifies: fn(&BackupPlace) -> bool| {
             let times = places
@@ -133,8 +137,9 @@ impl Frontend {
 /// younger than two of its intervals, and is either remote or made by more than one server.
 fn gap(places: &[BackupPlace], now: Time) -> Option<&'static str> {
     let is_recent = |place: &&BackupPlace| {
-        place.time_ms > 0
-            && now.0.saturating_sub(place.time_ms) < 2 * 60_000 * u64::from(place.every_minutes)
+        let interval_ms = 60_000 * u64::from(place.every_minutes);
+        let has_backup = place.time_ms > 0;
+        has_backup && now.0.saturating_sub(place.time_ms) < 2 * interval_ms
     };
     let recent: Vec<_> = places.iter().filter(is_recent).collect();
     let complete: Vec<_> = recent.iter().filter(|place| !place.lacks_secret).collect();

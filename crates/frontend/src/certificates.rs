@@ -115,7 +115,8 @@ impl Frontend {
             let name = CommonName::from_certificate(&server.server);
             let revoked_until = self.service.certificates().renewals_revoked_until(&name)?;
             let renewals = stored.value.renewals_of(&server.server);
-            // New renewals must be signed later than both the stored ones and the last revocation.
+            // Tell the admin the time after which `add_renewals` requires new ones to be signed:
+            // that of the stored renewals or of the last revocation, whichever is later.
             server.renewals_signed_ms = renewals
                 .map_or(revoked_until, |renewals| renewals.signed.max(revoked_until))
                 .0;
@@ -238,13 +239,15 @@ impl Frontend {
         Ok(site.backups.recipients)
     }
 
+    /// Describes the ACME certificate and the attempts to get the next one. A certificate whose key
+    /// was lost is reported as absent.
     pub(crate) fn acme_status(&self, mut acme: Acme) -> AcmeStatus {
         if self.lacks_certificate(&acme) {
             acme.certificate = None;
         }
         let keys = self.service.certificates().acme_keys();
         let now = self.clock.now();
-        let is_pending = keys
+        let needs_certificate = keys
             .as_ref()
             .is_ok_and(|keys| acme.needs_certificate(keys.host(), &keys.secret(), now));
         // Attempts for an earlier host name are not reported.
@@ -255,7 +258,7 @@ impl Frontend {
             Default::default()
         };
         let next_attempt = match &acme.certificate {
-            Some(certificate) if !is_pending => certificate.renews_at(),
+            Some(certificate) if !needs_certificate => certificate.renews_at(),
             Some(_) | None => attempts.retry_at.max(now),
         };
         let certificate = acme
@@ -266,7 +269,7 @@ impl Frontend {
             settings: Some(acme_message(acme.settings)),
             host,
             expires_ms,
-            is_pending,
+            is_pending: needs_certificate,
             next_attempt_ms: next_attempt.0,
             attempts: attempts.count,
             error: attempts.error,
@@ -296,7 +299,8 @@ impl Frontend {
         Ok(())
     }
 
-    /// Validates the renewals of one server, and stores them in place of its outdated ones.
+    /// Validates the renewals of one server, and stores them in place of its outdated ones. They
+    /// must share an *original*: the server certificate that they renew.
     fn add_renewals(
         &self,
         stored_certificates: &mut Certificates,
@@ -317,8 +321,8 @@ impl Frontend {
         if !new.certificates.iter().all(has_same_original) {
             return Err(mismatch());
         }
-        // Keep the stored renewals: the server may be using them, and replacing them would revoke
-        // them.
+        // If this original already has valid renewals, ignore the new ones. The server may be using
+        // the stored ones, and replacing them would revoke them.
         if self.has_renewals(stored_certificates, server.as_str(), first)? {
             return Ok(());
         }
@@ -366,12 +370,15 @@ impl Frontend {
             && first.is_some_and(|first| have_same_original(first, certificate)))
     }
 
-    /// Whether the certificate's key was lost with its cluster secret, or there is no certificate.
+    /// Whether the cluster has no usable ACME certificate: there is none, or its private key cannot
+    /// be decrypted because it was lost with its cluster secret. While this server has no ACME keys
+    /// to try, a stored certificate counts as usable.
     fn lacks_certificate(&self, acme: &Acme) -> bool {
         let keys = self.service.certificates().acme_keys();
-        let certificate = acme.certificate.as_ref();
-        certificate
-            .is_none_or(|certificate| keys.is_ok_and(|keys| keys.open(&certificate.key).is_none()))
+        let Some(certificate) = &acme.certificate else {
+            return true;
+        };
+        keys.is_ok_and(|keys| keys.open(&certificate.key).is_none())
     }
 
     /// Validates the requested ACME settings, and converts them for storage. Without a new key for
@@ -384,7 +391,8 @@ impl Frontend {
         stored: &AcmeSettings,
     ) -> Result<AcmeSettings, SsoUpdateError> {
         let keys = self.service.certificates().acme_keys()?;
-        let eab_key = check_acme(keys.host(), requested, &request.eab_key)?;
+        let new_key = check_acme(keys.host(), requested, &request.eab_key)?;
+        // An ACME directory URL identifies the CA (RFC 8555, section 7.1.1).
         let directory = match requested.directory.as_str() {
             "" => LETS_ENCRYPT,
             directory => directory,
@@ -395,10 +403,11 @@ impl Frontend {
                 "you must accept the CA's terms of service",
             ));
         }
+        // The key is stored encrypted. Without a key ID, there is no binding and so no key.
         let eab_key = if requested.eab_id.is_empty() {
             Vec::new()
-        } else if !eab_key.is_empty() {
-            keys.wrap(&eab_key)
+        } else if !new_key.is_empty() {
+            keys.wrap(&new_key)
         } else if directory == stored.directory && requested.eab_id == stored.eab_id {
             stored.eab_key.clone()
         } else {

@@ -33,7 +33,7 @@ impl Frontend {
         let certificates = self.service.certificates();
         certificates.authorize_checks(caller).await?;
         let cluster_report = self.all_servers_within(age_max).await?;
-        let report = cluster_report.site();
+        let site_report = cluster_report.site();
         let issuer = self.issuer();
         let url = issuer.as_ref().map(|issuer| issuer.url.clone());
         let servers = cluster_report
@@ -42,6 +42,7 @@ impl Frontend {
             .map(|member| self.examine(member, url.as_ref()));
         let mut servers = join_all(servers).await;
         let stored = certificates.stored()?;
+        // Servers do not report whether they have renewals. The stored certificates say that.
         for reported in servers
             .iter_mut()
             .flat_map(|server| &mut server.certificates)
@@ -49,6 +50,7 @@ impl Frontend {
             reported.has_renewals =
                 self.has_renewals(&stored, &reported.server, &reported.certificate)?;
         }
+        // Look up the public host name only if some server responds to the public URL.
         let mut dns = Vec::new();
         if let Some(url) = &url
             && servers.iter().any(|server| server.probe.is_ok())
@@ -71,15 +73,18 @@ impl Frontend {
         let has_admin_email = admins
             .iter()
             .any(|admin| !admin.text(quorid_directory::MAIL).is_empty());
+        let acme = stored.acme.as_ref();
+        let has_acme_contact = acme.is_some_and(|acme| !acme.settings.email.is_empty());
         let mut admins_without_recovery = Vec::new();
         for admin in &admins {
             let factors = self.service.factors();
             let methods = factors.working_methods(&admin.id, self.email().is_some())?;
+            // A gap is a reason why losing one credential would lock the admin out.
             if methods.gap.is_some() {
                 admins_without_recovery.push(admin.name().to_owned());
             }
         }
-        let backup_keys = self.backup_recipients(&report)?;
+        let backup_keys = self.backup_recipients(&site_report)?;
         let site = self.service.sso().site()?;
         let now = self.clock.now();
         Ok(findings::judge(&Facts {
@@ -105,21 +110,18 @@ impl Frontend {
                 .any(|key| self.expiry.trusts(&key.ca_fingerprint)),
             has_backup_key: !backup_keys.is_empty(),
             backup_key_opens_ca: stored.is_sealed_to(&backup_keys),
-            backup_gap: self.backup_gap(&report.places),
-            archive_problem: report.places.iter().find_map(|place| {
+            backup_gap: self.backup_gap(&site_report.places),
+            archive_problem: site_report.places.iter().find_map(|place| {
                 let problem = backups::archive_problem(place, now)?;
                 Some(format!("{} at {}: {problem}", place.location, place.server))
             }),
-            backup_error: report
+            backup_error: site_report
                 .places
                 .iter()
                 .find(|place| !place.error.is_empty())
                 .cloned(),
             has_site_email: site.is_some_and(|site| site.mail.is_some()),
-            has_admin_email: has_admin_email
-                || stored
-                    .acme
-                    .is_some_and(|acme| !acme.settings.email.is_empty()),
+            has_admin_email: has_admin_email || has_acme_contact,
             has_name: issuer.is_some_and(|issuer| !issuer.appearance.name.is_empty()),
             // A single user is assumed to be the admin who set up the cluster.
             has_users: users.len() > 1,
@@ -148,13 +150,15 @@ impl Frontend {
             probe: Err("it is not responding".to_owned()),
         };
         let endpoint = member.member.server.client_address.parse::<Endpoint>();
+        // The probe needs a public URL, a server that has responded, and its address.
         let (Some(url), Some(_), Ok(endpoint)) = (url, report, endpoint) else {
             return server;
         };
         // Request the public URL directly at this server's host, bypassing DNS. Any HTTP response
         // counts, whatever its status.
         server.addresses = self.resolve(endpoint.host()).await;
-        let target = if endpoint.host().contains(':') {
+        let is_ipv6 = endpoint.host().contains(':');
+        let target = if is_ipv6 {
             format!("[{}]:{}", endpoint.host(), url.port())
         } else {
             format!("{}:{}", endpoint.host(), url.port())

@@ -166,7 +166,7 @@ impl Metrics {
         clock: &dyn Clock,
         revision: impl Fn() -> Revision,
     ) {
-        let (mut term, mut leader) = {
+        let (mut highest_term, mut last_leader) = {
             let observed = cluster.borrow_and_update();
             self.recent.record_leader(&observed, || clock.now());
             (observed.term, observed.leader)
@@ -183,12 +183,14 @@ impl Metrics {
             }
             let observed = cluster.borrow_and_update();
             self.recent.record_leader(&observed, || clock.now());
-            self.elections.inc_by(observed.term.saturating_sub(term));
-            term = term.max(observed.term);
-            // `leader` keeps the last known leader, so its re-election does not count as a change.
-            if observed.leader.is_some() && observed.leader != leader {
+            // Each new Raft term counts as one election.
+            self.elections
+                .inc_by(observed.term.saturating_sub(highest_term));
+            highest_term = highest_term.max(observed.term);
+            // `last_leader` outlasts a period without a leader, so a re-election is not a change.
+            if observed.leader.is_some() && observed.leader != last_leader {
                 self.leader_changes.inc();
-                leader = observed.leader;
+                last_leader = observed.leader;
             }
         }
     }
@@ -204,6 +206,7 @@ impl Metrics {
         watchers: usize,
         overload_refusals: u64,
     ) -> String {
+        // `sample` is generated in `table.rs`, which says what each argument updates.
         self.sample(
             status,
             expires,

@@ -62,6 +62,7 @@ impl Frontend {
         let sso = self.service.sso();
         // Reading the settings also authorizes the caller, before any server is contacted.
         let stored = sso.current_site(caller).await?.value;
+        // The settings are part of the single sign-on configuration, which needs an issuer.
         if sso.site()?.is_none() {
             return Err(SsoUpdateError::NoIssuer);
         }
@@ -104,11 +105,13 @@ impl Frontend {
         if !email.user.is_empty() {
             // Reuse the stored secret only for the same server, user and token endpoint. Otherwise
             // an admin could have it sent to a server of their own.
-            let login = |email: &SiteEmail| {
-                [&email.server, &email.user, &email.token_address].map(String::clone)
-            };
-            let reusable = stored.filter(|stored| login(stored) == login(&email));
-            let found = self.secret(&request.mail_secret, reusable.map(|stored| stored.secret))?;
+            let reusable = stored.filter(|stored| {
+                stored.server == email.server
+                    && stored.user == email.user
+                    && stored.token_address == email.token_address
+            });
+            let found =
+                self.resolve_secret(&request.mail_secret, reusable.map(|stored| stored.secret))?;
             let why = "the password for the mail server is missing; enter it again when you change \
                 the server or the user";
             (secret, email.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
@@ -136,7 +139,7 @@ impl Frontend {
         request: &ChangeSiteRequest,
         stored: BackupSchedule,
     ) -> Result<BackupSchedule, SsoUpdateError> {
-        let mut schedule = schedule(requested)?;
+        let mut schedule = parse_schedule(requested)?;
         let certificates = self.service.certificates().stored()?;
         let is_new_key =
             !schedule.recipients.is_empty() && schedule.recipients != stored.recipients;
@@ -166,7 +169,7 @@ impl Frontend {
             region: requested.region.clone(),
             access_key: requested.access_key.clone(),
             secret: Vec::new(),
-            role: role(requested)?,
+            role: parse_role(requested)?,
             is_virtual_hosted: requested.virtual_hosted,
         };
         let mut secret = Zeroizing::default();
@@ -177,7 +180,7 @@ impl Frontend {
                 .bucket
                 .filter(|stored| stored.access_key == requested.access_key);
             let found =
-                self.secret(&request.bucket_secret, reusable.map(|stored| stored.secret))?;
+                self.resolve_secret(&request.bucket_secret, reusable.map(|stored| stored.secret))?;
             let why = "the bucket needs an access key and its secret, or a role";
             (secret, bucket.secret) = match found {
                 Some(found) if !requested.access_key.is_empty() => found,
@@ -198,10 +201,12 @@ impl Frontend {
         Ok(schedule)
     }
 
-    /// Returns the secret to use, in clear text and encrypted. This is `given`, or the encrypted
-    /// secret `stored` if `given` is empty. If both are the same secret, the stored ciphertext is
-    /// kept, so that nothing changes. `None` if neither is available.
-    pub(crate) fn secret(
+    /// Chooses between the secret that an admin has entered (`given`, in clear text) and the one
+    /// that is `stored` (encrypted).
+    ///
+    /// The stored one is kept if `given` is empty, or is the same secret, so that its ciphertext
+    /// does not change. Returns `None` if `given` is empty and no stored secret can be decrypted.
+    pub(crate) fn resolve_secret(
         &self,
         given: &str,
         stored: Option<Vec<u8>>,
@@ -245,7 +250,7 @@ pub(crate) fn invalid(setting: &'static str, why: impl ToString) -> SsoUpdateErr
 }
 
 /// Validates the backup settings, except for the bucket.
-fn schedule(requested: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
+fn parse_schedule(requested: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
     const RECIPIENTS: &str = "backups.recipients";
     let keys = requested.recipients.iter().map(|key| key.parse());
     let keys: Vec<BackupPublicKey> = keys
@@ -278,7 +283,8 @@ fn schedule(requested: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError
     })
 }
 
-fn role(requested: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError> {
+/// Returns the role that gives access to the bucket in place of an access key, if one is requested.
+fn parse_role(requested: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError> {
     const ROLE: &str = "backups.role";
     if requested.role.is_empty() {
         return Ok(None);

@@ -75,9 +75,9 @@ impl Frontend {
         }
         let mut test_results = Vec::new();
         let mut ldap = None;
-        if let Some(requested) = requested.ldap {
-            let stored = stored.and_then(|source| source.settings.ldap);
-            let (source, secret) = self.checked_ldap(requested, &request, stored)?;
+        if let Some(requested_ldap) = requested.ldap {
+            let stored_ldap = stored.and_then(|source| source.settings.ldap);
+            let (source, secret) = self.checked_ldap(requested_ldap, &request, stored_ldap)?;
             if !request.skip_test {
                 let client = self.service.sources().client()?;
                 let tested = client.test(&source, &secret).await;
@@ -185,7 +185,8 @@ impl Frontend {
         Ok((name, source))
     }
 
-    /// Validates LDAP settings, and returns them with the bind password in the clear.
+    /// Validates LDAP settings. Returns them with the encrypted bind password in `secret`, and also
+    /// that password in clear text, for testing the source.
     fn checked_ldap(
         &self,
         requested: proto::LdapSourceSettings,
@@ -226,7 +227,7 @@ impl Frontend {
                     && stored.without_tls == source.without_tls
             });
             let found =
-                self.secret(&request.bind_password, reusable.map(|stored| stored.secret))?;
+                self.resolve_secret(&request.bind_password, reusable.map(|stored| stored.secret))?;
             let why = "the bind password is missing; enter it again when you change the URL, CA or bind DN";
             (secret, source.secret) = found.ok_or_else(|| invalid("bind_password", why))?;
         }

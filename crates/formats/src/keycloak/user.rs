@@ -1,7 +1,8 @@
-//! A user as an account, and what has changed of it since an earlier migration.
+//! Converts a Keycloak user to an account, and finds what has changed since the last migration.
 //!
-//! Each run stores digests of the user in the account's `migrated_state`. The next run compares
-//! them, and updates only the parts that have changed in Keycloak.
+//! A migration can be run repeatedly. Each run stores digests of the user in the account's
+//! `migrated_state` (see `MigratedState`). The next run compares them, and updates only the parts
+//! that have changed in Keycloak.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -21,7 +22,8 @@ use crate::{
     columns::{AccountField, ImportColumnRules},
 };
 
-/// Attributes that are removed in Quorid when the Keycloak user no longer has them.
+/// Attributes that are removed in Quorid when the Keycloak user no longer has them. Their first
+/// letters must differ, because `migrated_state` identifies them by that letter.
 const MIRRORED: [&str; 3] = ["given_name", "family_name", "mail"];
 
 /// Required actions that affect how an account is migrated.
@@ -121,11 +123,8 @@ impl UserRules {
             Err(why) => account.left_out.push(why),
         }
         let credentials = self.credentials(user, &mut account.left_out);
-        // Keycloak blocks this user until the email address is verified. Anyone could have
-        // registered the account, so it must be disabled here too.
-        let has_email = user.email.as_ref().is_some_and(|email| !email.is_empty());
-        let must_verify = self.site.verifies_email || user.requires("VERIFY_EMAIL");
-        let is_unverified = user.enabled && !user.email_verified && has_email && must_verify;
+        // Anyone could have registered an unverified account, so it must be disabled here too.
+        let is_unverified = self.awaits_email_verification(user);
         if is_unverified {
             let note = "the user is disabled: email verification was pending in Keycloak";
             account.left_out.push(note.to_owned());
@@ -146,6 +145,13 @@ impl UserRules {
         }
     }
 
+    /// Whether Keycloak blocks an enabled user until the email address is verified.
+    fn awaits_email_verification(&self, user: &User) -> bool {
+        let has_email = user.email.as_ref().is_some_and(|email| !email.is_empty());
+        let must_verify = self.site.verifies_email || user.requires("VERIFY_EMAIL");
+        user.enabled && !user.email_verified && has_email && must_verify
+    }
+
     /// Adds the user's attributes to `account`. Returns descriptions of those that have no
     /// destination.
     fn put_attributes(&self, user: &User, account: &mut ParsedAccount) -> Vec<String> {
@@ -157,13 +163,13 @@ impl UserRules {
                     .push(format!("a value was left out: {why}"));
             }
         };
-        let is_verified = user.email_verified || self.trusts_addresses;
+        let is_trusted = user.email_verified || self.trusts_addresses;
         let mail = user.email.as_ref().filter(|email| !email.is_empty());
         // The values are in the order of `MIRRORED`: given name, family name, email address.
         for (name, value) in MIRRORED.iter().zip([
             user.first_name.as_ref(),
             user.last_name.as_ref(),
-            if is_verified { mail } else { None },
+            if is_trusted { mail } else { None },
         ]) {
             put(
                 AccountField::Attribute(schema.by_name(name).expect("it is built in")),
@@ -176,33 +182,8 @@ impl UserRules {
             if self.columns.ignores(name) {
                 continue;
             }
-            let texts = value
-                .as_array()
-                .map_or(std::slice::from_ref(value), Vec::as_slice)
-                .iter()
-                .filter_map(Value::as_str);
-            let texts: Vec<_> = texts
-                .filter(|text| !text.is_empty())
-                .map(str::to_owned)
-                .collect();
-            let mut fields = self.columns.mapped(name);
-            // Users can edit their own attributes in Keycloak, so an attribute may only affect
-            // access in Quorid if `--map` says so.
-            let row = schema
-                .by_name(if name == "phoneNumber" { "phone" } else { name })
-                .ok();
-            let is_harmless = [
-                "locale",
-                "phoneNumber",
-                "phone",
-                "title",
-                "department",
-                "description",
-            ]
-            .contains(&name.as_str());
-            if fields.is_empty() && is_harmless {
-                fields.extend(row.map(AccountField::Attribute));
-            }
+            let texts = non_empty_strings(value);
+            let fields = self.fields_for(name);
             // An attribute that a claim needs is also copied to its custom attribute. One that
             // neither a claim nor a field uses is reported.
             if let Some(added) = self.claimed_attributes.get(name) {
@@ -219,13 +200,31 @@ impl UserRules {
         for (name, texts) in claimed {
             put_claimed(name, texts, account);
         }
-        if mail.is_some() && !is_verified {
+        if mail.is_some() && !is_trusted {
             account.left_out.push(
                 "the email address was left out: it is not verified; add --trust-emails to import it"
                     .to_owned(),
             );
         }
         unread
+    }
+
+    /// The account fields that receive the values of a Keycloak user attribute.
+    ///
+    /// Users can edit their own attributes in Keycloak. So unless `--map` names the attribute, it
+    /// gets a field only if it is one of a few that cannot affect access.
+    fn fields_for(&self, name: &str) -> Vec<AccountField<'_>> {
+        let mut fields = self.columns.mapped(name);
+        let harmless = match name {
+            "phoneNumber" => "phone",
+            "locale" | "phone" | "title" | "department" | "description" => name,
+            _ => return fields,
+        };
+        if fields.is_empty() {
+            let definition = self.columns.schema.by_name(harmless).ok();
+            fields.extend(definition.map(AccountField::Attribute));
+        }
+        fields
     }
 
     /// Converts the MFA methods and the links to identity providers. `left_out` gets a message for
@@ -287,6 +286,18 @@ impl UserRules {
     }
 }
 
+/// The non-empty strings in the value of a user attribute, which is an array or a single value.
+fn non_empty_strings(value: &Value) -> Vec<String> {
+    value
+        .as_array()
+        .map_or(std::slice::from_ref(value), Vec::as_slice)
+        .iter()
+        .filter_map(Value::as_str)
+        .filter(|text| !text.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
+
 fn add_seed(imported: &mut ImportedCredentials, factor: &Credential) -> Result<(), String> {
     if !imported.totp_seed.is_empty() {
         return Err("only the newest one is kept".to_owned());
@@ -305,14 +316,39 @@ fn is_mapped_to_disabled(account: &ParsedAccount) -> bool {
     })
 }
 
-/// Whether the run that stored this `migrated_state` left the user disabled or deleted.
-pub fn was_disabled(stored: &str) -> bool {
-    // The second part is the digest of `is_enabled`; see `TranslatedUser::state`.
-    let part = stored.split(' ').nth(1);
-    part.is_some_and(|part| part != digest(serde_json::to_vec(&true)))
+/// The parts of a `migrated_state`, which are separated by spaces. The first four are digests, and
+/// `None` if the text does not have them. [`TranslatedUser::state`] writes this format.
+struct MigratedState<'a> {
+    /// Covers the username, the full name and the attributes.
+    profile: Option<&'a str>,
+    enabled: Option<&'a str>,
+    password: Option<&'a str>,
+    /// Covers the MFA methods and the links to identity providers.
+    credentials: Option<&'a str>,
+    /// The first letter of each `MIRRORED` attribute that the user did not have.
+    missing_letters: &'a str,
 }
 
-/// One part of a `migrated_state`.
+impl<'a> MigratedState<'a> {
+    fn parse(text: &'a str) -> Self {
+        let mut parts = text.split(' ');
+        Self {
+            profile: parts.next(),
+            enabled: parts.next(),
+            password: parts.next(),
+            credentials: parts.next(),
+            missing_letters: parts.next().unwrap_or_default(),
+        }
+    }
+}
+
+/// Whether the run that stored this `migrated_state` left the user disabled or deleted.
+pub fn was_disabled(stored: &str) -> bool {
+    let enabled = MigratedState::parse(stored).enabled;
+    enabled.is_some_and(|enabled| enabled != digest(serde_json::to_vec(&true)))
+}
+
+/// One digest of a `migrated_state`: the first four bytes of the SHA-256 of `json`, in hex.
 fn digest(json: serde_json::Result<Vec<u8>>) -> String {
     let digest = Sha256::digest(json.expect("texts and lists are JSON"));
     format!(
@@ -339,16 +375,14 @@ fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
             Err(why) => account.left_out.push(left_out(name, &text, why)),
         }
     }
-    account
-        .attributes
-        .extend((!values.is_empty()).then(|| Attribute {
-            name: name.to_owned(),
-            values,
-        }));
+    if !values.is_empty() {
+        let name = name.to_owned();
+        account.attributes.push(Attribute { name, values });
+    }
 }
 
-/// The given and the family name, without the characters that join emojis. Falls back to the
-/// username if that is not a valid full name.
+/// The user's full name. If it is invalid, tries it without the characters that join emojis, and
+/// then falls back to the username.
 fn full_name(account: &mut ParsedAccount) -> String {
     let stated = account.new_full_name();
     let plain = stated.replace(['\u{200d}', '\u{fe0f}'], "");
@@ -432,21 +466,18 @@ impl TranslatedUser {
         let mut line = self.account;
         let mut credentials = self.credentials;
         let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
-        // The indexes follow the order of the parts in `state`.
-        let stored_part = |index: usize| stored?.split(' ').nth(index);
-        let has_changed = |index: usize| stored_part(index) != state.split(' ').nth(index);
-        let profile_changed = has_changed(0);
-        let enabled_changed = has_changed(1);
-        let password_changed = has_changed(2);
-        let credentials_changed = has_changed(3);
-        if !profile_changed {
+        // Without an earlier run, every part counts as changed.
+        let previous = MigratedState::parse(stored.unwrap_or_default());
+        let current = MigratedState::parse(&state);
+        let password_changed = previous.password != current.password;
+        let credentials_changed = previous.credentials != current.credentials;
+
+        if previous.profile == current.profile {
             (line.login_name, line.real_name, line.attributes) = Default::default();
         } else if was_migrated {
-            // Keep values that no migration run has set, such as an email address from LDAP.
-            // Part 4 has the first letters of the `MIRRORED` attributes that the last run did not
-            // set.
-            let previously_missing = stored_part(4).unwrap_or_default();
-            let was_set = |name: &&str| !previously_missing.contains(&name[..1]);
+            // Clear what the user no longer has in Keycloak. Keep a `MIRRORED` attribute that the
+            // last run did not set: its value comes from elsewhere, such as LDAP.
+            let was_set = |name: &&str| !previous.missing_letters.contains(&name[..1]);
             let custom = rules.columns.schema.custom_attributes().iter();
             let custom = custom.map(|row| &*row.name);
             line.cleared = MIRRORED
@@ -457,14 +488,17 @@ impl TranslatedUser {
                 .map(str::to_owned)
                 .collect();
         }
-        // A hold is one writer's reason to disable a user. `disabled = false` lifts only the
-        // migration's own hold, so it is always sent. `true` is sent only if the state has changed.
+
+        // Each writer has its own hold, that is, its own reason to disable a user. `false` lifts
+        // only the migration's hold, so it is always sent. `true` is sent only after a change. A
+        // value from `--map` is dropped, because `is_enabled` already reflects it.
         line.remove("disabled");
-        if enabled_changed || self.is_enabled {
+        if previous.enabled != current.enabled || self.is_enabled {
             line.limit_logins("disabled", (!self.is_enabled).to_string());
         }
         line.is_foreign = true;
         line.has_lost_factor = self.needs_factor;
+
         line.replaces_password = password_changed && was_migrated;
         if !password_changed {
             line.password = None;
@@ -472,6 +506,7 @@ impl TranslatedUser {
         } else if was_migrated && line.password.is_none() && line.password_hash.is_none() {
             line.cleared.push("password".to_owned());
         }
+
         if credentials_changed && was_migrated {
             for provider in rules.providers.values() {
                 let links = &mut credentials.links;
@@ -484,12 +519,14 @@ impl TranslatedUser {
                 }
             }
         }
+        // Empty credentials are sent only to replace those of an earlier run.
         let sends_credentials =
             credentials_changed && (was_migrated || credentials != ImportedCredentials::default());
         line.credentials = sends_credentials.then_some(Credentials {
             values: credentials,
             replace: true,
         });
+
         for (number, value) in [
             (FORMER_SUBJECT, self.subject),
             (MANAGED_BY, rules.owner.clone()),

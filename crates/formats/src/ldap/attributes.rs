@@ -27,12 +27,14 @@ pub fn canonical_name(name: &str) -> &str {
     if name.starts_with(|c: char| c.is_ascii_digit()) {
         return BY_OID.get(name).copied().unwrap_or(name);
     }
-    let mut alias = ALIASES.iter();
-    let alias = alias.find(|(alias, _)| alias.eq_ignore_ascii_case(name));
-    alias.map_or(name, |(_, usual)| usual)
+    ALIASES
+        .iter()
+        .find(|(alias, _)| alias.eq_ignore_ascii_case(name))
+        .map_or(name, |(_, usual)| usual)
 }
 
-/// Returns the OID and the name in the description of an attribute or a class.
+/// Returns the OID and the name in the schema description of an attribute or a class, which begins
+/// like `( 2.5.4.3 NAME 'cn'`.
 pub fn oid_and_name(description: &str) -> Option<(&str, &str)> {
     let (oid, rest) = description.strip_prefix("( ")?.split_once(" NAME '")?;
     Some((oid, rest.split_once('\'')?.0))

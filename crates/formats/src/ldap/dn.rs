@@ -34,6 +34,7 @@ impl Dn {
     /// Parses a distinguished name. An empty text is the DN of the root DSE.
     pub fn parse(text: &str) -> Result<Self, InvalidDistinguishedName> {
         let mut parts = Vec::new();
+        // The text that is left to parse. After a trailing comma it is empty, which is an error.
         let mut rest = Some(text.trim()).filter(|text| !text.is_empty());
         while let Some(text) = rest {
             let (attribute, after) = text.split_once('=').ok_or(InvalidDistinguishedName::Part)?;
@@ -63,9 +64,8 @@ impl Dn {
     /// Components of this DN that are below the DN `base`. Empty if the two DNs are equal, and
     /// `None` if this DN is not below `base`.
     pub fn below(&self, base: &Self) -> Option<&[RelativeDistinguishedName]> {
-        let (below, suffix) = self
-            .0
-            .split_at_checked(self.0.len().checked_sub(base.0.len())?)?;
+        let depth = self.0.len().checked_sub(base.0.len())?;
+        let (below, suffix) = self.0.split_at(depth);
         let ends_with_base = suffix.iter().zip(&base.0).all(|(a, b)| a.is(b));
         ends_with_base.then_some(below)
     }
@@ -107,7 +107,7 @@ fn parse_value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishe
     let mut value = Vec::new();
     // Length of the decoded value in the DN without trailing spaces. Such spaces belong to the
     // value only if they are escaped.
-    let mut end = 0;
+    let mut trimmed_len = 0;
     let mut characters = text.char_indices();
     let mut rest = None;
     while let Some((at, c)) = characters.next() {
@@ -119,17 +119,17 @@ fn parse_value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishe
             '+' => return Err(InvalidDistinguishedName::SeveralValues),
             '\\' => {
                 value.push(decode_escape(&mut characters)?);
-                end = value.len();
+                trimmed_len = value.len();
             }
             c => {
                 value.extend(c.encode_utf8(&mut [0; 4]).bytes());
                 if c != ' ' {
-                    end = value.len();
+                    trimmed_len = value.len();
                 }
             }
         }
     }
-    value.truncate(end);
+    value.truncate(trimmed_len);
     let value = String::from_utf8(value).map_err(|_| InvalidDistinguishedName::Escape)?;
     Ok((value, rest))
 }

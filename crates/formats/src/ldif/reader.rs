@@ -87,30 +87,27 @@ impl<R: BufRead> LdifReader<R> {
                 Some((number, line)) => (number, Some(line)),
                 None => (self.line + 1, self.next_line()?),
             };
-            match line {
-                // A `dn:` line begins the next record, even if no empty line precedes it.
-                Some(line)
-                    if record.is_some() && strip_prefix_ignore_case(&line, "dn:").is_some() =>
-                {
-                    self.ahead = Some((number, line));
-                    return Ok(record.map(PartialLdifRecord::finish));
-                }
-                // Empty lines between records are skipped.
-                Some(line) if line.is_empty() && record.is_none() => {}
-                Some(line) if !line.is_empty() => match &mut record {
-                    Some(record) => record.add_line(number, &line),
-                    None if is_comment_or_version(&line) => {}
-                    None => record = Some(PartialLdifRecord::new(number, &line)),
-                },
-                // An empty line or the end of the file (`None`) ends the record.
-                end => match record.take() {
-                    // `ldapsearch` ends its output with the search result, which is not an LDIF
-                    // entry.
-                    Some(record) if record.is_result => {}
+            let is_end_of_file = line.is_none();
+            let Some(line) = line.filter(|line| !line.is_empty()) else {
+                // An empty line or the end of the file ends the current record, if there is one.
+                match record.take() {
+                    // `ldapsearch` ends its output with the search result, which is not an entry.
+                    Some(record) if record.is_search_result => {}
                     Some(record) => return Ok(Some(record.finish())),
-                    None if end.is_none() => return Ok(None),
+                    None if is_end_of_file => return Ok(None),
                     None => {}
-                },
+                }
+                continue;
+            };
+            // A `dn:` line begins the next record, even if no empty line precedes it.
+            if record.is_some() && strip_prefix_ignore_case(&line, "dn:").is_some() {
+                self.ahead = Some((number, line));
+                return Ok(record.map(PartialLdifRecord::finish));
+            }
+            match &mut record {
+                Some(record) => record.add_line(number, &line),
+                None if is_comment_or_version(&line) => {}
+                None => record = Some(PartialLdifRecord::new(number, &line)),
             }
         }
     }
@@ -119,8 +116,9 @@ impl<R: BufRead> LdifReader<R> {
     /// end of the file.
     fn next_line(&mut self) -> Result<Option<Vec<u8>>, LdifReadError> {
         let mut line = Vec::new();
-        // Editors leave white space in lines that look empty. Such a line is skipped, because a
-        // record also ends where the next `dn:` begins.
+        // Find the first line with text. An empty line is returned, since it ends a record. One
+        // with only white space, as editors leave them, is skipped: if it was meant to end a
+        // record, the next `dn:` line does that.
         while line.trim_ascii().is_empty() {
             line.clear();
             if !self.append_line(&mut line)? {
@@ -131,16 +129,17 @@ impl<R: BufRead> LdifReader<R> {
             }
         }
         // Append the continuation lines. Blank ones count only if more of the value follows them.
-        let mut end = line.len();
+        let mut text_end = line.len();
         while self.is_continued()? {
+            // Skip the space that marks the continuation.
             self.input.consume(1);
             let before = line.len();
             self.append_line(&mut line)?;
             if !line[before..].trim_ascii().is_empty() {
-                end = line.len();
+                text_end = line.len();
             }
         }
-        line.truncate(end);
+        line.truncate(text_end);
         if let Some(number) = self.unterminated
             && is_incomplete(&line)
         {
@@ -175,6 +174,7 @@ impl<R: BufRead> LdifReader<R> {
             }
             self.unterminated = (!line[before..].trim_ascii().is_empty()).then_some(number);
         }
+        // Remove the CR of a CRLF, but only from the part that this call has read.
         if line.len() > before {
             line.pop_if(|last| *last == b'\r');
         }
@@ -209,20 +209,26 @@ fn is_incomplete(line: &[u8]) -> bool {
     let Ok((name, value)) = attribute(line) else {
         return true;
     };
-    // A truncated lock must be detected: `nsAccountLock: tr` would not disable the account.
-    let is_truncated_from = |whole: &&str| {
-        let part = whole.as_bytes().get(..value.len());
-        value.len() < whole.len() && part.is_some_and(|part| part.eq_ignore_ascii_case(&value))
-    };
-    // `0` is the start of `PERMANENT_LOCK`, but a complete value of the other lock attributes.
-    let is_lock = may_limit_logins(&name)
-        && (value != b"0" || name.eq_ignore_ascii_case("pwdAccountLockedTime"));
     let ends_inside_character =
         str::from_utf8(line).is_err_and(|error| error.error_len().is_none());
     value.is_empty()
         || name.eq_ignore_ascii_case("dn")
         || ends_inside_character
-        || (is_lock && ["true", PERMANENT_LOCK].iter().any(is_truncated_from))
+        || is_truncated_lock(&name, &value)
+}
+
+/// Whether an attribute has only the beginning of a value that locks an account. For example,
+/// `nsAccountLock: tr` would be imported as an enabled account.
+fn is_truncated_lock(name: &str, value: &[u8]) -> bool {
+    // `0` is the start of `PERMANENT_LOCK`, but a complete value of the other lock attributes.
+    if value == b"0" && !name.eq_ignore_ascii_case("pwdAccountLockedTime") {
+        return false;
+    }
+    let is_truncated_from = |whole: &&str| {
+        let part = whole.as_bytes().get(..value.len());
+        value.len() < whole.len() && part.is_some_and(|part| part.eq_ignore_ascii_case(value))
+    };
+    may_limit_logins(name) && ["true", PERMANENT_LOCK].iter().any(is_truncated_from)
 }
 
 /// Whether the LDIF line is a comment or the LDIF version.
@@ -248,7 +254,7 @@ struct PartialLdifRecord {
     /// First syntax error in the LDIF record.
     first_error: Option<String>,
     /// Whether this is the search result with which `ldapsearch` ends its output.
-    is_result: bool,
+    is_search_result: bool,
 }
 
 impl PartialLdifRecord {
@@ -258,7 +264,7 @@ impl PartialLdifRecord {
             entry: LdifEntry::default(),
             lacks: Vec::new(),
             first_error: None,
-            is_result: strip_prefix_ignore_case(first, "search:").is_some(),
+            is_search_result: strip_prefix_ignore_case(first, "search:").is_some(),
         };
         match attribute(first) {
             Ok((name, dn)) if name.eq_ignore_ascii_case("dn") => match String::from_utf8(dn) {
@@ -291,6 +297,8 @@ impl PartialLdifRecord {
         }
     }
 
+    /// Adds an attribute to the entry. A `changetype` or `control` right after the DN marks a
+    /// change record (RFC 2849), of which only `changetype: add` is accepted.
     fn add(&mut self, name: &str, value: Vec<u8>) -> Result<(), String> {
         let is_first = self.entry.attributes.is_empty();
         if is_first && name.eq_ignore_ascii_case("changetype") {

@@ -27,8 +27,10 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
 
     let now = frontend.clock.now();
     let expiring = frontend.expiring(&*frontend.all_servers().await?).await?;
-    let with_warning = |item| Some((item, stored.due_warning(item, now)?));
-    let due: Vec<_> = expiring.iter().filter_map(with_warning).collect();
+    let due: Vec<_> = expiring
+        .iter()
+        .filter_map(|item| Some((item, stored.due_warning(item, now)?)))
+        .collect();
     if due.is_empty() {
         return Ok(());
     }
@@ -48,8 +50,8 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
             .fact("Fix", &item.fix);
     }
 
-    // Send one email per address: to the ACME contact and to each admin. An empty text means that
-    // there is no address.
+    // Send one email per address: to the ACME contact and to each admin. If an admin is also the
+    // contact, the email with the greeting wins.
     let contact = stored.acme.iter().map(|acme| &acme.settings.email);
     let mut emails: BTreeMap<_, _> = contact
         .map(|address| (address.clone(), email.clone()))
@@ -57,16 +59,18 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     for admin in certificates.admins().await?.iter().map(Recipient::new) {
         emails.insert(admin.address, email.clone().greet(&admin.name));
     }
+    // A contact or an admin without an email address has the empty string.
     emails.remove("");
-    let mut was_sent = false;
+    let mut any_sent = false;
     for (address, email) in &emails {
         match email_client.send(address, &brand, email).await {
-            Ok(()) => was_sent = true,
+            Ok(()) => any_sent = true,
             Err(why) => warn!(event = "mail_failed", %why, "failed to send an expiry warning: \
                 {why}"),
         }
     }
-    if was_sent {
+    // One successful email is enough to record the warnings as sent.
+    if any_sent {
         info!(
             event = "expiry_warned",
             items = due.len(),
@@ -103,6 +107,7 @@ impl Frontend {
         let mut add = |item: String, expires_ms: u64, fix: &str| {
             all.push(Expiring {
                 item,
+                // The start of validity is unknown.
                 begins: Time(0),
                 expires: Time(expires_ms),
                 fix: fix.to_owned(),
@@ -118,6 +123,7 @@ impl Frontend {
                 continue;
             };
             let name = &member.member.server.name;
+            // A report from one member describes only that member's certificates.
             let server_certificates = report.site.certificates.first();
             let expires_ms = server_certificates
                 .map_or(report.status.certificate_expires_ms, |reported| {

@@ -87,6 +87,7 @@ pub(super) struct Facts {
     /// Whether the cluster stores the key of a trusted CA, encrypted to a backup key.
     pub(super) has_ca_key: bool,
     pub(super) has_backup_key: bool,
+    /// Whether the stored CA key is encrypted to a current backup key.
     pub(super) backup_key_opens_ca: bool,
     /// Why the backups would not survive the loss of a host; `None` if they would.
     pub(super) backup_gap: Option<&'static str>,
@@ -117,6 +118,7 @@ pub(super) struct Server {
     pub(super) certificates: Option<ServerCertificates>,
     /// Whether it has email settings of its own, apart from the cluster-wide ones.
     pub(super) has_own_email: bool,
+    /// IP addresses of its host; empty if it was not probed, or the lookup failed.
     pub(super) addresses: Vec<IpAddr>,
     /// Result of a request for the public URL at its host.
     pub(super) probe: Result<(), String>,
@@ -226,11 +228,11 @@ fn quorum(facts: &Facts) -> Finding {
     let voters = facts.servers.iter().filter(|server| server.is_voter);
     let up = voters
         .clone()
-        .filter(|server| server.status.is_some())
+        .filter(|server| server.is_reachable())
         .count();
     let voters = voters.count();
     let majority = voters / 2 + 1;
-    let down = facts.names(|server| server.status.is_none());
+    let down = facts.names(|server| !server.is_reachable());
     if !facts.has_leader || up < majority {
         let summary = format!("there is no quorum: {up} of {voters} voters are reachable");
         return failure(
@@ -238,7 +240,7 @@ fn quorum(facts: &Facts) -> Finding {
             "start or reconnect the servers; if a majority is permanently lost: quorid recover",
         );
     }
-    if let Some(lost) = facts.servers.iter().find(|server| server.status.is_none()) {
+    if let Some(lost) = facts.servers.iter().find(|server| !server.is_reachable()) {
         let more = if up > majority {
             ""
         } else {
@@ -289,18 +291,16 @@ fn public_url(facts: &Facts) -> Finding {
             );
         }
     }
-    let mut reachable = facts
-        .servers
-        .iter()
-        .filter(|server| server.status.is_some());
+    let mut reachable = facts.servers.iter().filter(|server| server.is_reachable());
     let Some(error) = reachable.find_map(|server| server.probe.as_ref().err()) else {
         return Ok(format!(
             "the domain {host} is served at {}",
             facts.names(|server| server.probe.is_ok())
         ));
     };
-    let names = facts.names(|server| server.status.is_some() && server.probe.is_err());
+    let names = facts.names(|server| server.is_reachable() && server.probe.is_err());
     let summary = format!("the domain {host} is not served at {names} ({error})");
+    // The verdict and the fix depend on the likely cause.
     if !facts.has_leader {
         failure(summary, "restore the quorum")
     } else if facts.acme.is_some() {
@@ -328,15 +328,12 @@ fn failover(facts: &Facts) -> Finding {
     let Some(host) = &facts.host else {
         return sso_unavailable(facts);
     };
-    let keepalived_fix =
-        format!("on each host: quorid keepalived ADDRESS --install; or see {FAILOVER_PAGE}");
     if facts.servers.len() == 1 {
         return warning(
             "browser logins depend on a single server",
             format!("add servers, and see {FAILOVER_PAGE}"),
         );
     }
-    let dns = list(facts.dns.iter());
     let floating = facts
         .certificates()
         .map(|(_, reported)| &reported.floating_ip)
@@ -346,18 +343,24 @@ fn failover(facts: &Facts) -> Finding {
             let reported = server.certificates.as_ref();
             reported.is_some_and(|reported| reported.floating_ip == *floating)
         };
-        let unchecked = facts.names(|server| server.status.is_some() && !has_floating_ip(server));
+        let unchecked = facts.names(|server| server.is_reachable() && !has_floating_ip(server));
         if !unchecked.is_empty() {
             let fix = format!("on each of those hosts: quorid keepalived {floating} --install");
             return warning(format!("keepalived does not check {unchecked}"), fix);
         }
-        // `dns` is the joined list, so this holds only if the floating IP is the only record.
-        if dns == *floating {
+        let is_only_dns_record = list(facts.dns.iter()) == *floating;
+        if is_only_dns_record {
             return Ok(format!(
                 "the domain {host} points to the floating IP {floating}, and keepalived checks each reachable server"
             ));
         }
     }
+    unconfirmed_failover(facts, host, floating.map(String::as_str))
+}
+
+/// Judges a failover that no floating IP confirms, by the number of servers that DNS points to.
+/// `floating` is a floating IP that exists, but is not the only DNS record of `host`.
+fn unconfirmed_failover(facts: &Facts, host: &str, floating: Option<&str>) -> Finding {
     if facts.dns.is_empty() {
         return problem(
             Status::Unknown,
@@ -365,12 +368,15 @@ fn failover(facts: &Facts) -> Finding {
             "stop one host at a time, and check that you can still log in",
         );
     }
-    // No floating IP confirms failover, so judge by the number of servers that DNS points to.
+    let dns = list(facts.dns.iter());
     let is_in_dns = |server: &Server| server.addresses.iter().any(|ip| facts.dns.contains(ip));
     let names_in_dns = facts.names(is_in_dns);
-    let fix = floating.map_or(keepalived_fix, |floating| {
-        format!("point DNS only to the floating IP {floating}")
-    });
+    let fix = match floating {
+        Some(floating) => format!("point DNS only to the floating IP {floating}"),
+        None => {
+            format!("on each host: quorid keepalived ADDRESS --install; or see {FAILOVER_PAGE}")
+        }
+    };
     let servers_in_dns = facts.servers.iter().filter(|server| is_in_dns(server));
     match servers_in_dns.count() {
         0 => problem(
@@ -397,12 +403,13 @@ fn failover(facts: &Facts) -> Finding {
 
 /// Reports the most urgent problem with certificates and expiring secrets.
 fn certificates(facts: &Facts) -> Finding {
+    // An item has a threshold once it is close enough to its expiry to warn about, or past it.
     let expiring_soon = facts
         .expiring
         .iter()
         .filter(|item| item.threshold(facts.now).is_some());
-    let expiring_soon = expiring_soon.min_by_key(|item| item.expires);
-    if let Some(item) = expiring_soon.filter(|item| item.expires <= facts.now) {
+    let first_to_expire = expiring_soon.min_by_key(|item| item.expires);
+    if let Some(item) = first_to_expire.filter(|item| item.expires <= facts.now) {
         return failure(sentence(item, facts.now), &item.fix);
     }
     if let Some(acme) = &facts.acme {
@@ -428,7 +435,7 @@ fn certificates(facts: &Facts) -> Finding {
             );
         }
     }
-    if let Some(item) = expiring_soon {
+    if let Some(item) = first_to_expire {
         return warning(sentence(item, facts.now), &item.fix);
     }
     if let Some(name) = facts.unrevoked_replacements.first() {
@@ -512,7 +519,7 @@ fn backups(facts: &Facts) -> Finding {
 
 fn email(facts: &Facts) -> Finding {
     let names = facts
-        .names(|server| server.status.is_some() && !server.has_own_email && !facts.has_site_email);
+        .names(|server| server.is_reachable() && !server.has_own_email && !facts.has_site_email);
     if !names.is_empty() {
         warning(
             format!("invitations, password resets and expiry warnings cannot be sent from {names}"),
@@ -541,13 +548,14 @@ fn clocks(facts: &Facts) -> Finding {
 }
 
 fn disks(facts: &Facts) -> Finding {
-    match facts.names_by_status(|status| status.disk_is_low).as_str() {
-        "" => Ok("every reachable server has enough free disk space".to_owned()),
-        names => warning(
-            format!("the disk is nearly full on {names}"),
-            "free up disk space; see docs/operations/disks.md",
-        ),
+    let names = facts.names_by_status(|status| status.disk_is_low);
+    if names.is_empty() {
+        return Ok("every reachable server has enough free disk space".to_owned());
     }
+    warning(
+        format!("the disk is nearly full on {names}"),
+        "free up disk space; see docs/operations/disks.md",
+    )
 }
 
 fn sources(facts: &Facts) -> Finding {
@@ -605,11 +613,18 @@ fn failure(summary: impl Into<String>, fix: impl Into<String>) -> Finding {
     problem(Status::Failed, summary, fix)
 }
 
+/// Joins items for a message. Those beyond `NAMES_MAX` are only counted.
 fn list(items: impl Iterator<Item = impl ToString>) -> String {
     let items: Vec<_> = items.map(|item| item.to_string()).collect();
     match items.split_at_checked(NAMES_MAX) {
         Some((shown, more @ [_, ..])) => format!("{} and {} more", shown.join(", "), more.len()),
         Some(_) | None => items.join(", "),
+    }
+}
+
+impl Server {
+    fn is_reachable(&self) -> bool {
+        self.status.is_some()
     }
 }
 

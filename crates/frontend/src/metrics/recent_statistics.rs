@@ -48,7 +48,7 @@ pub(super) struct LookupLatencyHistogram {
     count: u64,
     /// Number of look-ups of accounts and groups that took at most as long as each limit in
     /// [`LATENCIES`].
-    within: [u64; LATENCIES.len()],
+    cumulative: [u64; LATENCIES.len()],
 }
 
 /// Request and election statistics of one minute, or of the elapsed part of the current minute.
@@ -92,24 +92,26 @@ struct Minutes {
 }
 
 impl LookupLatencyHistogram {
-    /// Adds the requests of one gRPC method to these counts, if the method looks up accounts or
-    /// groups. `within` has the cumulative bucket counts of the method's latency histogram.
-    pub(super) fn add(&mut self, method: &str, count: u64, within: impl Iterator<Item = u64>) {
+    /// Adds the requests of one method to these counts, if it is in `LOOK_UPS`. `buckets` has the
+    /// cumulative bucket counts of the method's latency histogram.
+    pub(super) fn add(&mut self, method: &str, count: u64, buckets: impl Iterator<Item = u64>) {
         if LOOK_UPS.contains(&method) {
             self.count += count;
-            let sums = self.within.iter_mut();
-            sums.zip(within).for_each(|(sum, more)| *sum += more);
+            for (sum, bucket) in self.cumulative.iter_mut().zip(buckets) {
+                *sum += bucket;
+            }
         }
     }
 
     /// Returns the number of look-ups, by duration, since an earlier sample of the counters.
     fn since(&self, before: &Self) -> Self {
-        let mut within = self.within;
-        let pairs = within.iter_mut().zip(before.within);
-        pairs.for_each(|(now, before)| *now = now.saturating_sub(before));
+        let mut cumulative = self.cumulative;
+        for (bucket, earlier) in cumulative.iter_mut().zip(before.cumulative) {
+            *bucket = bucket.saturating_sub(earlier);
+        }
         Self {
             count: self.count.saturating_sub(before.count),
-            within,
+            cumulative,
         }
     }
 
@@ -120,13 +122,15 @@ impl LookupLatencyHistogram {
         // seconds) and `lower_count` are the limit and the cumulative count of the previous bucket.
         let rank = as_float(self.count) * 0.99;
         let (mut lower_latency, mut lower_count) = (0.0, 0.0);
-        for (latency, within) in LATENCIES.iter().zip(self.within) {
-            let within = as_float(within);
-            if within >= rank && within > 0.0 {
-                let fraction = (rank - lower_count) / (within - lower_count);
-                return Some(1_000.0 * (lower_latency + fraction * (latency - lower_latency)));
+        for (upper_latency, upper_count) in LATENCIES.iter().zip(self.cumulative) {
+            let upper_count = as_float(upper_count);
+            if upper_count >= rank && upper_count > 0.0 {
+                let fraction = (rank - lower_count) / (upper_count - lower_count);
+                return Some(
+                    1_000.0 * (lower_latency + fraction * (upper_latency - lower_latency)),
+                );
             }
-            (lower_latency, lower_count) = (*latency, within);
+            (lower_latency, lower_count) = (*upper_latency, upper_count);
         }
         // The percentile is above the last bucket, so report that bucket's limit.
         (self.count > 0).then_some(1_000.0 * lower_latency)
@@ -224,12 +228,10 @@ impl Metrics {
         let families = self.latency.collect();
         for metric in families.iter().flat_map(|family| family.get_metric()) {
             let method = metric.get_label().first().map_or("", |label| label.value());
-            let (count, buckets) = {
-                let histogram = metric.get_histogram();
-                (histogram.get_sample_count(), histogram.get_bucket())
-            };
-            let within = buckets.iter().map(|bucket| bucket.cumulative_count());
-            look_ups.add(method, count, within);
+            let histogram = metric.get_histogram();
+            let buckets = histogram.get_bucket().iter();
+            let counts = buckets.map(|bucket| bucket.cumulative_count());
+            look_ups.add(method, histogram.get_sample_count(), counts);
         }
         ServerCountersSample {
             at: Instant::now(),
