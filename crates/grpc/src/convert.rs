@@ -76,6 +76,8 @@ pub(crate) fn new_account(
         }
     };
     let mut name_edits = vec![set(schema, "login_name", &requested.login_name)?];
+    // A user needs a full name, so an empty one is parsed too, and rejected. For a service account
+    // it is optional.
     if kind == ObjectKind::User || !requested.real_name.is_empty() {
         name_edits.push(set(schema, "real_name", &requested.real_name)?);
     }
@@ -184,8 +186,8 @@ pub(super) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
         ))
     };
     let rest = name.strip_prefix("accounts/").ok_or_else(malformed)?;
-    if let Some(username) = rest.strip_prefix("login:") {
-        return Ok(ObjectSelector::Username(self::username(username)?));
+    if let Some(text) = rest.strip_prefix("login:") {
+        return Ok(ObjectSelector::Username(username(text)?));
     }
     let id = rest
         .parse()
@@ -297,15 +299,16 @@ fn take_password(
 
 /// Parses a password hash that another system computed. `None` if the gRPC request has no hash.
 /// Fails if the request also has a clear-text password.
-fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash>, RequestError> {
+fn password_hash(clear_text: &str, field: &mut String) -> Result<Option<StoredHash>, RequestError> {
     let hash = std::mem::take(field);
-    match (password, hash.as_str()) {
-        (_, "") => Ok(None),
-        ("", hash) => Ok(Some(import_hash(hash)?)),
-        (_, _) => Err(RequestError::Password(
-            "specify either password or password_hash, not both".to_owned(),
-        )),
+    if hash.is_empty() {
+        return Ok(None);
     }
+    if !clear_text.is_empty() {
+        let why = "specify either password or password_hash, not both";
+        return Err(RequestError::Password(why.to_owned()));
+    }
+    Ok(Some(import_hash(&hash)?))
 }
 
 /// Removes a required password from a gRPC message. Fails if the field is empty.
@@ -334,19 +337,16 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
         .and_then(|rest| rest.strip_suffix('"'))
         .unwrap_or(etag);
     // `from_str_radix` alone would also accept a leading `+`.
-    let is_hex = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    u64::from_str_radix(digits, 16)
-        .ok()
+    let is_hex = digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    match u64::from_str_radix(digits, 16) {
         // Object versions start at 1. In a command, version 0 stands for any version.
-        .filter(|version| is_hex && *version != 0)
-        .map(|version| Some(Revision(version)))
-        .ok_or_else(|| {
-            RequestError::Etag(format!(
-                "`{}` is not a valid etag for this directory; send the etag exactly as it was \
-                 returned with the account",
-                escaped(etag)
-            ))
-        })
+        Ok(version) if is_hex && version != 0 => Ok(Some(Revision(version))),
+        Ok(_) | Err(_) => Err(RequestError::Etag(format!(
+            "`{}` is not a valid etag for this directory; send the etag exactly as it was \
+             returned with the account",
+            escaped(etag)
+        ))),
+    }
 }
 
 /// Parses the read consistency that a gRPC request asks for. The default is linearizable.
@@ -388,18 +388,10 @@ fn update(
     edits: &[proto::AttributeEdit],
 ) -> Result<(Vec<AttributeEdit>, PasswordChange), RequestError> {
     let new_password = password(new_password)?;
+    let has_new_password = new_password.is_some() || new_hash.is_some();
     let mut paths = mask.unwrap_or_default().paths;
     if paths.is_empty() {
-        let filled = [
-            ("login_name", !account.login_name.is_empty()),
-            ("real_name", !account.real_name.is_empty()),
-            ("password", new_password.is_some() || new_hash.is_some()),
-        ];
-        paths = filled
-            .iter()
-            .filter(|(_, filled)| *filled)
-            .map(|(path, _)| (*path).to_owned())
-            .collect();
+        paths = implied_mask(account, has_new_password);
     }
     if paths.is_empty() && edits.is_empty() {
         return Err(RequestError::FieldMask(
@@ -409,14 +401,14 @@ fn update(
         ));
     }
     let mut changes = Vec::new();
-    let mut password = PasswordChange::Keep;
+    let mut password_change = PasswordChange::Keep;
     for path in &paths {
         match path.as_str() {
             "login_name" => changes.push(set(schema, "login_name", &account.login_name)?),
             "real_name" => changes.push(set(schema, "real_name", &account.real_name)?),
             "password" => {
                 // A mask that lists `password` without a new value removes the password.
-                password = match (&new_password, &new_hash) {
+                password_change = match (&new_password, &new_hash) {
                     (Some(new), _) => PasswordChange::Set(new.clone()),
                     (None, Some(hash)) => PasswordChange::SetVerifier(hash.clone()),
                     (None, None) => PasswordChange::Remove,
@@ -431,8 +423,7 @@ fn update(
             }
         }
     }
-    let has_new_password = new_password.is_some() || new_hash.is_some();
-    if has_new_password && matches!(password, PasswordChange::Keep) {
+    if has_new_password && matches!(password_change, PasswordChange::Keep) {
         return Err(RequestError::FieldMask(
             "new_password or its hash is set, but update_mask does not include `password`"
                 .to_owned(),
@@ -441,7 +432,18 @@ fn update(
     for requested in edits {
         changes.push(edit(schema, requested)?);
     }
-    Ok((changes, password))
+    Ok((changes, password_change))
+}
+
+/// The field mask of an update request that has none: the paths of all fields that are not empty.
+fn implied_mask(account: &proto::Account, has_new_password: bool) -> Vec<String> {
+    let fields = [
+        ("login_name", !account.login_name.is_empty()),
+        ("real_name", !account.real_name.is_empty()),
+        ("password", has_new_password),
+    ];
+    let filled = fields.into_iter().filter(|(_, is_filled)| *is_filled);
+    filled.map(|(path, _)| path.to_owned()).collect()
 }
 
 /// Converts an account to a gRPC message, without the password hash.
@@ -525,8 +527,8 @@ fn other_attributes(shown: &VisibleObject) -> Vec<proto::Attribute> {
         .collect()
 }
 
-/// Client address from which an object was created or changed. Empty if there is none that the
-/// caller may see.
+/// Client address from which an object was created or changed. Empty if there is none, or if the
+/// caller may not see addresses, which the flag `shown.addresses` says.
 fn address(shown: &VisibleObject, stamp: &ChangeMetadata) -> String {
     match stamp.address() {
         Some(address) if shown.addresses => address.to_string(),

@@ -3,9 +3,7 @@
 //! An entry says that a *holder* (a user or service account) has access to a *resource*, such as an
 //! app or a role. Its *paths* are the chains of groups through which it has that access.
 
-use std::num::NonZeroU32;
-
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, num::NonZeroU32};
 
 use prost_types::Timestamp;
 use quorid_api::proto::{
@@ -35,14 +33,16 @@ impl GrpcCall<'_> {
         self,
         message: ListAccessRequest,
     ) -> GrpcResult<ListAccessResponse> {
-        let mut request = request(message.query.unwrap_or_default())?;
+        let mut request = parse_query(message.query.unwrap_or_default())?;
         let reports = self.service.reports(&*self.frontend.threads);
-        let mut certificates = BTreeMap::new();
         // Admin certificates are not accounts, so they are listed separately, on the first page
         // only.
-        if message.with_certificates && request.cursor.is_none() {
-            certificates = reports.admin_certificates(self.caller).await?;
-        }
+        let is_first_page = request.cursor.is_none();
+        let certificates = if message.with_certificates && is_first_page {
+            reports.admin_certificates(self.caller).await?
+        } else {
+            BTreeMap::new()
+        };
         request.query.with_refused = message.with_refused;
         request.query.only_privileged = message.only_privileged;
         request.query.unused_since = message.unused_since.map(time);
@@ -53,10 +53,8 @@ impl GrpcCall<'_> {
                 entries: listed.rows.into_iter().map(entry).collect(),
             })
             .await?;
-        response
-            .value
-            .entries
-            .extend(certificates.into_iter().map(certificate));
+        let certificate_entries = certificates.into_iter().map(certificate);
+        response.value.entries.extend(certificate_entries);
         Ok(response)
     }
 
@@ -64,7 +62,7 @@ impl GrpcCall<'_> {
         self,
         message: ListAccessChangesRequest,
     ) -> GrpcResult<ListAccessChangesResponse> {
-        let mut request = request(message.query.unwrap_or_default())?;
+        let mut request = parse_query(message.query.unwrap_or_default())?;
         request.query.with_renewals = message.with_renewals;
         request.query.only_privileged = message.only_privileged;
         let since = message
@@ -90,10 +88,8 @@ impl GrpcCall<'_> {
         listed: AtRevision<Page<T>>,
         convert: fn(Page<T>) -> M,
     ) -> GrpcResult<M> {
-        let message = self
-            .frontend
-            .threads
-            .run_in_pool(move || listed.map(convert));
+        let threads = &self.frontend.threads;
+        let message = threads.run_in_pool(move || listed.map(convert));
         Ok(message.await.map_err(ServiceError::from)?)
     }
 
@@ -108,7 +104,7 @@ impl GrpcCall<'_> {
             .await?;
         let mut steps = Vec::new();
         for planned in message.changes {
-            steps.extend(step(&schema, planned.request)?);
+            steps.extend(preview_step(&schema, planned.request)?);
         }
         let effects = self
             .service
@@ -126,7 +122,7 @@ impl GrpcCall<'_> {
 
 /// Parses the part that all access reports share: the account and resource to report on, the point
 /// in history, and the page.
-fn request(query: proto::AccessQuery) -> Result<Request, RequestError> {
+fn parse_query(query: proto::AccessQuery) -> Result<Request, RequestError> {
     let account = (!query.account.is_empty()).then(|| convert::account_name(&query.account));
     Ok(Request {
         query: Query {
@@ -137,6 +133,7 @@ fn request(query: proto::AccessQuery) -> Result<Request, RequestError> {
         time: query.time.map(time),
         revision: (query.revision > 0).then_some(Revision(query.revision)),
         cursor: pages::ACCESS.start(&query.page_token)?,
+        // A page size of 0 means that the client sets no limit.
         rows: if query.page_size == 0 {
             usize::MAX
         } else {
@@ -162,8 +159,8 @@ fn time(timestamp: Timestamp) -> Time {
 }
 
 /// Converts a planned change, whose effect on access is to be previewed. `None` if changes of its
-/// kind have no such effect.
-fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, RequestError> {
+/// kind have no such effect. `planned` is `None` if this server does not know its kind.
+fn preview_step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, RequestError> {
     let planned = planned.ok_or_else(|| {
         RequestError::Message("this server does not support one of the changes".to_owned())
     })?;
@@ -251,9 +248,11 @@ fn entry(entry: Entry) -> proto::AccessEntry {
     }
 }
 
+/// Explains to the reader of a report why access is denied. A blocked account gets its specific
+/// reason. `NotCalled` is reworded, because its own text is about a single client.
 fn refusal_text(refusal: Refusal) -> String {
-    if let Refusal::Blocked(bar) = refusal {
-        LoginFailure::from(bar).label().to_owned()
+    if let Refusal::Blocked(block) = refusal {
+        LoginFailure::from(block).label().to_owned()
     } else if refusal == Refusal::NotCalled {
         "the account has no access to any client that calls the API".to_owned()
     } else {
@@ -263,13 +262,12 @@ fn refusal_text(refusal: Refusal) -> String {
 
 /// Converts a change of access, with its cause: a scheduled time, or a record of the audit history.
 fn change(change: Change) -> proto::AccessChange {
+    let expires = change.until != Time::NEVER && change.direction != Direction::Lost;
     let message = proto::AccessChange {
         account: Some(holder(change.holder)),
         resource: Some(resource(change.resource)),
         change: <&str>::from(change.direction).to_owned(),
-        end_time: Some(change.until)
-            .filter(|until| *until != Time::NEVER && change.direction != Direction::Lost)
-            .map(timestamp),
+        end_time: expires.then(|| timestamp(change.until)),
         gained: change.gained,
         lost: change.lost,
         paths: paths(change.paths),

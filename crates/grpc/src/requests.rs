@@ -49,6 +49,9 @@ const IN_FLIGHT_MAX: usize = 1024;
 /// Maximum number of unfinished requests on a gRPC stream of a client without a certificate. It is
 /// lower, so that one stream cannot use up the limit that all clients at its IP address share.
 const UNAUTHENTICATED_MAX: usize = 256;
+/// Maximum number of tasks of a gRPC stream. It exceeds [`IN_FLIGHT_MAX`], because a cancelled
+/// request no longer counts as unfinished, but its task takes a moment to end.
+const TASKS_MAX: usize = 2 * IN_FLIGHT_MAX;
 /// Maximum number of refusals on a gRPC stream that wait to be sent. The server reads no more
 /// requests until the client has received these refusals.
 const REFUSED_MAX: usize = 8;
@@ -157,6 +160,16 @@ impl StreamIdleTimer {
     }
 }
 
+/// Why [`MultiplexedResponseStream::read_requests`] has returned.
+enum Intake {
+    /// No more requests have arrived. The task will be woken for the next one.
+    Waiting,
+    /// `refused` or `calls` is full. The task will not be woken for the next request.
+    Full,
+    /// The stream accepts no more requests.
+    Closed,
+}
+
 impl Stream for MultiplexedResponseStream {
     type Item = Result<ExchangeResponse, Status>;
 
@@ -164,24 +177,24 @@ impl Stream for MultiplexedResponseStream {
         loop {
             // The stream polls for a response before it reads requests, because a finished request
             // makes room for a new one.
-            let result = self.poll_response(context);
-            let will_wake = self.read_requests(context);
-            if let Poll::Ready(Some(result)) = result {
-                return Poll::Ready(Some(Ok(result)));
+            let finished = self.poll_response(context);
+            let intake = self.read_requests(context);
+            if let Poll::Ready(Some(response)) = finished {
+                return Poll::Ready(Some(Ok(response)));
             }
             if let Some(refused) = self.refused.pop() {
                 return Poll::Ready(Some(Ok(refused)));
             }
             // Poll again, because `read_requests` may have started new calls.
-            match ready!(self.poll_response(context)) {
-                Some(result) => return Poll::Ready(Some(Ok(result))),
-                None if self.requests.is_none() => {
-                    return Poll::Ready(self.final_error.take().map(Err));
-                }
-                None if will_wake => return Poll::Pending,
-                // The gRPC stream was at its limit of concurrent requests, but cancelled ones have
-                // now ended. So the loop reads new requests.
-                None => {}
+            if let Some(response) = ready!(self.poll_response(context)) {
+                return Poll::Ready(Some(Ok(response)));
+            }
+            // No call is running, and every response has been sent.
+            match intake {
+                Intake::Closed => return Poll::Ready(self.final_error.take().map(Err)),
+                Intake::Waiting => return Poll::Pending,
+                // `calls` was full of cancelled requests, which have now ended: read again.
+                Intake::Full => {}
             }
         }
     }
@@ -211,18 +224,15 @@ impl MultiplexedResponseStream {
         }
     }
 
-    /// Starts all requests that have arrived on the gRPC stream. Returns true if the task will be
-    /// woken for the next request.
-    fn read_requests(&mut self, context: &mut Context<'_>) -> bool {
+    /// Starts the requests that have arrived on the gRPC stream, as far as there is room for them.
+    fn read_requests(&mut self, context: &mut Context<'_>) -> Intake {
         while let Some(requests) = &mut self.requests {
             if let Poll::Ready(why) = self.closing.poll_unpin(context) {
                 self.stop_reading(Some(why));
                 break;
             }
-            // Cancelled requests stay in `calls` until they have ended, so the size of `calls` can
-            // exceed the limit for unfinished requests.
-            if self.refused.len() == REFUSED_MAX || self.calls.len() >= 2 * IN_FLIGHT_MAX {
-                return false;
+            if self.refused.len() == REFUSED_MAX || self.calls.len() >= TASKS_MAX {
+                return Intake::Full;
             }
             match Pin::new(requests).poll_next(context) {
                 Poll::Ready(Some(Ok(request))) => {
@@ -241,13 +251,13 @@ impl MultiplexedResponseStream {
                         self.idle_timer.reset();
                     }
                     if self.idle_timer.poll_expired(context).is_pending() {
-                        return true;
+                        return Intake::Waiting;
                     }
                     self.stop_reading(None);
                 }
             }
         }
-        false
+        Intake::Closed
     }
 
     fn stop_reading(&mut self, final_error: Option<Status>) {
@@ -277,18 +287,25 @@ impl MultiplexedResponseStream {
             );
             return Err(RequestError::Message(what));
         }
-        let caller_info = Arc::clone(&self.caller_info);
         if let Err(refusal) = self.check_limits(&requested) {
-            let refused = response(id, Err(refusal), &caller_info.frontend);
+            let refused = response(id, Err(refusal), &self.caller_info.frontend);
             self.refused.push(refused);
             return Ok(());
         }
         let deadline = match request.timeout_ms {
             0 => DEADLINE_MAX,
-            requested => DEADLINE_MAX.min(Duration::from_millis(requested.into())),
+            timeout_ms => DEADLINE_MAX.min(Duration::from_millis(timeout_ms.into())),
         };
-        let (path, call) = start_call(requested, Arc::clone(&self.caller_info));
-        let task = self.calls.spawn(async move {
+        let task = self.spawn_call(id, requested, deadline);
+        self.in_flight.insert(id, task);
+        Ok(())
+    }
+
+    /// Runs a request in a task of `calls`, with the same limits and metrics as a separate call.
+    fn spawn_call(&mut self, id: u64, requested: StreamRequest, deadline: Duration) -> AbortHandle {
+        let caller_info = Arc::clone(&self.caller_info);
+        let (path, call) = prepare_call(requested, Arc::clone(&self.caller_info));
+        self.calls.spawn(async move {
             let frontend = &caller_info.frontend;
             let envelope = RequestEnvelope {
                 frontend,
@@ -310,14 +327,13 @@ impl MultiplexedResponseStream {
             };
             let (result, permit) = envelope.run(call, error_response, code).await;
             (response(id, result, frontend), permit)
-        });
-        self.in_flight.insert(id, task);
-        Ok(())
+        })
     }
 
     /// Checks whether the gRPC stream accepts another request of this kind now.
     fn check_limits(&self, requested: &StreamRequest) -> Result<(), Status> {
         let max = match &self.caller_info.remote {
+            // The client has no certificate of an admin or a server.
             Some(remote) if remote.holder == Holder::Other => UNAUTHENTICATED_MAX,
             _ => IN_FLIGHT_MAX,
         };
@@ -325,6 +341,8 @@ impl MultiplexedResponseStream {
             let message = format!("{max} requests on the stream are still being processed");
             return Err(errors::busy(message));
         }
+        // Many requests share the stream, so long pages need a separate call. A page size of 0
+        // asks for the default, which is long.
         if let StreamRequest::ListAccounts(list) = requested
             && !(1..=SHORT_PAGE).contains(&list.page_size)
         {
@@ -336,9 +354,9 @@ impl MultiplexedResponseStream {
 
 type GrpcCallFuture = BoxFuture<'static, Result<AtRevision<StreamResponse>, Status>>;
 
-/// Starts a request from a gRPC stream. Returns the path of the equivalent gRPC method, for
+/// Prepares a request from a gRPC stream. Returns the path of the equivalent gRPC method, for
 /// metrics, and the future response.
-fn start_call(
+fn prepare_call(
     requested: StreamRequest,
     caller_info: Arc<RequestStreamCallerInfo>,
 ) -> (&'static str, GrpcCallFuture) {
@@ -356,6 +374,7 @@ fn start_call(
             }
         };
     }
+    // Request variant(method of `GrpcCall`) => response variant, equivalent gRPC method.
     calls! {
         GetAccount(get_account) => Account, "Accounts/GetAccount";
         CreateAccount(create_account) => Account, "Accounts/CreateAccount";

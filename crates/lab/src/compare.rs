@@ -3,7 +3,7 @@
 //! The two kinds alternate on the same cluster, so other load on the host affects both equally.
 //!
 //! Each kind is a *side* of the comparison: side 0 is the baseline, and side 1 is the kind whose
-//! cost is limited.
+//! cost is limited. The comments below call them the first and the second kind.
 
 mod request;
 mod test_data;
@@ -160,6 +160,7 @@ pub async fn run(
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
     let test_data = TestData::make(options, &sessions, &progress).await?;
+    // This comparison is about latency, not throughput, so only one client sends requests.
     let measured_sessions = if options.pair == ComparisonKind::Groups {
         sessions.get(..1).unwrap_or_default()
     } else {
@@ -178,7 +179,9 @@ pub async fn run(
             durations[side] = result.elapsed;
             sides[side].add(result)?;
         }
-        ratios.push(durations[1].as_secs_f64() / durations[0].as_secs_f64().max(0.000_001));
+        let [baseline_secs, other_secs] = durations.map(|duration| duration.as_secs_f64());
+        // The lower bound prevents a division by zero.
+        ratios.push(other_secs / baseline_secs.max(0.000_001));
     }
     ratios.sort_by(f64::total_cmp);
     Ok(ComparisonBenchmarkResult {
@@ -199,20 +202,21 @@ async fn send_all(
     let next = Arc::new(AtomicUsize::new(0));
     let mut tasks = JoinSet::new();
     for (session, thread) in sessions {
-        let work = work(session.clone(), Arc::clone(&requests), Arc::clone(&next));
+        let work = run_client(session.clone(), Arc::clone(&requests), Arc::clone(&next));
         tasks.spawn_on(work, thread);
     }
     let mut total = LoadTestResult::new()?;
     while let Some(result) = tasks.join_next().await {
         total.add(result??)?;
     }
+    // The clients ran concurrently and report no time of their own.
     total.elapsed = started.elapsed();
     Ok(total)
 }
 
 /// Sends requests with one client until none are left. `next` is the index of the next unsent
 /// request, which all clients share.
-async fn work(
+async fn run_client(
     client: Client,
     requests: Arc<Vec<BenchmarkedRequest>>,
     next: Arc<AtomicUsize>,

@@ -131,6 +131,8 @@ struct LoadTestProgress {
 }
 
 impl LoadTestProgress {
+    /// Counts a success, `now_us` after the start of the test, and the gap since the previous one.
+    /// Clients may report out of order; a late report has no gap.
     fn record_success(&self, now_us: u64) {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
         let last = self.last_success_us.fetch_max(now_us, Ordering::Relaxed);
@@ -255,8 +257,8 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         let mut tick = tokio::time::interval(Duration::from_millis(250));
         loop {
             tokio::select! {
-                done = tasks.join_next() => match done {
-                    Some(ended) => ended?,
+                ended = tasks.join_next() => match ended {
+                    Some(joined) => joined?,
                     None => break,
                 },
                 _ = tick.tick() => {
@@ -266,6 +268,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
                 }
             }
         }
+        // All clients have ended. Take their measurements out of the shared plan.
         let mut result = std::mem::replace(&mut *self.plan.result.lock(), LoadTestResult::new()?);
         result.elapsed = began.elapsed();
         let gap_us = self.plan.progress.longest_gap_us.load(Ordering::Relaxed);
@@ -288,9 +291,9 @@ async fn run_client(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began
         if options.count.is_some_and(|count| number >= count) {
             break;
         }
-        let lookup = plan.next_lookup(&created_names);
-        let start = Instant::now();
-        let result = match lookup {
+        let name_to_look_up = plan.choose_lookup(&created_names);
+        let sent = Instant::now();
+        let result = match name_to_look_up {
             Some(name) => session.lookup(name).await,
             None => {
                 let account = plan.accounts.account(number);
@@ -303,7 +306,7 @@ async fn run_client(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began
         };
         match result {
             Ok(()) => {
-                let latency_us = micros(start.elapsed());
+                let latency_us = micros(sent.elapsed());
                 plan.result.lock().latency.saturating_record(latency_us);
                 plan.progress.record_success(micros(began.elapsed()));
             }
@@ -316,8 +319,9 @@ async fn run_client(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began
 }
 
 impl LoadTestPlan {
-    /// Username of the account to look up next. `None` if the next request creates an account.
-    fn next_lookup(&self, created_names: &[String]) -> Option<String> {
+    /// Chooses the next request: the username to look up, or `None` to create an account. A mixed
+    /// test also creates one while there is no account to look up.
+    fn choose_lookup(&self, created_names: &[String]) -> Option<String> {
         let mut random = rand::rng();
         let is_lookup = match self.options.kind {
             LoadTestRequestKind::Create => false,
@@ -330,10 +334,10 @@ impl LoadTestPlan {
         }
         // `choice` is an index into `usernames` followed by `created_names`.
         let choice = random.random_range(0..choices);
-        self.usernames
-            .get(choice)
-            .or_else(|| created_names.get(choice - self.usernames.len()))
-            .cloned()
+        match choice.checked_sub(self.usernames.len()) {
+            None => Some(self.usernames[choice].clone()),
+            Some(index) => Some(created_names[index].clone()),
+        }
     }
 }
 

@@ -70,8 +70,8 @@ impl LdapServerSession {
         let created = service.objects().create(&self.caller()?, new).await?.value;
         self.join_primary_group(group, &created.object).await?;
         let result = success_with_warnings(&entry_changes.left_out);
-        let before = ReadControlState::new_entry(request_controls);
-        let controls = self.response_controls(before, &created.object).await;
+        let control_state = ReadControlState::new_entry(request_controls);
+        let controls = self.response_controls(control_state, &created.object).await;
         Ok(Response::new(result, controls))
     }
 
@@ -85,6 +85,7 @@ impl LdapServerSession {
         let dn = parse(&request.dn)?;
         let (DnTarget::Object(unit, selector), [rdn, ..]) = (tree.entry_kind(&dn), dn.parts())
         else {
+            // No account or group can have this DN. The error says whether its parent is at fault.
             return Err(match tree.entry_kind(&dn.parent()) {
                 DnTarget::Nowhere { matched } => LdapError::no_such_object(matched),
                 DnTarget::Root
@@ -103,16 +104,7 @@ impl LdapServerSession {
             .collect::<Result<Vec<_>, _>>()?
             .into_iter()
             .partition(|change| change.name == rdn.attribute);
-        let rdn_values = rdn_changes.into_iter().flat_map(|change| change.values);
-        let (mut values, others): (Vec<_>, Vec<_>) =
-            rdn_values.partition(|value| eq_normalized(value, &rdn.value));
-        if values.is_empty() && !others.is_empty() {
-            let message = format!("{} does not match the value in the DN", rdn.attribute);
-            return Err(LdapError::new(LdapResultCode::NamingViolation, message));
-        }
-        // The value in the DN is kept once, or added if the request omits the attribute.
-        values.resize(1, rdn.value.clone());
-        values.extend(others);
+        let values = naming_values(&rdn.attribute, &rdn.value, rdn_changes)?;
         changes.push(LdapAttributeModification {
             name: rdn.attribute.clone(),
             action: LdapModificationKind::Add,
@@ -188,27 +180,27 @@ impl LdapServerSession {
         let changes = changes.collect::<Result<Vec<_>, _>>()?;
         let mut attempts = 1;
         loop {
-            // `before` has what the controls need of the entry as it is before the change.
-            let before = self
+            let control_state = self
                 .evaluate_controls(unit, &selector, &request_controls)
                 .await?;
             let (mut change, gid_number) = self
                 .plan_change(unit, &selector, &changes, request_controls.is_permissive)
                 .await?;
-            change.expected_version = before.version.or(change.expected_version);
+            change.expected_version = control_state.version.or(change.expected_version);
             let group = self.primary_group(gid_number).await?;
+            // An assertion, pre-read or post-read control ties the request to the version that it
+            // saw. After a conflict such a request fails, and its client decides what to do.
+            let may_retry = control_state.version.is_none() && attempts < ATTEMPTS_MAX;
             match self.change_object(change).await {
-                // Another change intervened, so the modifications are applied to the entry as it is
-                // now. `before.version` is set if the request has an assertion, pre-read or
-                // post-read control. Such a request fails instead, and its client decides.
+                // Another change intervened: apply the modifications to the entry as it is now.
                 Err(ServiceError::Rejected {
                     rejection: Rejection::VersionMismatch { .. },
                     ..
-                }) if before.version.is_none() && attempts < ATTEMPTS_MAX => attempts += 1,
+                }) if may_retry => attempts += 1,
                 changed => {
                     let changed = changed?;
                     self.join_primary_group(group, &changed.object).await?;
-                    return Ok(self.response_controls(before, &changed.object).await);
+                    return Ok(self.response_controls(control_state, &changed.object).await);
                 }
             }
         }
@@ -264,26 +256,27 @@ impl LdapServerSession {
             .is_none_or(|new_parent| tree.entry_kind(&new_parent) == DnTarget::Unit(unit));
         let new_rdn = parse(&request.newrdn)?;
         let schema = self.ldap.frontend.service.objects().schema();
-        let row = schema
+        let definition = schema
             .by_ldap_name(unit.naming_attribute())
-            .find(|row| row.kinds.contains(&unit.kind()));
-        let edit = match (new_rdn.parts(), row) {
-            ([part], Some(row)) if keeps_parent && part.attribute == unit.naming_attribute() => {
-                let name = row.syntax.parse(&part.value);
+            .find(|definition| definition.kinds.contains(&unit.kind()));
+        let is_naming = |attribute: &str| attribute == unit.naming_attribute();
+        let edit = match (new_rdn.parts(), definition) {
+            ([part], Some(definition)) if keeps_parent && is_naming(&part.attribute) => {
+                let name = definition.syntax.parse(&part.value);
                 let name = name.map_err(|error| invalid(&part.attribute, &error))?;
-                AttributeEdit::set(row.number, name)
+                AttributeEdit::set(definition.number, name)
             }
             _ => return Err(tree.misplaced_error().into()),
         };
-        let before = self
+        let control_state = self
             .evaluate_controls(unit, &selector, &request_controls)
             .await?;
         let change = ChangeRequest {
-            expected_version: before.version,
+            expected_version: control_state.version,
             ..ChangeRequest::new(selector, vec![edit])
         };
         let changed = self.change_object(change).await?;
-        Ok(self.response_controls(before, &changed.object).await)
+        Ok(self.response_controls(control_state, &changed.object).await)
     }
 
     pub(super) async fn delete(
@@ -292,18 +285,20 @@ impl LdapServerSession {
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
         let (unit, selector) = self.resolve_dn(dn).await?;
-        let before = self
+        let control_state = self
             .evaluate_controls(unit, &selector, &request_controls)
             .await?;
         let removal = DeleteRequest {
             target: selector,
-            expected_version: before.version,
+            expected_version: control_state.version,
             current_password: None,
             request: None,
         };
         let service = &self.ldap.frontend.service;
         let deleted = service.objects().delete(&self.caller()?, removal).await?;
-        Ok(self.response_controls(before, &deleted.value.object).await)
+        Ok(self
+            .response_controls(control_state, &deleted.value.object)
+            .await)
     }
 
     /// Changes a password by the extended operation Password Modify (RFC 3062).
@@ -322,21 +317,7 @@ impl LdapServerSession {
             return Err(LdapError::new(LdapResultCode::ProtocolError, message).into());
         };
         let new = request.new_password.ok_or_else(without_password)?;
-        let selector = match request.user_identity.as_deref() {
-            None | Some("") => match self.own_account() {
-                Some(account) => ObjectSelector::AccountId(account),
-                None => {
-                    let message =
-                        "specify the account whose password to change, or bind as that account";
-                    return Err(LdapError::new(LdapResultCode::UnwillingToPerform, message).into());
-                }
-            },
-            // The identity is a username or a DN, with or without the prefix `u:` or `dn:`.
-            Some(identity) => match Username::parse(identity.trim_start_matches("u:")) {
-                Ok(name) => ObjectSelector::Username(name),
-                Err(_) => self.parse_object_dn(identity.trim_start_matches("dn:"))?.1,
-            },
-        };
+        let selector = self.password_owner(request.user_identity.as_deref())?;
         let change = LdapEntryChanges {
             password: Some(PasswordChange::Set(password(&new)?)),
             current_password: request.old_password.as_deref().map(password).transpose()?,
@@ -346,6 +327,23 @@ impl LdapServerSession {
         Ok(())
     }
 
+    /// The account whose password a Password Modify request changes. `identity` is a username or a
+    /// DN, with or without the prefix `u:` or `dn:`. Without one, it is the bound account.
+    fn password_owner(&self, identity: Option<&str>) -> Result<ObjectSelector, LdapError> {
+        let Some(identity) = identity.filter(|identity| !identity.is_empty()) else {
+            let message = "specify the account whose password to change, or bind as that account";
+            let unbound = || LdapError::new(LdapResultCode::UnwillingToPerform, message);
+            let account = self.own_account().ok_or_else(unbound)?;
+            return Ok(ObjectSelector::AccountId(account));
+        };
+        if let Ok(name) = Username::parse(identity.trim_start_matches("u:")) {
+            return Ok(ObjectSelector::Username(name));
+        }
+        let (_unit, selector) = self.parse_object_dn(identity.trim_start_matches("dn:"))?;
+        Ok(selector)
+    }
+
+    /// Executes a change. If it sets the password of the bound account, the connection stays bound.
     async fn change_object(
         &mut self,
         change: ChangeRequest,
@@ -380,6 +378,28 @@ impl LdapServerSession {
         }
         Ok((unit, selector))
     }
+}
+
+/// Returns the values of the attribute that names a new entry: `dn_value` from its DN, then the
+/// other values in `changes`. A request may omit the attribute, but if it lists values, `dn_value`
+/// must be among them. It is then kept once, in the spelling of that list.
+fn naming_values(
+    attribute: &str,
+    dn_value: &str,
+    changes: Vec<LdapAttributeModification>,
+) -> Result<Vec<String>, LdapError> {
+    let listed = changes.into_iter().flat_map(|change| change.values);
+    let (matching, others): (Vec<_>, Vec<_>) =
+        listed.partition(|value| eq_normalized(value, dn_value));
+    let first = match matching.into_iter().next() {
+        Some(value) => value,
+        None if others.is_empty() => dn_value.to_owned(),
+        None => {
+            let message = format!("{attribute} does not match the value in the DN");
+            return Err(LdapError::new(LdapResultCode::NamingViolation, message));
+        }
+    };
+    Ok([first].into_iter().chain(others).collect())
 }
 
 /// Result of a successful change. Its diagnostic message names the values that were left out.

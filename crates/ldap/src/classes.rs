@@ -34,12 +34,17 @@ fn for_kind(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static 
 }
 
 /// Classes that an entry has if it has a POSIX number (`uidNumber` or `gidNumber`). The first is
-/// the one that requires the number.
+/// the [`number_class`].
 fn posix(kind: ObjectKind) -> &'static [&'static str] {
     match kind {
         ObjectKind::Group => &["posixGroup"],
         ObjectKind::User | ObjectKind::Service => &["posixAccount", "shadowAccount"],
     }
+}
+
+/// The class that requires a POSIX number.
+fn number_class(kind: ObjectKind) -> &'static str {
+    posix(kind)[0]
 }
 
 /// Whether a request adds the class that requires a POSIX number.
@@ -48,7 +53,7 @@ pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModifica
         .iter()
         .filter(|change| change.action != LdapModificationKind::Delete);
     let mut classes = added.flat_map(|change| &change.values);
-    classes.any(|class| eq_normalized(class, posix(kind)[0]))
+    classes.any(|class| eq_normalized(class, number_class(kind)))
 }
 
 /// Rejects changes of `objectClass` that the entry would not show afterwards: adding a class that
@@ -62,9 +67,9 @@ pub(super) fn check_changes(
     changes: &[LdapAttributeModification],
     is_permissive: bool,
 ) -> Result<(), LdapError> {
-    let has =
-        |classes: &[&str], class: &str| classes.iter().any(|other| eq_normalized(other, class));
     let classes_before = for_object(schema, before);
+    let (requested, mut dropped) =
+        apply_changes(before.kind, classes_before, changes, is_permissive)?;
     let classes_after = for_object(schema, after);
     let possible = for_kind(
         before.kind,
@@ -72,9 +77,38 @@ pub(super) fn check_changes(
         /* has_keys */ true,
     );
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
-    // `requested` becomes the list of classes that the client expects afterwards, and `dropped`
-    // collects the classes that it may have meant to remove.
-    let mut requested = classes_before.clone();
+    if let Some(class) = requested
+        .iter()
+        .find(|class| !has(&possible, class) && !eq_normalized(class, "extensibleObject"))
+    {
+        let possible = possible.join(", ");
+        return violation(format!(
+            "this entry cannot have the class {class}; allowed classes: {possible}"
+        ));
+    }
+    if requested.is_empty() {
+        // Every entry has this class, so not all classes can be removed.
+        dropped.push("top");
+    }
+    let is_still_derived = |class: &str| has(&classes_after, class) && !has(&requested, class);
+    match dropped.into_iter().find(|class| is_still_derived(class)) {
+        Some(class) => violation(format!(
+            "the class {class} is derived from the entry's kind and attributes; to remove a POSIX \
+             class or {SSH_KEY_CLASS}, also delete the corresponding attribute (uidNumber, \
+             gidNumber or sshPublicKey)"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Applies changes of `objectClass` to an entry's classes, which `requested` has at first. Returns
+/// the classes that the client expects afterwards, and those that it may have meant to remove.
+fn apply_changes<'a>(
+    kind: ObjectKind,
+    mut requested: Vec<&'a str>,
+    changes: &'a [LdapAttributeModification],
+    is_permissive: bool,
+) -> Result<(Vec<&'a str>, Vec<&'a str>), LdapError> {
     let mut dropped = Vec::new();
     for LdapAttributeModification { action, values, .. } in changes {
         let values: Vec<_> = values.iter().map(String::as_str).collect();
@@ -96,31 +130,14 @@ pub(super) fn check_changes(
                 // Clients list only the classes that they know, so an omitted class is usually not
                 // meant to be removed. The POSIX class and the class for SSH keys are the
                 // exceptions.
-                dropped.extend([posix(before.kind)[0], SSH_KEY_CLASS]);
+                dropped.extend([number_class(kind), SSH_KEY_CLASS]);
                 requested = values;
             }
         }
     }
-    if let Some(class) = requested
-        .iter()
-        .find(|class| !has(&possible, class) && !eq_normalized(class, "extensibleObject"))
-    {
-        let possible = possible.join(", ");
-        return violation(format!(
-            "this entry cannot have the class {class}; allowed classes: {possible}"
-        ));
-    }
-    let is_still_derived = |class: &&&str| has(&classes_after, class) && !has(&requested, class);
-    if requested.is_empty() {
-        // Every entry has this class, so not all classes can be removed.
-        dropped.push("top");
-    }
-    match dropped.iter().find(is_still_derived) {
-        Some(class) => violation(format!(
-            "the class {class} is derived from the entry's kind and attributes; to remove a POSIX \
-             class or {SSH_KEY_CLASS}, also delete the corresponding attribute (uidNumber, \
-             gidNumber or sshPublicKey)"
-        )),
-        None => Ok(()),
-    }
+    Ok((requested, dropped))
+}
+
+fn has(classes: &[&str], class: &str) -> bool {
+    classes.iter().any(|other| eq_normalized(other, class))
 }

@@ -193,7 +193,8 @@ impl LdapMessageStream {
             name: Some(NOTICE_OF_DISCONNECTION.to_owned()),
             value: None,
         });
-        // A write error means that the client has already disconnected, so it needs no notice.
+        // The id 0 marks a message that answers no request (RFC 4511, 4.4). A write error means
+        // that the client has already disconnected, so it needs no notice.
         if self.queue(0, response).await.is_ok() {
             let _ = self.flush().await;
         }
@@ -219,7 +220,8 @@ pub(super) enum LdapDecodeProgress {
 }
 
 /// Decoder for LDAP messages that accepts only requests. The library `ldap3_proto` would print
-/// unexpected messages to standard output.
+/// unexpected messages to standard output. It also encodes the responses, because `Framed` takes
+/// one codec for both directions.
 pub(super) struct LdapRequestDecoder {
     bytes_max: usize,
     /// Whether the decoder has already reported the start of the current LDAP message.
@@ -237,6 +239,15 @@ impl LdapRequestDecoder {
             has_reservation: false,
         }
     }
+
+    /// Reports the start of an incomplete message, only once, because it starts `RECEIVE_TIMEOUT`.
+    fn report_start(&mut self, received: &[u8]) -> Option<LdapDecodeProgress> {
+        if received.is_empty() || self.has_started {
+            return None;
+        }
+        self.has_started = true;
+        Some(LdapDecodeProgress::Started)
+    }
 }
 
 impl Decoder for LdapRequestDecoder {
@@ -244,22 +255,20 @@ impl Decoder for LdapRequestDecoder {
     type Error = io::Error;
 
     fn decode(&mut self, bytes: &mut BytesMut) -> io::Result<Option<LdapDecodeProgress>> {
-        let size = message_size(bytes)?;
-        if size.is_some_and(|size| size > self.bytes_max) {
+        let Some(size) = message_size(bytes)? else {
+            return Ok(self.report_start(bytes));
+        };
+        if size > self.bytes_max {
             let why = format!("a message can be at most {} bytes", self.bytes_max);
             return Err(io::Error::other(why));
         }
         // The caller reserves memory, sets `has_reservation`, and then decodes again.
-        if size.is_some_and(|size| size > SHORT_BYTES_MAX) && !self.has_reservation {
+        if size > SHORT_BYTES_MAX && !self.has_reservation {
             return Ok(Some(LdapDecodeProgress::Long));
         }
-        let Some(size) = size.filter(|size| *size <= bytes.len()) else {
-            // The message is incomplete. Its start is reported once, which starts
-            // `RECEIVE_TIMEOUT`.
-            let is_new = !bytes.is_empty() && !self.has_started;
-            self.has_started |= is_new;
-            return Ok(is_new.then_some(LdapDecodeProgress::Started));
-        };
+        if size > bytes.len() {
+            return Ok(self.report_start(bytes));
+        }
         self.has_started = false;
         self.has_reservation = false;
         let mut message = bytes.split_to(size);
@@ -323,8 +332,8 @@ fn message_size(bytes: &[u8]) -> io::Result<Option<usize>> {
 /// request. The controls are taken off first, because this crate decodes them itself.
 fn parse_request(message: StructureTag) -> Option<LdapRequest> {
     let mut parts = message.expect_constructed()?;
-    let controls = match parts.len() {
-        3 => parts.pop().and_then(UndecodedLdapControl::all)?,
+    let controls = match parts.as_slice() {
+        [_id, _operation, _controls] => parts.pop().and_then(UndecodedLdapControl::all)?,
         _ => Vec::new(),
     };
     let operation = parts.get_mut(1)?;
@@ -358,11 +367,12 @@ fn replace_binary_values(request: &mut StructureTag) {
         return;
     };
     match (request.id, parts.as_mut_slice()) {
-        (BIND, [_, _, password])
+        (BIND, [_version, _name, password])
             if ber::is_tagged(password, 0) && ber::has_binary_text(password) =>
         {
-            // The password becomes a single NUL. No password has a control character, so this one
-            // is wrong for every account.
+            // The tag 0 is that of a simple bind. `zeroize` also empties the vector, so the
+            // password becomes a single NUL. No password has a control character, so this one is
+            // wrong for every account.
             if let PL::P(bytes) = &mut password.payload {
                 bytes.zeroize();
                 bytes.push(0);

@@ -129,6 +129,7 @@ pub(super) enum PolicyError {
 impl UndecodedLdapControl {
     /// Parses the controls of an LDAP message. `None` if the controls are malformed.
     pub(super) fn all(controls: StructureTag) -> Option<Vec<Self>> {
+        // In a message, the list of controls has the context tag 0 (RFC 4511, 4.1.1).
         if !ber::is_tagged(&controls, 0) {
             return None;
         }
@@ -142,14 +143,14 @@ impl UndecodedLdapControl {
         // The criticality is optional. It is recognized by the tag of a BER boolean, which is 1.
         let is_flag = |part: &StructureTag| part.class == TagClass::Universal && part.id == 1;
         let flag = parts.next_if(is_flag);
-        let value = parts.next().map(StructureTag::expect_primitive);
+        let value = match parts.next() {
+            Some(value) => Some(value.expect_primitive()?),
+            None => None,
+        };
         Some(Self {
             oid,
             is_critical: flag.is_some_and(ber::flag),
-            value: match value {
-                Some(value) => Some(value?),
-                None => None,
-            },
+            value,
         })
     }
 
@@ -208,50 +209,42 @@ impl LdapRequestControls {
                 return Err(LdapError::new(code, why));
             }
         }
-        let Self {
-            assertion,
-            values,
-            derefs,
-            before,
-            after,
-            ..
-        } = &request_controls;
-        let mut selections = derefs
-            .iter()
-            .map(|deref| &deref.selection)
-            .chain(before)
-            .chain(after);
-        let mut filters = assertion.iter().chain(values);
-        let is_within_limits = values.len() <= VALUES_MAX
-            && derefs.len() <= DEREFS_MAX
-            && selections.all(AttributeSelection::is_bounded)
-            && filters.all(is_bounded);
-        if !is_within_limits {
+        if !request_controls.is_within_limits() {
             let why = "a request control has too many conditions or attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why));
         }
         Ok(request_controls)
     }
 
+    /// Whether the controls stay within the limits for conditions and attributes.
+    fn is_within_limits(&self) -> bool {
+        let of_derefs = self.derefs.iter().map(|deref| &deref.selection);
+        let mut selections = of_derefs.chain(&self.before).chain(&self.after);
+        let mut filters = self.assertion.iter().chain(&self.values);
+        self.values.len() <= VALUES_MAX
+            && self.derefs.len() <= DEREFS_MAX
+            && selections.all(AttributeSelection::is_bounded)
+            && filters.all(is_bounded)
+    }
+
     /// Decodes the value of one LDAP control into its field. `None` if the value is missing or
     /// invalid.
     fn decode(&mut self, schema: &Schema, control: &UndecodedLdapControl) -> Option<()> {
-        // The outer `None` is a control without a value, and the inner one an invalid value. A
-        // control that needs a value rejects both with `value??`.
-        let value = control.value.as_deref().map(ber::read);
+        // A missing value and an invalid one matter only to the controls that need a value.
+        let value = control.value.as_deref().and_then(ber::read);
         match control.oid.as_str() {
             MANAGE_DSA_IT => {}
             PERMISSIVE_MODIFY => self.is_permissive = true,
             PASSWORD_POLICY => self.password_policy = true,
             PAGED_RESULTS => {
-                let [size, cookie] = value??.expect_constructed()?.try_into().ok()?;
+                let [size, cookie] = value?.expect_constructed()?.try_into().ok()?;
                 self.page = Some(LdapPagedResultsControl {
                     size: ber::number(size)?,
                     cookie: cookie.expect_primitive()?,
                 });
             }
             SORT => {
-                let keys = value??.expect_constructed()?.into_iter();
+                let keys = value?.expect_constructed()?.into_iter();
                 let keys = keys.map(LdapSortKey::read);
                 self.order = Some(LdapSortControl {
                     keys: keys.collect::<Option<_>>()?,
@@ -259,19 +252,20 @@ impl LdapRequestControls {
                 });
             }
             ASSERTION => {
-                let mut filter = value??;
+                let mut filter = value?;
+                // A condition whose value is not UTF-8 is undefined, not malformed.
                 ber::undefine_binary_conditions(&mut filter);
                 self.assertion = Some(LdapFilter::try_from(filter).ok()?);
             }
-            PRE_READ => self.before = Some(AttributeSelection::new(schema, &ber::texts(value??)?)),
-            POST_READ => self.after = Some(AttributeSelection::new(schema, &ber::texts(value??)?)),
+            PRE_READ => self.before = Some(AttributeSelection::new(schema, &ber::texts(value?)?)),
+            POST_READ => self.after = Some(AttributeSelection::new(schema, &ber::texts(value?)?)),
             MATCHED_VALUES => {
-                let filters = value??.expect_constructed()?.into_iter();
+                let filters = value?.expect_constructed()?.into_iter();
                 let filters = filters.map(LdapFilter::try_from);
                 self.values = filters.collect::<Result<_, _>>().ok()?;
             }
             DEREF => {
-                let specs = value??.expect_constructed()?.into_iter();
+                let specs = value?.expect_constructed()?.into_iter();
                 let derefs = specs.map(|spec| LdapDereferenceSpec::read(schema, spec));
                 self.derefs = derefs.collect::<Option<_>>()?;
                 self.needs_derefs = control.is_critical;

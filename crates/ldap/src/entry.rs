@@ -39,7 +39,7 @@ pub(super) struct AttributeSelection {
     only_types: bool,
     /// Conditions of the LDAP matched values control. If there are none, all values of the selected
     /// attributes are returned.
-    values: Vec<LdapFilter>,
+    value_filters: Vec<LdapFilter>,
     schema: Schema,
 }
 
@@ -69,7 +69,7 @@ impl AttributeSelection {
             operational: has("+"),
             names,
             only_types: false,
-            values: Vec::new(),
+            value_filters: Vec::new(),
             schema: schema.clone(),
         }
     }
@@ -82,13 +82,13 @@ impl AttributeSelection {
     /// Adds the options of a search: `typesOnly` and the conditions of the matched values control.
     pub(super) fn for_search(mut self, only_types: bool, values: Vec<LdapFilter>) -> Self {
         self.only_types = only_types;
-        self.values = values;
+        self.value_filters = values;
         self
     }
 
     /// Whether an attribute value meets the conditions of the LDAP matched values control.
     pub(super) fn shows(&self, name: &str, value: &str) -> bool {
-        shows(&self.schema, &self.values, name, value)
+        shows(&self.schema, &self.value_filters, name, value)
     }
 
     /// Creates a selection of all user and operational attributes of an LDAP entry.
@@ -169,7 +169,7 @@ impl<'a> LdapEntryBuilder<'a> {
         }
         if self.selection.only_types {
             vals.clear();
-        } else if !self.selection.values.is_empty() {
+        } else if !self.selection.value_filters.is_empty() {
             let text = |value: &[u8]| String::from_utf8_lossy(value).into_owned();
             vals.retain(|value| self.selection.shows(name, &text(value)));
         }
@@ -247,6 +247,17 @@ impl MemberList {
     }
 }
 
+/// How an entry lists the members of a group during a large membership change. They are *unsettled*
+/// from the commit of the change until the server has finished it in the background. Listing them
+/// must then skip the rows of removed members, which can take long.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum UnsettledMembers {
+    /// Load them with the entry if they are few, like settled members.
+    Load,
+    /// Read them in steps while the entry is sent, however few they are.
+    Stream,
+}
+
 /// Converts an account or group to an LDAP entry. The members of a large group, which has more than
 /// `LOADED_MEMBERS_MAX`, are not loaded, but returned in [`ObjectEntry::lists`].
 pub(super) fn entry(
@@ -255,15 +266,10 @@ pub(super) fn entry(
     object: &DirectoryObject,
     selection: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
-    build_entry(
-        reader, tree, object, selection, /* streams_unsettled */ false,
-    )
+    build_entry(reader, tree, object, selection, UnsettledMembers::Load)
 }
 
-/// Like [`entry`], but a group with *unsettled* members is treated as large, whatever its size.
-/// Members are unsettled from the commit of a large membership change until the server has finished
-/// it in the background. Listing them must then skip the rows of removed members, which can take
-/// long, so they are read in steps while the entry is sent.
+/// Like [`entry`], but a group with [`UnsettledMembers`] is treated as large, whatever its size.
 pub(super) fn entry_to_stream(
     reader: &Reader,
     tree: &LdapTreeLayout,
@@ -271,18 +277,20 @@ pub(super) fn entry_to_stream(
     selection: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
     // A search for attribute names alone must know at once whether the group has members.
-    let streams_unsettled = !selection.only_types;
-    build_entry(reader, tree, object, selection, streams_unsettled)
+    let unsettled = if selection.only_types {
+        UnsettledMembers::Load
+    } else {
+        UnsettledMembers::Stream
+    };
+    build_entry(reader, tree, object, selection, unsettled)
 }
 
-/// Builds the entry for [`entry`] and [`entry_to_stream`]. `streams_unsettled` selects the latter's
-/// treatment of unsettled members.
 fn build_entry(
     reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
     selection: &AttributeSelection,
-    streams_unsettled: bool,
+    unsettled: UnsettledMembers,
 ) -> Result<ObjectEntry, ServiceError> {
     let name = match object.kind {
         ObjectKind::User | ObjectKind::Service => object.username(),
@@ -295,7 +303,7 @@ fn build_entry(
     });
     add_stored_attributes(reader, tree, object, &mut builder)?;
     match object.kind {
-        ObjectKind::Group => add_members(reader, tree, object, streams_unsettled, &mut builder)?,
+        ObjectKind::Group => add_members(reader, tree, object, unsettled, &mut builder)?,
         ObjectKind::User | ObjectKind::Service => {
             add_account_attributes(reader, object, &mut builder)
         }
@@ -334,27 +342,26 @@ fn add_stored_attributes(
     object: &DirectoryObject,
     builder: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
-    for (number, values) in &object.attributes {
-        // `row` is the attribute's definition in the schema.
-        let Some(row) = reader.schema().by_number(*number) else {
+    for (number, stored) in &object.attributes {
+        let Some(definition) = reader.schema().by_number(*number) else {
             continue;
         };
-        for name in row.ldap_names() {
+        for name in definition.ldap_names() {
             // One stored number has the LDAP names `uidNumber` and `gidNumber`. An account shows
             // both, but a group only has a `gidNumber`.
             if *number == POSIX_NUMBER && object.kind == ObjectKind::Group && name == "uidNumber" {
                 continue;
             }
             // Read-only attributes, which the servers maintain, are operational in LDAP.
-            let is_selected = if row.is_read_only() {
+            let is_selected = if definition.is_read_only() {
                 builder.selection.has_operational(&name)
             } else {
                 builder.selection.has_user(&name)
             };
             if is_selected {
-                let format = |value| values::format_value(reader, tree, row, value);
-                let values: Vec<_> = values.iter().map(format).collect::<Result<_, _>>()?;
-                builder.add_selected(&name, values.into_iter().flatten());
+                let format = |value| values::format_value(reader, tree, definition, value);
+                let formatted: Vec<_> = stored.iter().map(format).collect::<Result<_, _>>()?;
+                builder.add_selected(&name, formatted.into_iter().flatten());
             }
         }
     }
@@ -411,11 +418,11 @@ fn add_members(
     reader: &Reader,
     tree: &LdapTreeLayout,
     group: &DirectoryObject,
-    streams_unsettled: bool,
+    unsettled: UnsettledMembers,
     builder: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
     let load_if_small = |members: &GroupMemberCursor| {
-        if streams_unsettled && reader.has_unsettled_members(members)? {
+        if unsettled == UnsettledMembers::Stream && reader.has_unsettled_members(members)? {
             return Ok(None);
         }
         all_if_few(reader, members.clone())

@@ -1,4 +1,7 @@
 //! Page sizes and page tokens of gRPC list requests.
+//!
+//! A page token wraps a position in a list. Each list has a [`PageTokenFormat`] constant, which
+//! converts its position to bytes and back. [`PageTokenFormat::token`] describes the wrapping.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorid_directory::{
@@ -11,6 +14,8 @@ use super::RequestError;
 
 /// Maximum number of entries on a page of a gRPC list response, which is also the default.
 const PAGE_SIZE_MAX: usize = 1000;
+/// Length of an [`ObjectId`] in a page token.
+const ID_BYTES: usize = 16;
 
 /// Parses the page size of a gRPC list request.
 pub(crate) fn page_size(requested: i32) -> Result<usize, RequestError> {
@@ -35,16 +40,18 @@ pub(crate) const ACCOUNTS: PageTokenFormat<AccountCursor> = PageTokenFormat {
     // The position is the last id, followed by the byte 1 if `is_blind`: the filter needs an
     // attribute that is hidden from the caller, and has matched nothing so far.
     encode: |next| {
-        [
-            &next.after.as_bytes()[..],
-            next.is_blind.then_some(1).as_slice(),
-        ]
-        .concat()
+        let suffix: &[u8] = if next.is_blind { &[1] } else { &[] };
+        [&next.after.as_bytes()[..], suffix].concat()
     },
     decode: |cursor| {
-        let (id, suffix) = cursor.split_at_checked(16)?;
-        let (after, is_blind) = (object_id(id)?, suffix == [1]);
-        (is_blind || suffix.is_empty()).then_some(AccountCursor { after, is_blind })
+        let (id, suffix) = cursor.split_at_checked(ID_BYTES)?;
+        let after = object_id(id)?;
+        let is_blind = match suffix {
+            [] => false,
+            [1] => true,
+            _ => return None,
+        };
+        Some(AccountCursor { after, is_blind })
     },
 };
 
@@ -76,7 +83,8 @@ pub(crate) const HISTORY: PageTokenFormat<ObjectHistoryCursor> = PageTokenFormat
         let (own, mention) = cursor.split_first_chunk::<8>()?;
         let revision =
             |bytes| Some(Revision(u64::from_be_bytes(bytes))).filter(|revision| revision.0 != 0);
-        let (own, mention) = (revision(*own), revision(mention.try_into().ok()?));
+        let own = revision(*own);
+        let mention = revision(mention.try_into().ok()?);
         Some(ObjectHistoryCursor { own, mention })
     },
 };
@@ -91,8 +99,9 @@ pub(crate) const RESERVED_NAMES: PageTokenFormat<UsernameReservation> = PageToke
     list: 6,
     encode: |last| [last.owner.as_bytes().as_slice(), &last.key.key].concat(),
     decode: |reserved| {
-        let (owner, key) = reserved.split_at_checked(16)?;
-        let (owner, key) = (object_id(owner)?, unique_key(LOGIN_NAME, key));
+        let (owner, key) = reserved.split_at_checked(ID_BYTES)?;
+        let owner = object_id(owner)?;
+        let key = unique_key(LOGIN_NAME, key);
         Some(UsernameReservation { owner, key })
     },
 };
@@ -101,7 +110,7 @@ pub(crate) const TOKENS: PageTokenFormat<(ObjectId, TokenId)> = PageTokenFormat 
     list: 7,
     encode: |(account, id)| [&account.as_bytes()[..], id.as_bytes()].concat(),
     decode: |last| {
-        let (account, id) = last.split_at_checked(16)?;
+        let (account, id) = last.split_at_checked(ID_BYTES)?;
         let id = TokenId::from_bytes(id.try_into().ok()?);
         Some((object_id(account)?, id))
     },
@@ -115,12 +124,9 @@ pub(crate) const INVITATIONS: PageTokenFormat<ObjectId> = PageTokenFormat { list
 pub(crate) const ACCESS: PageTokenFormat<reports::Cursor> = PageTokenFormat {
     list: 9,
     encode: |reports::Cursor { point, after }| {
-        [
-            &point.revision.0.to_be_bytes()[..],
-            &point.time.0.to_be_bytes(),
-            after.as_bytes(),
-        ]
-        .concat()
+        let revision = point.revision.0.to_be_bytes();
+        let time = point.time.0.to_be_bytes();
+        [&revision[..], &time, after.as_bytes()].concat()
     },
     decode: |cursor| {
         let (revision, rest) = cursor.split_first_chunk()?;
@@ -162,21 +168,23 @@ impl<Cursor> PageTokenFormat<Cursor> {
         if token.is_empty() {
             return Ok(None);
         }
-        let start = || {
-            let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-            let (content, crc) = bytes.split_last_chunk::<4>()?;
-            if crc32fast::hash(content).to_be_bytes() != *crc {
-                return None;
-            }
-            let (list, content) = content.split_first()?;
-            if *list != self.list {
-                return None;
-            }
-            (self.decode)(content)
-        };
         let why = "the page token is invalid for this list; send next_page_token unchanged, or no token for the first page";
         let invalid = || RequestError::PageToken(why.to_owned());
-        start().map(Some).ok_or_else(invalid)
+        self.position(token).map(Some).ok_or_else(invalid)
+    }
+
+    /// The position in a token. `None` if the token is damaged or belongs to another list.
+    fn position(&self, token: &str) -> Option<Cursor> {
+        let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
+        let (content, crc) = bytes.split_last_chunk::<4>()?;
+        if crc32fast::hash(content).to_be_bytes() != *crc {
+            return None;
+        }
+        let (list, position) = content.split_first()?;
+        if *list != self.list {
+            return None;
+        }
+        (self.decode)(position)
     }
 }
 

@@ -70,24 +70,17 @@ pub(super) async fn run(
     let leader = cluster.leader(Duration::from_secs(10)).await?;
     // Invite a first admin to the web console, unless there is one. With JSON output, the demo
     // creates no accounts, because scripts expect an empty cluster.
-    let link = if out.json || has_admin_account(&cluster).await? {
+    let invitation = if out.json || has_admin_account(&cluster).await? {
         None
     } else {
         Some(cluster.admin()?.create_operator_link(None).await?.url)
     };
-    print_usage(&cluster, leader, program, out)?;
-    if !out.json {
+    if out.json {
+        print_cluster_json(&cluster, leader, out)?;
+    } else {
+        print_usage(&cluster, leader, program, out)?;
         let addresses = DemoApp::start(&cluster).await?;
-        // The link points to one server. Move it to the issuer's host, because passkeys work only
-        // there.
-        let (text, path) = match link.as_ref().and_then(|link| link.split_once("/console")) {
-            Some((_, path)) => (
-                "To become an admin in the web console, open this link and accept its certificate:",
-                path,
-            ),
-            None => ("The web console is at:", ""),
-        };
-        print_address(text, &format!("{}/console{path}", addresses.issuer), out)?;
+        print_console(&addresses.issuer, invitation.as_deref(), out)?;
         print_address(
             "Then open a small app that logs you in with single sign-on:",
             &addresses.app,
@@ -135,6 +128,7 @@ async fn has_admin_account(cluster: &Testbed) -> LabResult<bool> {
             .iter()
             .filter(|attribute| attribute.name == "role")
             .flat_map(|attribute| &attribute.values);
+        // The members of a group with this role are admins.
         if !roles.any(|role| role == "operator") {
             continue;
         }
@@ -143,6 +137,7 @@ async fn has_admin_account(cluster: &Testbed) -> LabResult<bool> {
             .members(name, Read::Linearizable)
             .try_collect()
             .await?;
+        // An invitation is a placeholder account, which has this prefix until it is accepted.
         if members
             .iter()
             .any(|member| !member.login_name.starts_with(INVITED_USERNAME_PREFIX))
@@ -153,6 +148,18 @@ async fn has_admin_account(cluster: &Testbed) -> LabResult<bool> {
     Ok(false)
 }
 
+/// Prints the URL of the web console, or the link with which the user becomes its first admin.
+fn print_console(issuer: &str, invitation: Option<&str>, out: Printer) -> LabResult {
+    // The link points to one server. Move it to the issuer's host, because passkeys work only
+    // there.
+    let Some((_server, path)) = invitation.and_then(|link| link.split_once("/console")) else {
+        return print_address("The web console is at:", &format!("{issuer}/console"), out);
+    };
+    let text = "To become an admin in the web console, open this link and accept its certificate:";
+    print_address(text, &format!("{issuer}/console{path}"), out)
+}
+
+/// Prints the LDAP URLs and commands to try them. Prints nothing if the servers offer no LDAP.
 fn print_ldap(cluster: &Testbed, out: Printer) -> LabResult {
     let urls = (0..cluster.len()).filter_map(|server| cluster.ldap_address(server));
     let urls: Vec<_> = urls.map(|address| format!("ldaps://{address}")).collect();
@@ -171,29 +178,32 @@ fn print_ldap(cluster: &Testbed, out: Printer) -> LabResult {
     out.line(format!("  {}\n", escape(&search)))
 }
 
+/// Prints what a script needs to use the cluster.
+fn print_cluster_json(cluster: &Testbed, leader: usize, out: Printer) -> LabResult {
+    let servers = (0..cluster.len()).map(|server| {
+        json!({
+            "name": cluster.name(server),
+            "client_address": cluster.client_address(server),
+            "ldap_address": cluster.ldap_address(server),
+            "process": cluster.process_id(server),
+            "log": cluster.log(server),
+        })
+    });
+    let environment = variables(cluster).into_iter();
+    let environment: serde_json::Map<_, _> = environment
+        .map(|(name, value)| (name.to_owned(), value.into()))
+        .collect();
+    out.write_json(&json!({
+        "leader": cluster.name(leader),
+        "servers": servers.collect::<Vec<_>>(),
+        "environment": environment,
+        "directory": cluster.directory(),
+        "ldap_base": cluster.ldap_base(),
+    }))
+}
+
+/// Prints the servers, and the commands that a user needs to try the cluster.
 fn print_usage(cluster: &Testbed, leader: usize, program: &Path, out: Printer) -> LabResult {
-    if out.json {
-        let servers = (0..cluster.len()).map(|server| {
-            json!({
-                "name": cluster.name(server),
-                "client_address": cluster.client_address(server),
-                "ldap_address": cluster.ldap_address(server),
-                "process": cluster.process_id(server),
-                "log": cluster.log(server),
-            })
-        });
-        let environment = variables(cluster).into_iter();
-        let environment: serde_json::Map<_, _> = environment
-            .map(|(name, value)| (name.to_owned(), value.into()))
-            .collect();
-        return out.write_json(&json!({
-            "leader": cluster.name(leader),
-            "servers": servers.collect::<Vec<_>>(),
-            "environment": environment,
-            "directory": cluster.directory(),
-            "ldap_base": cluster.ldap_base(),
-        }));
-    }
     let count = cluster.len();
     let name = cluster.name(leader);
     let servers = if count == 1 {
@@ -266,7 +276,8 @@ fn dir_to_add(program: &Path) -> Option<PathBuf> {
     (!is_this_binary).then_some(dir)
 }
 
-/// Prints the log events of the servers, one per line, until the caller drops the future.
+/// Prints the log events of the servers, and how to restart a server whose process has ended.
+/// Returns only with an error; otherwise it runs until the caller drops the future.
 async fn follow(cluster: &mut Testbed, program: &Path, out: Printer) -> LabResult {
     let mut logs = cluster.follow_logs()?;
     let mut ticker = interval(LOG_POLL);

@@ -150,13 +150,13 @@ impl Narrator {
         std::mem::take(&mut self.chapters)
     }
 
-    /// Prints the results of all checks again. Fails unless every check held.
+    /// Prints the results of all checks again. Fails if a check failed, or if there was none.
     pub(super) fn finish(&mut self, took: Duration) -> LabResult {
         let checks = || self.chapters.iter().flat_map(|chapter| &chapter.checks);
         let count = checks().count();
-        let failed: Vec<_> = checks().filter(|check| !check.held).collect();
-        let claims: Vec<_> = failed.iter().map(|check| check.claim.clone()).collect();
-        let all_held = failed.is_empty() && count > 0;
+        let failed = checks().filter(|check| !check.held);
+        let claims: Vec<_> = failed.map(|check| check.claim.clone()).collect();
+        let all_held = checks().all(|check| check.held) && count > 0;
         if self.out.json {
             self.out.write_json(&json!({
                 "held": all_held,
@@ -164,6 +164,7 @@ impl Narrator {
                 "checks": checks().collect::<Vec<_>>(),
             }))?;
         }
+        // With JSON output, `line` prints nothing.
         self.line("")?;
         self.title(&format!("Summary, after {:.1} s", took.as_secs_f64()))?;
         self.lines(&summary(&self.chapters))?;
@@ -197,13 +198,13 @@ impl Narrator {
 /// are in one column.
 fn summary(chapters: &[ChapterResults]) -> Vec<String> {
     let checks = || chapters.iter().flat_map(|chapter| &chapter.checks);
-    let width = checks().map(|check| check.claim.chars().count()).max();
-    let width = width.unwrap_or(0) + 2;
+    let longest_claim = checks().map(|check| check.claim.chars().count()).max();
+    let figure_column = longest_claim.unwrap_or(0) + 2;
     let mut lines = Vec::new();
     for chapter in chapters {
         lines.extend([String::new(), format!("{INDENT}{}", chapter.title)]);
         for check in &chapter.checks {
-            let space = width - check.claim.chars().count();
+            let space = figure_column - check.claim.chars().count();
             lines.extend(verdict(check.held, &check.claim, space, &check.figure));
         }
     }
@@ -218,12 +219,8 @@ fn verdict(held: bool, claim: &str, space: usize, figure: &str) -> Vec<String> {
     let continuation = " ".repeat(prefix.len());
     let width = prefix.len() + claim.chars().count() + space + figure.chars().count();
     let mut lines = if width <= WIDTH {
-        vec![format!(
-            "{prefix}{}{:space$}{}",
-            escape(claim),
-            "",
-            escape(figure)
-        )]
+        let gap = " ".repeat(space);
+        vec![format!("{prefix}{}{gap}{}", escape(claim), escape(figure))]
     } else {
         [
             hanging_indent(&prefix, claim),
@@ -243,16 +240,23 @@ fn wrap_if_too_long(line: &str) -> Vec<String> {
     if line.chars().count() <= max_width {
         return vec![format!("{INDENT}{line}")];
     }
-    // `wrap` collapses repeated spaces, which may align the line with others. So the first part is
-    // split off here, at the last space that fits and is not part of the indentation.
-    let end = line.char_indices().nth(max_width + 1);
-    let head = end.map_or(&*line, |(end, _)| &line[..end]);
-    let last_space = head.rfind(' ').filter(|at| !head[..*at].trim().is_empty());
-    let (first, rest) = line.split_at(last_space.unwrap_or(line.len()));
+    // `wrap` collapses repeated spaces, which may align the line with others. So only the rest of
+    // the line goes through it.
+    let (first, rest) = split_to_fit(&line, max_width);
     let mut lines = vec![format!("{INDENT}{}", first.trim_end())];
     let rest = wrap(rest, max_width - HANGING.len());
     lines.extend(rest.iter().map(|line| format!("{INDENT}{HANGING}{line}")));
     lines
+}
+
+/// Splits a line at the last space that leaves at most `width` characters before it, and that is
+/// not part of the indentation. If there is no such space, the second part is empty.
+fn split_to_fit(line: &str, width: usize) -> (&str, &str) {
+    // `head` has one character more than fits, because that one may be the space.
+    let end = line.char_indices().nth(width + 1);
+    let head = end.map_or(line, |(end, _)| &line[..end]);
+    let last_space = head.rfind(' ').filter(|at| !head[..*at].trim().is_empty());
+    line.split_at(last_space.unwrap_or(line.len()))
 }
 
 /// Formats text after a prefix. Continuation lines are indented.

@@ -97,6 +97,7 @@ async fn trace_write(cluster: &mut Testbed) -> LabResult<Value> {
     let lag = follower_lag(leader, &creates, &events);
     creates.sort_by_key(CreateTimes::took);
     let median = &creates[CREATES / 2];
+    let revision = median.revision;
     let mut steps = vec![
         step(0.0, "client", "sent"),
         step(micros(median.took()), "client", "acknowledged"),
@@ -113,22 +114,20 @@ async fn trace_write(cluster: &mut Testbed) -> LabResult<Value> {
             ("synced", "synced"),
             ("applied", "applied"),
         ] {
-            let logged = events.iter().find(|logged| {
-                logged.server == server && logged.is(event) && covers(logged, median.revision)
-            });
-            let logged = logged.ok_or_else(|| {
+            let is_match = |logged: &&LogEvent| {
+                logged.server == server && logged.is(event) && covers(logged, revision)
+            };
+            let Some(logged) = events.iter().find(is_match) else {
                 let name = cluster.name(server);
-                let revision = median.revision;
-                LabError::fault(format!(
-                    "the log of {name} has no event `{event}` for entry {revision}"
-                ))
-            })?;
+                let why = format!("the log of {name} has no event `{event}` for entry {revision}");
+                return Err(LabError::fault(why));
+            };
             let after = logged.at.duration_since(median.sent).unwrap_or_default();
             steps.push(step(micros(after), cluster.name(server), what));
         }
     }
     Ok(json!({
-        "revision": median.revision,
+        "revision": revision,
         "leader": cluster.name(leader),
         "steps": steps,
         "median_us": micros(median.took()),
@@ -145,10 +144,10 @@ async fn trace_write(cluster: &mut Testbed) -> LabResult<Value> {
 /// the follower had applied the change, in µs, sorted. A stale read at that follower could miss the
 /// account for this time. 0 if the follower was faster.
 fn follower_lag(leader: usize, creates: &[CreateTimes], events: &[LogEvent]) -> Vec<f64> {
-    let applied = |event: &&LogEvent| event.server != leader && event.is("applied");
+    let is_applied_by_follower = |event: &&LogEvent| event.server != leader && event.is("applied");
     let mut lag: Vec<f64> = events
         .iter()
-        .filter(applied)
+        .filter(is_applied_by_follower)
         .flat_map(|event| {
             let covered = creates
                 .iter()
@@ -208,6 +207,7 @@ async fn trace_failover(cluster: &mut Testbed) -> LabResult<Value> {
     let old = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let began = Instant::now();
     let mut watcher = LeaderWatcher::start(cluster.client()?);
+    // Wait for the first report, so that the watcher is connected before the leader is killed.
     watcher.leader_since(began, None).await?;
     let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.admin()).collect();
     let writers = Writers::start(clients?, "failover", WRITE_INTERVAL);
@@ -228,8 +228,8 @@ async fn trace_failover(cluster: &mut Testbed) -> LabResult<Value> {
     // monotonic clock; `killed` has a reading of both.
     let mut events = cluster.events_since(killed.wall)?;
     events.retain(|event| event.server != old && FAILOVER_EVENTS.contains(&event.event.as_str()));
-    let term = events.iter().rev().find(|event| event.is("elected"));
-    let term = term.and_then(|event| event.number("term")).unwrap_or(0);
+    let elected = events.iter().rev().find(|event| event.is("elected"));
+    let term = elected.and_then(|event| event.number("term")).unwrap_or(0);
     let kill = format!("leader {old_name} is killed with SIGKILL");
     let mut timeline = vec![moment(0.0, &old_name, "killed", &kill)];
     for event in &events {
@@ -244,7 +244,7 @@ async fn trace_failover(cluster: &mut Testbed) -> LabResult<Value> {
         .iter()
         .map(|write| killed.millis_until(write.at))
         .collect();
-    let lost = lost(cluster, &writes).await?;
+    let lost = count_lost_accounts(cluster, &writes).await?;
     let timing = RaftTimingPreset::Lan.timing();
     let gap = writes.longest_pause(killed.process).unwrap_or_default();
     Ok(json!({
@@ -262,7 +262,7 @@ async fn trace_failover(cluster: &mut Testbed) -> LabResult<Value> {
 }
 
 /// Largest number of acknowledged accounts that are missing on any one server.
-async fn lost(cluster: &mut Testbed, writes: &WriteResults) -> LabResult<usize> {
+async fn count_lost_accounts(cluster: &mut Testbed, writes: &WriteResults) -> LabResult<usize> {
     let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let revision = cluster.status(leader).await?.applied_index;
     let mut worst = 0;

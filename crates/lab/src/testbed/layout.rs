@@ -44,8 +44,8 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// Creates the cluster's certificates and directories, or opens the directory of an earlier
-    /// run.
+    /// Creates the cluster's directory and certificates, or opens the directory of an earlier run.
+    /// A new cluster has no addresses and no configuration files until [`Self::assign_addresses`].
     pub(super) fn open(
         directory: Option<PathBuf>,
         servers: usize,
@@ -64,7 +64,7 @@ impl Layout {
             }
         };
         let mut layout = Self {
-            nodes: (1..=servers).map(|n| node(&path, n)).collect(),
+            nodes: (1..=servers).map(|n| new_server(&path, n)).collect(),
             existed: path.join("s1.toml").exists(),
             temporary,
             path,
@@ -72,7 +72,7 @@ impl Layout {
             settings,
         };
         if layout.existed {
-            layout.find_addresses()?;
+            layout.read_addresses()?;
             layout.write_configs()?;
         } else {
             layout.check_empty()?;
@@ -106,12 +106,12 @@ impl Layout {
         let ports = ReservedPorts::reserve(PORTS_PER_SERVER * self.nodes.len())
             .or_cannot("find free ports for", &self.path)?;
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
-        let has_ldap = self.chooses_ldap_ports();
+        let chooses_ldap_port = self.chooses_ldap_ports();
         for (node, server_ports) in self.nodes.iter_mut().zip(numbers.chunks(PORTS_PER_SERVER)) {
             // Each chunk has the ports for clients, peers and LDAP, in this order.
             node.server.client_address = format!("{HOST}:{}", server_ports[0]);
             node.server.peer_address = format!("{HOST}:{}", server_ports[1]);
-            node.ldap = has_ldap.then(|| format!("{HOST}:{}", server_ports[2]));
+            node.ldap = chooses_ldap_port.then(|| format!("{HOST}:{}", server_ports[2]));
             wipe(&self.path.join(&node.server.name))?;
             if node.log.exists() {
                 fs::remove_file(&node.log).or_cannot("remove", &node.log)?;
@@ -172,7 +172,7 @@ impl Layout {
 
     /// Reads the servers' addresses from the configuration of an earlier run, because the members
     /// of that cluster know each other by them.
-    fn find_addresses(&mut self) -> TestbedResult {
+    fn read_addresses(&mut self) -> TestbedResult {
         let config = self.path.join("s1.toml");
         let text = fs::read_to_string(&config).or_cannot("read", &config)?;
         let unusable = |reason: String| TestbedError::Directory {
@@ -192,12 +192,12 @@ impl Layout {
                 self.nodes.len()
             )));
         }
-        let has_ldap = self.chooses_ldap_ports();
+        let chooses_ldap_port = self.chooses_ldap_ports();
         for (node, server) in self.nodes.iter_mut().zip(servers) {
             let config = self.path.join(format!("{}.toml", server.name));
             let text = fs::read_to_string(&config).or_cannot("read", &config)?;
             node.ldap = ldap_address(&text);
-            if has_ldap && node.ldap.is_none() {
+            if chooses_ldap_port && node.ldap.is_none() {
                 let port = free_ports(1).or_cannot("find a free port for", &config)?;
                 node.ldap = Some(format!("{HOST}:{}", port[0]));
             }
@@ -216,9 +216,9 @@ impl Layout {
             } else {
                 toml::Table::new()
             };
-            let settings = self.settings_of(node, before.clone());
-            if settings != before {
-                fs::write(&config, settings.to_string()).or_cannot("write", &config)?;
+            let after = self.full_config(node, before.clone());
+            if after != before {
+                fs::write(&config, after.to_string()).or_cannot("write", &config)?;
             }
         }
         Ok(())
@@ -237,7 +237,29 @@ impl Layout {
     /// Returns a server's whole configuration. From the lowest to the highest priority, it combines
     /// `defaults`, `in_file` (its file from an earlier run), `settings`, and the server's own name,
     /// addresses and paths.
-    fn settings_of(&self, node: &ServerInfo, in_file: toml::Table) -> toml::Table {
+    fn full_config(&self, node: &ServerInfo, in_file: toml::Table) -> toml::Table {
+        let mut config = toml::Table::new();
+        if !self.existed {
+            // Backups and audit logs that nobody asked for would disturb tests and measurements.
+            let fallback = toml::Table::from_iter([("defaults".to_owned(), false.into())]);
+            config.insert("fallback".to_owned(), fallback.into());
+        }
+        merge(&mut config, self.defaults.clone());
+        merge(&mut config, in_file);
+        merge(&mut config, self.settings.clone());
+        // The LDAP address that the testbed chose applies only if none is configured.
+        if let Some(address) = &node.ldap
+            && let Some(ldap) = config.get_mut("ldap").and_then(toml::Value::as_table_mut)
+        {
+            ldap.entry("listen")
+                .or_insert_with(|| vec![address.clone()].into());
+        }
+        merge(&mut config, self.own_settings(node));
+        config
+    }
+
+    /// The settings that the testbed always decides: a server's name, addresses, paths and peers.
+    fn own_settings(&self, node: &ServerInfo) -> [(String, toml::Value); 8] {
         let initial_servers: Vec<String> = self
             .nodes
             .iter()
@@ -250,21 +272,6 @@ impl Layout {
             ("cert".to_owned(), text(&files.certificate)),
             ("key".to_owned(), text(&files.key)),
         ]);
-        let mut config = toml::Table::new();
-        if !self.existed {
-            // Backups and audit logs that nobody asked for would disturb tests and measurements.
-            let fallback = toml::Table::from_iter([("defaults".to_owned(), false.into())]);
-            config.insert("fallback".to_owned(), fallback.into());
-        }
-        merge(&mut config, self.defaults.clone());
-        merge(&mut config, in_file);
-        merge(&mut config, self.settings.clone());
-        if let Some(address) = &node.ldap
-            && let Some(ldap) = config.get_mut("ldap").and_then(toml::Value::as_table_mut)
-        {
-            ldap.entry("listen")
-                .or_insert_with(|| vec![address.clone()].into());
-        }
         let server = &node.server;
         let server_settings: [(&str, toml::Value); 8] = [
             ("name", server.name.as_str().into()),
@@ -276,11 +283,7 @@ impl Layout {
             ("log_format", "json".into()),
             ("tls", tls.into()),
         ];
-        merge(
-            &mut config,
-            server_settings.map(|(key, value)| (key.to_owned(), value)),
-        );
-        config
+        server_settings.map(|(key, value)| (key.to_owned(), value))
     }
 }
 
@@ -326,7 +329,7 @@ pub(super) fn temporary_directory() -> TestbedResult<TempDir> {
 }
 
 /// The name and paths of server `number`, counted from 1. Its addresses are assigned later.
-fn node(directory: &Path, number: usize) -> ServerInfo {
+fn new_server(directory: &Path, number: usize) -> ServerInfo {
     let name = format!("s{number}");
     ServerInfo {
         reach: None,

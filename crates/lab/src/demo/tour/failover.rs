@@ -41,28 +41,22 @@ impl Failover {
             timeline.add(resumed, "client", "acknowledged", what);
         }
         tour.narrator.timeline(timeline.events)?;
+        // The times of the acknowledgements are recorded, not printed.
         let acknowledged = writes.acknowledged.iter();
-        let acknowledged = acknowledged.map(|write| self.began.millis_until(write.at));
-        tour.narrator.acknowledged(acknowledged);
+        let times_ms = acknowledged.map(|write| self.began.millis_until(write.at));
+        tour.narrator.acknowledged(times_ms);
         Ok(())
     }
 
-    /// Checks that the servers elected a new leader, that a client was informed, and that writes
-    /// continued.
+    /// Records the figures of the failover for the JSON results. Then checks that the servers
+    /// elected a new leader, that a client was informed, and that writes continued without errors.
     pub(super) fn check(&self, tour: &mut TourState<'_>, writes: &WriteResults) -> LabResult {
-        let is_survivor = |event: &&LogEvent| event.server != self.old;
-        let elected = self.events.iter().filter(is_survivor);
-        let elected = elected.rev().find(|event| event.is("elected"));
+        let elected = self.survivor_events().rfind(|event| event.is("elected"));
         let term = elected.and_then(|event| event.number("term")).unwrap_or(0);
-        // The first event that a surviving server logs after the leader's failure, such as
-        // `candidate`, marks when it detected the failure. The event `follows` does not count.
-        let mut survivor_events = self.events.iter().filter(is_survivor);
-        let detection = survivor_events
-            .find(|event| !event.is("follows"))
-            .map(|event| {
-                let after = self.began.ms_until_wall(event.at);
-                (tour.name(event.server), after)
-            });
+        let detection = self.detection().map(|event| {
+            let after_ms = self.began.ms_until_wall(event.at);
+            (tour.name(event.server), after_ms)
+        });
         let new = tour.name(self.new);
         let heard_ms = self.began.ms_until(self.report.at);
         let pause = writes.longest_pause(self.began.process);
@@ -85,19 +79,21 @@ impl Failover {
             "creates_later": creates_after_failure,
             "errors": writes.failed.len(),
         }));
-        let detection = detection.map_or_else(
+        let detection_text = detection.map_or_else(
             || "no server noticed".to_owned(),
-            |(who, ms)| format!("{who} noticed after {ms} ms"),
+            |(who, after_ms)| format!("{who} noticed after {after_ms} ms"),
         );
         let is_replaced =
             self.new != self.old && elected.is_some_and(|event| event.server == self.new);
         tour.narrator.check(
             is_replaced,
             "the servers replaced their leader by themselves",
-            format!("{detection}; {new} was elected in term {term}"),
+            format!("{detection_text}; {new} was elected in term {term}"),
         )?;
+        let is_notified =
+            self.report.leader() == new && self.report.sender() != tour.name(self.old);
         tour.narrator.check(
-            self.report.leader() == new && self.report.sender() != tour.name(self.old),
+            is_notified,
             "a server notified a listening client",
             format!(
                 "{}, {heard_ms} ms after the {}",
@@ -120,5 +116,16 @@ impl Failover {
                 writes.errors()
             ),
         )
+    }
+
+    /// Log events of all servers but the failed leader.
+    fn survivor_events(&self) -> impl DoubleEndedIterator<Item = &LogEvent> {
+        self.events.iter().filter(|event| event.server != self.old)
+    }
+
+    /// The first sign that a server has noticed the failure, such as the event `candidate`. The
+    /// event `follows` only names the leader that a server follows, so it does not count.
+    fn detection(&self) -> Option<&LogEvent> {
+        self.survivor_events().find(|event| !event.is("follows"))
     }
 }
