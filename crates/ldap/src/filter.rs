@@ -1,9 +1,9 @@
 //! Conversion of LDAP search filters to the directory's own filter type.
 //!
 //! A condition is true, false or undefined (RFC 4511, 4.5.1.7). The negation of an undefined
-//! condition is undefined too, so `SearchFilter::Undefined` differs from `match_none()`. An empty
-//! `SearchFilter::And` matches every object. A `row` is the definition of an attribute in the
-//! schema.
+//! condition is undefined too, so `SearchFilter::Undefined` differs from `match_none()`.
+//!
+//! A `row` is the definition of an attribute in the schema.
 
 use std::ops::RangeInclusive;
 
@@ -154,6 +154,11 @@ impl LdapFilterConverter<'_> {
         })
     }
 
+    /// Filter that matches accounts with a POSIX number.
+    fn posix_accounts(&self) -> SearchFilter {
+        self.present("uidNumber")
+    }
+
     /// Converts a presence condition, such as `(mail=*)`.
     fn present(&self, name: &str) -> SearchFilter {
         match resolve(self.schema, name).to_ascii_lowercase().as_str() {
@@ -165,22 +170,21 @@ impl LdapFilterConverter<'_> {
             | "entryusn"
             | "structuralobjectclass"
             | "subschemasubentry"
-            | "hassubordinates" => SearchFilter::And(Vec::new()),
+            | "hassubordinates" => match_all(),
+            // Every group matches, even one without members.
             "member" | "uniquemember" | "memberuid" => SearchFilter::Kinds(ObjectKind::GROUPS),
             "memberof" => SearchFilter::InAnyGroup,
             // LDAP entries have `sn` and `homeDirectory` even if none is stored, because the server
             // computes the values then.
             "sn" => SearchFilter::Kinds(ObjectKind::USERS),
-            "homedirectory" => {
-                SearchFilter::Or(vec![self.has_stored(name), self.present("uidNumber")])
-            }
+            "homedirectory" => SearchFilter::Or(vec![self.has_stored(name), self.posix_accounts()]),
             "givenname" => {
                 let any_text = || WildcardTextPattern::new("", &[], "");
                 self.or_computed(name, self.has_stored(name), any_text)
             }
             "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => self.locked_accounts(),
             "shadowexpire" => {
-                SearchFilter::And(vec![self.locked_accounts(), self.present("uidNumber")])
+                SearchFilter::And(vec![self.locked_accounts(), self.posix_accounts()])
             }
             _ => self.has_stored(name),
         }
@@ -219,7 +223,7 @@ impl LdapFilterConverter<'_> {
                     (SearchFilter::And(applies_to), DEFAULT_GIVEN_NAME)
                 }
                 "sn" => (SearchFilter::Kinds(ObjectKind::USERS), DEFAULT_SURNAME),
-                "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
+                "homedirectory" => (self.posix_accounts(), DEFAULT_HOME),
                 _ => return stored,
             };
         // A computed value is not stored, so the pattern is applied to the attribute from which it
@@ -350,6 +354,7 @@ impl LdapFilterConverter<'_> {
                 operator_filter(row, number, comparison)
             });
         }
+        // `or_search_value` accepts invisible and damaged characters, which old values may contain.
         match values::parse_value(self.tree, row, text).or_else(|error| error.or_search_value(text))
         {
             Ok(value) => operator_filter(row, value, comparison),
@@ -386,7 +391,7 @@ impl LdapFilterConverter<'_> {
             SearchFilter::And(vec![SearchFilter::Kinds(kinds), self.present(name)])
         };
         match class.to_ascii_lowercase().as_str() {
-            "top" => SearchFilter::And(Vec::new()),
+            "top" => match_all(),
             "person" | "organizationalperson" | "inetorgperson" => {
                 SearchFilter::Kinds(ObjectKind::USERS)
             }
@@ -415,7 +420,7 @@ impl LdapFilterConverter<'_> {
             }
             ("memberof", IN_CHAIN) => self.member_of(value),
             // All comparisons of this server ignore case, so each of these LDAP matching rules is
-            // the same as a test for equality.
+            // the same as a test for equality. The empty text stands for an omitted rule.
             (
                 _,
                 ""
@@ -430,6 +435,7 @@ impl LdapFilterConverter<'_> {
         }
     }
 
+    /// Filter that matches the direct and indirect members of the group with this DN.
     fn member_of(&self, group: &str) -> Result<SearchFilter, ServiceError> {
         let group = self
             .find_by_dn(group)?
@@ -440,14 +446,14 @@ impl LdapFilterConverter<'_> {
         }))
     }
 
+    /// Filter that matches the groups that contain the account or group with this DN.
     fn has_member(&self, member: &str, at_any_depth: bool) -> Result<SearchFilter, ServiceError> {
         let member = self.find_by_dn(member)?;
-        Ok(
-            member.map_or(match_none(), |member| SearchFilter::HasMember {
-                member: member.id,
-                at_any_depth,
-            }),
-        )
+        let filter = member.map(|member| SearchFilter::HasMember {
+            member: member.id,
+            at_any_depth,
+        });
+        Ok(filter.unwrap_or_else(match_none))
     }
 
     /// Returns the account or group to which a DN refers. `None` if the object does not exist.
@@ -499,6 +505,10 @@ fn operator_filter(
         from,
         to,
     }
+}
+
+fn match_all() -> SearchFilter {
+    SearchFilter::And(Vec::new())
 }
 
 /// Filter that no object matches.

@@ -12,6 +12,7 @@ use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{
     GROUP_NAME, GroupMemberEdits, GroupName, ObjectId, ObjectKind, ObjectSelector, Username,
 };
+use quorid_formats::ldap::dn::Dn;
 use quorid_service::{Reader, ServiceError};
 
 use super::{
@@ -58,14 +59,7 @@ pub(super) fn named_members(
         }
         let dn = parse(value)?;
         let entry = tree.entry_kind(&dn);
-        let is_placeholder_name = |name: &str| {
-            PLACEHOLDERS
-                .iter()
-                .any(|placeholder| placeholder.eq_ignore_ascii_case(name))
-        };
-        let is_unknown_entry = matches!(entry, DnTarget::Nowhere { .. });
-        let is_placeholder = is_unknown_entry
-            && matches!(dn.parts(), [rdn] if rdn.attribute == "cn" && is_placeholder_name(&rdn.value));
+        let is_placeholder = matches!(entry, DnTarget::Nowhere { .. }) && has_placeholder_name(&dn);
         if !is_placeholder {
             let (_, member) = tree.object(entry)?;
             members.push(member);
@@ -74,14 +68,29 @@ pub(super) fn named_members(
     Ok(members)
 }
 
+/// Whether a DN consists of only a `cn` with one of the [`PLACEHOLDERS`].
+fn has_placeholder_name(dn: &Dn) -> bool {
+    let [rdn] = dn.parts() else { return false };
+    let is_value = |placeholder: &&str| placeholder.eq_ignore_ascii_case(&rdn.value);
+    rdn.attribute == "cn" && PLACEHOLDERS.iter().any(is_value)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Edit {
+    Add,
+    Remove,
+}
+
 /// Members of an existing group while the modifications of a request are applied.
 pub(super) struct LdapMembersDraft<'a> {
     reader: &'a Reader,
     group: ObjectId,
     /// Whether adding an existing member or deleting a missing one is allowed.
     is_permissive: bool,
-    /// The edits so far: `true` makes an account or group a direct member, and `false` removes it.
-    direct: BTreeMap<ObjectSelector, bool>,
+    /// Whether the request changes only `memberUid`, and so cannot remove a nested group.
+    keeps_groups: bool,
+    /// The edits of the group's direct members so far.
+    edits: BTreeMap<ObjectSelector, Edit>,
     /// For each attribute value that the request has changed, whether it is now present. A client
     /// may send the same change in several attributes, so each attribute is checked separately.
     changed_values: BTreeMap<(&'a str, ObjectSelector), bool>,
@@ -105,7 +114,8 @@ impl<'a> LdapMembersDraft<'a> {
             reader,
             group,
             is_permissive,
-            direct: BTreeMap::new(),
+            keeps_groups: false,
+            edits: BTreeMap::new(),
             changed_values: BTreeMap::new(),
             replaced: BTreeSet::new(),
             nested: BTreeMap::new(),
@@ -118,24 +128,23 @@ impl<'a> LdapMembersDraft<'a> {
         tree: &LdapTreeLayout,
         changes: &'a [LdapAttributeModification],
     ) -> Result<GroupMemberEdits, LdapError> {
-        // Only a request with `member` or `uniqueMember` can remove a nested group.
-        let keeps_groups = changes.iter().all(|change| change.name == MEMBER_UID);
+        self.keeps_groups = changes.iter().all(|change| change.name == MEMBER_UID);
         for change in changes {
             let name = change.name.as_str();
             let members = named_members(tree, change)?.into_iter();
             let members = members.map(|member| self.as_stored(member));
             let members = members.collect::<Result<Vec<_>, _>>()?;
-            let is_added = match change.action {
-                LdapModificationKind::Add => true,
-                LdapModificationKind::Delete if !change.values.is_empty() => false,
+            let edit = match change.action {
+                LdapModificationKind::Add => Edit::Add,
+                LdapModificationKind::Delete if !change.values.is_empty() => Edit::Remove,
                 // A deletion without values is a replacement with an empty list.
                 LdapModificationKind::Delete | LdapModificationKind::Replace => {
-                    self.replace(name, members, keeps_groups).await?;
+                    self.replace(name, members).await?;
                     continue;
                 }
             };
             for (index, member) in members.into_iter().enumerate() {
-                self.change_value(name, member, is_added, keeps_groups)?;
+                self.change_value(name, member, edit)?;
                 if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
                     self.reader.wait_for_turn().await;
                 }
@@ -143,9 +152,11 @@ impl<'a> LdapMembersDraft<'a> {
         }
         let mut add = Vec::new();
         let mut remove = Vec::new();
-        for (member, is_member) in self.direct {
-            let list = if is_member { &mut add } else { &mut remove };
-            list.push(member);
+        for (member, edit) in self.edits {
+            match edit {
+                Edit::Add => add.push(member),
+                Edit::Remove => remove.push(member),
+            }
         }
         Ok(GroupMemberEdits { add, remove })
     }
@@ -161,14 +172,12 @@ impl<'a> LdapMembersDraft<'a> {
         Ok(stored.unwrap_or(member))
     }
 
-    /// Adds or deletes one value of the attribute `name`. `keeps_groups` is true if the request
-    /// cannot remove a nested group, because it changes only `memberUid`.
+    /// Adds or deletes one value of the attribute `name`.
     fn change_value(
         &mut self,
         name: &'a str,
         member: ObjectSelector,
-        is_added: bool,
-        keeps_groups: bool,
+        edit: Edit,
     ) -> Result<(), LdapError> {
         let stored = self.membership(&member)?;
         // Only `memberUid` shows the accounts of nested groups.
@@ -182,36 +191,37 @@ impl<'a> LdapMembersDraft<'a> {
         // An earlier modification of this value in the request overrides the stored state.
         let is_present = self
             .changed_values
-            .insert((name, member.clone()), is_added)
+            .insert((name, member.clone()), edit == Edit::Add)
             .unwrap_or(was_present);
-        match (is_added, nested_group) {
-            (true, _) if is_present && !self.is_permissive => {
+        match (edit, nested_group) {
+            (Edit::Add, _) if is_present && !self.is_permissive => {
                 return Err(LdapError::value_exists(name));
             }
-            (false, _) if !is_present && !self.is_permissive => {
+            // A nested group already provides this `memberUid`, so no direct member is added.
+            (Edit::Add, Some(_)) if !stored.is_direct => {}
+            (Edit::Add, _) => drop(self.edits.insert(member, Edit::Add)),
+
+            (Edit::Remove, _) if !is_present && !self.is_permissive => {
                 return Err(LdapError::no_such_value(name));
             }
             // The deletion cannot take effect while the nested group still provides the value.
-            (false, Some(group)) if keeps_groups => {
+            (Edit::Remove, Some(group)) if self.keeps_groups => {
                 return Err(nested_member_error(&member, &group));
             }
-            // A nested group already provides this `memberUid`, so no direct member is added.
-            (true, Some(_)) if !stored.is_direct => {}
             // No direct membership is stored, so only an earlier addition in this request is
             // undone.
-            (false, _) if !stored.is_direct => drop(self.direct.remove(&member)),
-            _ => drop(self.direct.insert(member, is_added)),
+            (Edit::Remove, _) if !stored.is_direct => drop(self.edits.remove(&member)),
+            (Edit::Remove, _) => drop(self.edits.insert(member, Edit::Remove)),
         }
         Ok(())
     }
 
-    /// Replaces all values of the attribute `name` by `members`. `keeps_groups` is as in
-    /// [`Self::change_value`].
+    /// Replaces all values of the attribute `name` by `members`. Stored members that are not
+    /// listed are removed, and listed ones that are not stored are added.
     async fn replace(
         &mut self,
         name: &'a str,
         members: Vec<ObjectSelector>,
-        keeps_groups: bool,
     ) -> Result<(), LdapError> {
         // `missing` starts with all listed members. Those that the group already has are taken out
         // below.
@@ -221,29 +231,20 @@ impl<'a> LdapMembersDraft<'a> {
         self.changed_values
             .extend(missing.iter().map(|member| ((name, member.clone()), true)));
         let is_member_uid = name == MEMBER_UID;
-        // A listed account must become a direct member if the request has added it by its DN, or
-        // removes a nested group that it may be in.
-        let removes_group = self
-            .direct
-            .iter()
-            .any(|(member, is_member)| member.kind() == ObjectKind::Group && !is_member);
-        let must_be_direct = |member: &&ObjectSelector| {
-            is_member_uid && (removes_group || self.direct.get(member) == Some(&true))
-        };
-        let required_direct: Vec<_> = missing.iter().filter(must_be_direct).cloned().collect();
+        let required_direct = is_member_uid.then(|| self.required_direct_members(&missing));
+        let required_direct = required_direct.unwrap_or_default();
         // The earlier edits of this request are discarded. `memberUid` lists no groups, so its
         // replacement keeps the edits of groups.
-        self.direct
+        self.edits
             .retain(|member, _| is_member_uid && member.kind() == ObjectKind::Group);
         let mut stored = if is_member_uid {
             self.reader.accounts_in(&self.group)?
         } else {
             self.reader.members(&self.group)
         };
-        // Stored members that are not listed are removed.
         while !stored.has_ended() {
-            for (kind, name) in self.reader.next_members(&mut stored, MEMBERS_PER_YIELD)? {
-                let Some(member) = selector(kind, name) else {
+            for (kind, member_name) in self.reader.next_members(&mut stored, MEMBERS_PER_YIELD)? {
+                let Some(member) = selector(kind, member_name) else {
                     continue;
                 };
                 let is_listed = missing.remove(&member);
@@ -251,19 +252,34 @@ impl<'a> LdapMembersDraft<'a> {
                     continue;
                 }
                 if is_member_uid
-                    && keeps_groups
+                    && self.keeps_groups
                     && let Some(group) = self.membership(&member)?.nested_group
                 {
                     return Err(nested_member_error(&member, &group));
                 }
-                self.direct.insert(member, false);
+                self.edits.insert(member, Edit::Remove);
             }
             self.reader.wait_for_turn().await;
         }
         for member in missing.into_iter().chain(required_direct) {
-            self.direct.insert(member, true);
+            self.edits.insert(member, Edit::Add);
         }
         Ok(())
+    }
+
+    /// Returns the accounts of a new `memberUid` list that must become direct members even if the
+    /// stored group already shows them: those that the request has added before, or all of them if
+    /// it removes a nested group, which may be their only way into this group.
+    fn required_direct_members(&self, listed: &BTreeSet<ObjectSelector>) -> Vec<ObjectSelector> {
+        let removes_group = self
+            .edits
+            .iter()
+            .any(|(member, edit)| member.kind() == ObjectKind::Group && *edit == Edit::Remove);
+        listed
+            .iter()
+            .filter(|member| removes_group || self.edits.get(*member) == Some(&Edit::Add))
+            .cloned()
+            .collect()
     }
 
     /// Returns how an account or group belongs to this group in the stored state, before the

@@ -112,6 +112,9 @@ struct DraftAttribute<'a> {
     default: Option<AttributeValue>,
 }
 
+/// Values of the changed attributes after the request. An empty list clears the attribute.
+type NewValues = BTreeMap<AttributeNumber, Vec<AttributeValue>>;
+
 impl<'a> LdapEntryDraft<'a> {
     /// Starts the draft of a new entry.
     pub(super) fn new(reader: &'a Reader, tree: &'a LdapTreeLayout, kind: ObjectKind) -> Self {
@@ -172,33 +175,9 @@ impl<'a> LdapEntryDraft<'a> {
         } = change;
         let mut attribute = self.take_attribute(name)?;
         let row = attribute.row;
-        let mut requested = Vec::new();
-        // Keycloak sends a space for an attribute that has no value.
-        for text in texts.iter().filter(|text| !text.trim().is_empty()) {
-            match self.parse(row, text) {
-                Ok(value) => requested.push(value),
-                // A new entry is not rejected for an invalid value that only describes the user,
-                // such as a phone number. The value is left out.
-                Err(why)
-                    if self.before.is_none() && row.is_descriptive() && why.code == INVALID =>
-                {
-                    self.changes.left_out.push(why.message);
-                }
-                Err(why) => return Err(why),
-            }
-        }
+        let mut requested = self.parse_all(row, texts)?;
         // The client sent values, but each was blank or left out.
         let has_only_blanks = requested.is_empty() && !texts.is_empty();
-        // Finds a value in a list. Case is ignored, except in paths and SSH keys.
-        let position = |values: &[AttributeValue], value: &AttributeValue| {
-            let same = |other: &AttributeValue| {
-                other.to_string().to_lowercase() == value.to_string().to_lowercase()
-            };
-            let is_exact = [AttributeSyntax::Path, AttributeSyntax::SshKey].contains(&row.syntax);
-            values
-                .iter()
-                .position(|other| other == value || (!is_exact && same(other)))
-        };
         // For a new entry, surplus values of a descriptive or required attribute are left out too.
         if requested.len() > row.values_max
             && self.before.is_none()
@@ -224,7 +203,7 @@ impl<'a> LdapEntryDraft<'a> {
             }
             LdapModificationKind::Add => {
                 for value in requested {
-                    match position(&attribute.values, &value) {
+                    match position(row, &attribute.values, &value) {
                         None => attribute.values.push(value),
                         Some(_) if self.is_permissive => {}
                         Some(_) => return Err(LdapError::value_exists(name)),
@@ -240,11 +219,12 @@ impl<'a> LdapEntryDraft<'a> {
             }
             LdapModificationKind::Delete => {
                 for value in requested {
-                    match position(&attribute.values, &value) {
+                    match position(row, &attribute.values, &value) {
                         Some(at) => drop(attribute.values.remove(at)),
                         // Deleting the computed default value succeeds, although nothing is stored.
-                        None if position(attribute.default.take().as_slice(), &value).is_some() => {
-                        }
+                        // `take` makes sure that it succeeds only once.
+                        None if position(row, attribute.default.take().as_slice(), &value)
+                            .is_some() => {}
                         None if self.is_permissive => {}
                         None => return Err(LdapError::no_such_value(name)),
                     }
@@ -253,6 +233,30 @@ impl<'a> LdapEntryDraft<'a> {
         }
         self.attributes.push(attribute);
         Ok(())
+    }
+
+    /// Parses the values of a modification, and skips the blank ones.
+    fn parse_all(
+        &mut self,
+        row: &SchemaAttribute,
+        texts: &[String],
+    ) -> Result<Vec<AttributeValue>, LdapError> {
+        let mut parsed = Vec::new();
+        // Keycloak sends a space for an attribute that has no value.
+        for text in texts.iter().filter(|text| !text.trim().is_empty()) {
+            match self.parse(row, text) {
+                Ok(value) => parsed.push(value),
+                // A new entry is not rejected for an invalid value that only describes the user,
+                // such as a phone number. The value is left out.
+                Err(why)
+                    if self.before.is_none() && row.is_descriptive() && why.code == INVALID =>
+                {
+                    self.changes.left_out.push(why.message);
+                }
+                Err(why) => return Err(why),
+            }
+        }
+        Ok(parsed)
     }
 
     /// Takes an attribute out of the draft in order to change it. On first use, it has the stored
@@ -290,6 +294,7 @@ impl<'a> LdapEntryDraft<'a> {
     fn parse(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, LdapError> {
         let name = row.ldap_names().next().unwrap_or_default();
         let value = values::parse_value(self.tree, row, text);
+        // A stored value is accepted even if it no longer parses, so that clients can delete it.
         let value =
             value.or_else(|error| error.or_stored_value(self.stored_values(row.number), text));
         let value = value.map_err(|error| invalid(&name, &error))?;
@@ -319,16 +324,7 @@ impl<'a> LdapEntryDraft<'a> {
         };
         let gid_position = self.attributes.iter().position(is_account_gid);
         let requested_gid = gid_position.map(|at| self.attributes.remove(at).values);
-        // If a request uses two names of an attribute, the later change counts, unless it is empty
-        // or changes nothing.
-        let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for attribute in &self.attributes {
-            let is_empty_or_unchanged = attribute.values.is_empty()
-                || attribute.values == self.stored_values(attribute.row.number);
-            if !is_empty_or_unchanged || !values.contains_key(&attribute.row.number) {
-                values.insert(attribute.row.number, attribute.values.clone());
-            }
-        }
+        let mut values = self.new_values();
         self.complete_names(&mut values);
         let posix_number = values
             .get(&POSIX_NUMBER)
@@ -378,6 +374,20 @@ impl<'a> LdapEntryDraft<'a> {
         Ok(self.changes)
     }
 
+    /// Merges the draft's LDAP attributes into stored attributes. If a request uses two names of an
+    /// attribute, the later change counts, unless it is empty or changes nothing.
+    fn new_values(&self) -> NewValues {
+        let mut values = NewValues::new();
+        for attribute in &self.attributes {
+            let is_empty_or_unchanged = attribute.values.is_empty()
+                || attribute.values == self.stored_values(attribute.row.number);
+            if !is_empty_or_unchanged || !values.contains_key(&attribute.row.number) {
+                values.insert(attribute.row.number, attribute.values.clone());
+            }
+        }
+        values
+    }
+
     /// Rejects modifications that remove the value in the entry's DN (RFC 4511, 4.6).
     fn check_name(&self) -> Result<(), LdapError> {
         let naming_attribute = OrgUnit::for_kind(self.kind).naming_attribute();
@@ -403,15 +413,11 @@ impl<'a> LdapEntryDraft<'a> {
     }
 
     /// Fills in names that the request leaves open.
-    ///
-    /// A new user whose `cn` is blank gets the given and family name as the full name, or else the
-    /// username.
-    ///
-    /// An entry shows a computed `givenName` only while no family name is stored. So if a request
-    /// stores a family name and keeps the full name, that given name is stored too.
-    fn complete_names(&self, values: &mut BTreeMap<AttributeNumber, Vec<AttributeValue>>) {
+    fn complete_names(&self, values: &mut NewValues) {
         let text = |attribute| Some(values.get(&attribute)?.first()?.to_string());
-        let (attribute, text) = match self.before {
+        let (attribute, name) = match self.before {
+            // A new user whose `cn` is blank gets the given and family name as the full name, or
+            // else the username.
             None if values.get(&REAL_NAME).is_some_and(Vec::is_empty) => {
                 let parts: Vec<_> = [GIVEN_NAME, FAMILY_NAME]
                     .into_iter()
@@ -420,6 +426,8 @@ impl<'a> LdapEntryDraft<'a> {
                 let joined = (!parts.is_empty()).then(|| parts.join(" "));
                 (REAL_NAME, joined.or_else(|| text(LOGIN_NAME)))
             }
+            // An entry shows a computed `givenName` only while no family name is stored. So if a
+            // request stores a family name and keeps the full name, that given name is stored too.
             Some(before) if text(FAMILY_NAME).is_some() && !values.contains_key(&GIVEN_NAME) => {
                 let keeps_name =
                     text(REAL_NAME).is_none_or(|full_name| full_name == before.text(REAL_NAME));
@@ -431,12 +439,25 @@ impl<'a> LdapEntryDraft<'a> {
             Some(_) | None => return,
         };
         if let Some(row) = self.reader.schema().by_number(attribute)
-            && let Some(text) = text
-            && let Ok(value) = row.syntax.parse(&text)
+            && let Some(name) = name
+            && let Ok(value) = row.syntax.parse(&name)
         {
             values.insert(attribute, vec![value]);
         }
     }
+}
+
+/// Finds a value among those of the attribute `row`. Case is ignored, except in paths and SSH keys.
+fn position(
+    row: &SchemaAttribute,
+    values: &[AttributeValue],
+    value: &AttributeValue,
+) -> Option<usize> {
+    let is_exact = [AttributeSyntax::Path, AttributeSyntax::SshKey].contains(&row.syntax);
+    let lowercase = |value: &AttributeValue| value.to_string().to_lowercase();
+    values
+        .iter()
+        .position(|other| other == value || (!is_exact && lowercase(other) == lowercase(value)))
 }
 
 fn too_many(name: &str, row: &SchemaAttribute) -> LdapError {

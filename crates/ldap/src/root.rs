@@ -90,41 +90,18 @@ pub(super) fn container(
 /// Whether an LDAP entry that is neither an account nor a group matches a filter. `None` if the
 /// result is undefined, as for an unknown attribute (RFC 4511, 4.5.1.7).
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
-    let values = |name: &str| {
-        let name = canonical_name(name);
-        let mut attributes = entry
-            .attributes
-            .iter()
-            .filter(|attribute| attribute.atype.eq_ignore_ascii_case(name));
-        attributes
-            .next()
-            .map_or(&[][..], |attribute| attribute.vals.as_slice())
-    };
-    let is_known = |name: &str| is_known(name) || !values(name).is_empty();
+    let values = |name: &str| values_of(entry, name);
+    let is_defined = |name: &str| is_known(name) || !values(name).is_empty();
     // Whether one value of an attribute passes a test. `None` for an unknown attribute.
     let any_value = |name: &str, is_match: &dyn Fn(&str) -> bool| {
         let mut texts = values(name).iter();
-        is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(is_match)))
-    };
-    // Three-valued `and` or `or`. `decisive` is the result of one filter that decides the whole:
-    // false for `and`, true for `or`. Without such a result, any undefined result makes the
-    // combination undefined.
-    let combine = |filters: &[LdapFilter], decisive: bool| {
-        let mut combined = Some(!decisive);
-        for filter in filters {
-            match entry_matches(entry, filter) {
-                Some(result) if result == decisive => return Some(decisive),
-                Some(_) => {}
-                None => combined = None,
-            }
-        }
-        combined
+        is_defined(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(is_match)))
     };
     match filter {
-        LdapFilter::And(filters) => combine(filters, /* decisive */ false),
-        LdapFilter::Or(filters) => combine(filters, /* decisive */ true),
+        LdapFilter::And(filters) => combine(entry, filters, /* decisive */ false),
+        LdapFilter::Or(filters) => combine(entry, filters, /* decisive */ true),
         LdapFilter::Not(filter) => entry_matches(entry, filter).map(|is_match| !is_match),
-        LdapFilter::Present(name) => is_known(name).then(|| !values(name).is_empty()),
+        LdapFilter::Present(name) => is_defined(name).then(|| !values(name).is_empty()),
         LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
             any_value(name, &|text| eq_normalized(text, value))
         }
@@ -133,4 +110,27 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
         | LdapFilter::LessOrEqual(..)
         | LdapFilter::Extensible(_) => None,
     }
+}
+
+/// Evaluates a three-valued `and` or `or`. `decisive` is the result of one filter that decides the
+/// whole: false for `and`, true for `or`. Without such a result, any undefined result makes the
+/// combination undefined.
+fn combine(entry: &LdapSearchResultEntry, filters: &[LdapFilter], decisive: bool) -> Option<bool> {
+    let mut combined = Some(!decisive);
+    for filter in filters {
+        match entry_matches(entry, filter) {
+            Some(result) if result == decisive => return Some(decisive),
+            Some(_) => {}
+            None => combined = None,
+        }
+    }
+    combined
+}
+
+/// Returns the values of an attribute, or an empty list if the entry does not have it.
+fn values_of<'e>(entry: &'e LdapSearchResultEntry, name: &str) -> &'e [Vec<u8>] {
+    let name = canonical_name(name);
+    let mut attributes = entry.attributes.iter();
+    let found = attributes.find(|attribute| attribute.atype.eq_ignore_ascii_case(name));
+    found.map_or(&[][..], |attribute| attribute.vals.as_slice())
 }

@@ -198,22 +198,9 @@ impl LdapSearchResponder<'_> {
         page: Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let limit = page
-            .as_ref()
-            .map_or(size_limit, |page| page.size.min(size_limit));
-        // The containers (the base and the organizational units) come first. A cookie of one byte
-        // counts those that were sent, and a longer one is the id of the last object. A paged
-        // search starts after id zero, which precedes all objects, so that a page can return a
-        // cookie even if it has no objects. `u8::MAX` skips all containers.
-        let (containers_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
-            None => (0, None),
-            Some([]) => (0, Some([0; 16])),
-            Some([count]) => (*count, Some([0; 16])),
-            Some(id) => (
-                u8::MAX,
-                Some(id.try_into().map_err(|_| invalid_cookie_error())?),
-            ),
-        };
+        let limit = response_limit(page.as_ref(), size_limit);
+        let (containers_sent, after) = resume_position(page.as_ref())?;
+        // An empty cookie tells the client that this is the last page.
         let page_controls = |cookie: Vec<u8>| match page {
             Some(_) => vec![next_page(cookie)],
             None => Vec::new(),
@@ -236,7 +223,6 @@ impl LdapSearchResponder<'_> {
         let Some(filter) = scope.objects else {
             return Ok(page_controls(Vec::new()));
         };
-        let after = after.map(ObjectId::from_bytes);
         let mut search = self.start_search(filter, after).await?;
         while !search.has_ended() && (page.is_none() || sent < limit) {
             let room = limit.saturating_sub(sent);
@@ -305,14 +291,14 @@ impl LdapSearchResponder<'_> {
         page: Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let sorted = match order.check(self.reader.schema()) {
+        let outcome = match order.check(self.reader.schema()) {
             Ok(()) => {
                 self.try_send_sorted(&mut scope, order, &page, size_limit)
                     .await?
             }
             Err(unsortable) => Err(unsortable),
         };
-        let LdapSortError { code, attribute } = match sorted {
+        let LdapSortError { code, attribute } = match outcome {
             Ok(controls) => return Ok(controls),
             Err(unsortable) => unsortable,
         };
@@ -332,8 +318,9 @@ impl LdapSearchResponder<'_> {
         Ok(controls)
     }
 
-    /// Sends the entries in order. The inner error means that there are too many to sort, and
-    /// that none was sent.
+    /// Sends the objects in the requested order, and then the containers. The inner error means
+    /// that there are too many objects to sort. Nothing was sent then and `scope` is unchanged, so
+    /// the caller can fall back to id order.
     async fn try_send_sorted(
         &mut self,
         scope: &mut EntriesInScope,
@@ -341,9 +328,7 @@ impl LdapSearchResponder<'_> {
         page: &Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Result<Vec<LdapControl>, LdapSortError>, Failure> {
-        let limit = page
-            .as_ref()
-            .map_or(size_limit, |page| page.size.min(size_limit));
+        let limit = response_limit(page.as_ref(), size_limit);
         // A cookie of one byte means that all objects were sent, and counts the containers that
         // were. A longer one is the sort position of the last object.
         let (containers_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
@@ -366,13 +351,15 @@ impl LdapSearchResponder<'_> {
             }
             None => (Vec::new(), false),
         };
-        // It is `SORTED_MAX`, not the size limit, that cuts this unpaged result short.
+        // Without paging, the client cannot ask for the rest. If its size limit would allow more
+        // than the `SORTED_MAX` entries that were sorted, sorting has failed.
         if has_more && page.is_none() && count < size_limit {
             return Ok(Err(LdapSortError {
                 code: LdapResultCode::AdminLimitExceeded,
                 attribute: None,
             }));
         }
+        // `cookie` stays `None` if this response has all remaining entries.
         let mut cookie = if has_more {
             cursors.last().map(LdapSortCursor::cookie)
         } else {
@@ -406,6 +393,31 @@ impl LdapSearchResponder<'_> {
         controls.push(sort_response(LdapResultCode::Success, None));
         Ok(Ok(controls))
     }
+}
+
+/// Returns the maximum number of entries in one response.
+fn response_limit(page: Option<&LdapPagedResultsControl>, size_limit: usize) -> usize {
+    page.map_or(size_limit, |page| page.size.min(size_limit))
+}
+
+/// Decodes the cookie of a search in id order, which sends the containers first. Returns the number
+/// of containers to skip, and the id after which the objects start.
+fn resume_position(
+    page: Option<&LdapPagedResultsControl>,
+) -> Result<(u8, Option<ObjectId>), LdapError> {
+    const ALL_CONTAINERS: u8 = u8::MAX;
+    // A paged search starts after id zero, which precedes all objects, so that a page can return a
+    // cookie even if it has no objects.
+    let zero = ObjectId::from_bytes([0; 16]);
+    Ok(match page.map(|page| page.cookie.as_slice()) {
+        None => (0, None),
+        Some([]) => (0, Some(zero)),
+        Some([containers_sent]) => (*containers_sent, Some(zero)),
+        Some(last_id) => {
+            let last_id = last_id.try_into().map_err(|_| invalid_cookie_error())?;
+            (ALL_CONTAINERS, Some(ObjectId::from_bytes(last_id)))
+        }
+    })
 }
 
 fn size_limit_error(limit: usize) -> LdapError {

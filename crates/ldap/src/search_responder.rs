@@ -13,7 +13,7 @@ use super::{
     ber::{self, ENTRY, HEAD, OCTETS, SEQUENCE, SET},
     connection::LdapMessageStream,
     controls::{LdapDereferenceSpec, deref_response},
-    entry::{AttributeSelection, ObjectEntry, entry, entry_to_stream},
+    entry::{AttributeSelection, MemberList, ObjectEntry, entry, entry_to_stream},
     results::LdapError,
     session::Failure,
     tree::{DnTarget, LdapTreeLayout},
@@ -71,6 +71,7 @@ impl LdapSearchResponder<'_> {
     pub(super) async fn send_object(&mut self, object: &DirectoryObject) -> Result<(), Failure> {
         let derefs = match self.deref_values(object)? {
             Some(values) => values,
+            // The references exceed the limits of the dereference control.
             None if self.needs_derefs => {
                 // After the error `unavailableCriticalExtension`, LDAP clients request the group's
                 // members and look them up one by one.
@@ -100,25 +101,24 @@ impl LdapSearchResponder<'_> {
 
     /// Sends an LDAP entry with long member lists. The message begins with its total length, so the
     /// server reads the lists twice instead of holding them in memory.
+    ///
+    /// Each part in capitals starts with `HEAD` bytes for its tag and length:
+    ///
+    /// ```text
+    /// SEQUENCE { id, ENTRY { OCTETS dn, SEQUENCE { attribute, ... } } }
+    /// attribute: SEQUENCE { OCTETS name, SET { OCTETS value, ... } }
+    /// ```
     async fn send_in_pieces(&mut self, found: ObjectEntry) -> Result<(), Failure> {
         let ObjectEntry { entry, lists } = found;
         let short_attributes = entry.attributes.into_iter().map(Tag::from);
         let short_attributes: Vec<_> = short_attributes.flat_map(ber::to_bytes).collect();
-        // First pass: measure each list. Every BER value takes `HEAD` bytes for its tag and length.
+        // First pass: measure each list.
         let mut sent_lists = Vec::new();
         let mut attributes_bytes = short_attributes.len();
         for list in &lists {
-            let mut members = list.members.clone();
-            let mut length = 0;
-            while !members.has_ended() {
-                let next = list.next(&self.reader, self.tree, &self.selection, &mut members)?;
-                length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
-                self.check_deadline()?;
-                self.reader.wait_for_turn().await;
-            }
+            let length = self.measure_values(list).await?;
             // An attribute without values is left out, as in an entry that is sent whole.
             if length > 0 {
-                // An attribute is a sequence of its name and the set of its values.
                 attributes_bytes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
                 sent_lists.push((list, length));
             }
@@ -167,6 +167,19 @@ impl LdapSearchResponder<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Reads a member list, and returns the total size of its encoded values in bytes.
+    async fn measure_values(&mut self, list: &MemberList) -> Result<usize, Failure> {
+        let mut members = list.members.clone();
+        let mut length = 0;
+        while !members.has_ended() {
+            let next = list.next(&self.reader, self.tree, &self.selection, &mut members)?;
+            length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
+            self.check_deadline()?;
+            self.reader.wait_for_turn().await;
+        }
+        Ok(length)
     }
 
     /// Encodes the values of the LDAP dereference control for an object: attributes of the entries

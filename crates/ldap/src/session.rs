@@ -85,7 +85,7 @@ pub(super) struct LdapServerSession {
     /// The caller of the current request, if that is an add, modify, modify DN or delete. Such a
     /// request begins with a read barrier, a wait until this server has applied all acknowledged
     /// changes. The `Caller` records that, so that its later reads do not wait again.
-    current_caller: Option<Caller>,
+    write_caller: Option<Caller>,
 }
 
 /// Response to an LDAP request, whatever its type.
@@ -129,7 +129,7 @@ pub(super) async fn serve(
         is_encrypted: matches!(stream, Either::Left(_)),
         remote,
         identity: LdapBindIdentity::Anonymous,
-        current_caller: None,
+        write_caller: None,
     };
     let memory_limit = session.ldap.frontend.large_responses.clone();
     let mut wire = LdapMessageStream::new(stream, session.remote.clone(), memory_limit);
@@ -156,7 +156,7 @@ pub(super) async fn serve(
         };
         // The server finishes each LDAP request before it reads the next one, so an `Abandon`
         // request has no effect. It also bypasses the limits for requests, so a budget stops a
-        // flood of them.
+        // flood of them: each spends one, and every other request earns one.
         if !matches!(request.op, LdapOp::AbandonRequest(_)) {
             abandon_budget += 1;
         } else if abandon_budget > 0 {
@@ -225,6 +225,36 @@ fn describe_request(op: &LdapOp) -> Option<(&'static str, LdapResponseConstructo
     })
 }
 
+/// Whether a request may arrive unencrypted at a server that requires TLS.
+#[allow(clippy::wildcard_enum_match_arm, reason = "the default is to deny")]
+fn is_allowed_without_tls(request: &LdapOp) -> bool {
+    match request {
+        LdapOp::ExtendedRequest(request) => request.name == START_TLS,
+        // LDAP clients read the root DSE before StartTLS to find out whether the server
+        // supports StartTLS.
+        LdapOp::SearchRequest(request) => {
+            request.base.is_empty() && request.scope == LdapSearchScope::Base
+        }
+        // A bind without a name cannot log in with a password.
+        LdapOp::BindRequest(request) => request.dn.is_empty(),
+        _ => false,
+    }
+}
+
+/// Returns the outcome of a request that the `RequestEnvelope` rejected or aborted.
+fn envelope_failure(error: EnvelopeError) -> Result<Response, Failure> {
+    match error {
+        EnvelopeError::TooManyRequests => {
+            let why = "too many requests from your address are still being processed";
+            Err(LdapError::new(LdapResultCode::Busy, why).into())
+        }
+        EnvelopeError::Overloaded(refusal) => {
+            Err(LdapError::new(LdapResultCode::Busy, refusal.to_string()).into())
+        }
+        EnvelopeError::TimedOut => Err(Failure::Disconnected),
+    }
+}
+
 impl LdapServerSession {
     /// Executes one request and sends its response.
     async fn handle_request(
@@ -233,6 +263,7 @@ impl LdapServerSession {
         request: LdapRequest,
     ) -> Result<NextStep, Failure> {
         let Some((name, respond)) = describe_request(&request.op) else {
+            // `Unbind` ends the connection, and so does a message that only a server may send.
             return Ok(if matches!(request.op, LdapOp::AbandonRequest(_)) {
                 NextStep::Continue
             } else {
@@ -263,16 +294,6 @@ impl LdapServerSession {
             deadline: RESPONSE_TIMEOUT,
         };
         let work = async { self.execute(wire, id, request.op, request_controls?).await };
-        let on_envelope_error = |why| match why {
-            EnvelopeError::TooManyRequests => {
-                let why = "too many requests from your address are still being processed";
-                Err(LdapError::new(LdapResultCode::Busy, why).into())
-            }
-            EnvelopeError::Overloaded(refusal) => {
-                Err(LdapError::new(LdapResultCode::Busy, refusal.to_string()).into())
-            }
-            EnvelopeError::TimedOut => Err(Failure::Disconnected),
-        };
         let code = |outcome: &Result<Response, Failure>| match outcome {
             Ok(response) => status_code(&response.result.code),
             Err(Failure::Refused(refusal)) => status_code(&refusal.code),
@@ -280,7 +301,7 @@ impl LdapServerSession {
         };
         // `_permit` counts the LDAP request towards the client's concurrency limit until the
         // response has been sent.
-        let (outcome, _permit) = envelope.run(work, on_envelope_error, code).await;
+        let (outcome, _permit) = envelope.run(work, envelope_failure, code).await;
         // A rejected request gets a response too. Only a lost connection gets none.
         let mut policy_error = None;
         let Response {
@@ -324,18 +345,7 @@ impl LdapServerSession {
         request_controls: LdapRequestControls,
     ) -> Result<Response, Failure> {
         let needs_tls = !self.is_encrypted && !self.ldap.settings.without_tls;
-        let is_allowed_without_tls = match &request {
-            LdapOp::ExtendedRequest(request) => request.name == START_TLS,
-            // LDAP clients read the root DSE before StartTLS to find out whether the server
-            // supports StartTLS.
-            LdapOp::SearchRequest(request) => {
-                request.base.is_empty() && request.scope == LdapSearchScope::Base
-            }
-            // A bind without a name cannot log in with a password.
-            LdapOp::BindRequest(request) => request.dn.is_empty(),
-            _ => false,
-        };
-        if needs_tls && !is_allowed_without_tls {
+        if needs_tls && !is_allowed_without_tls(&request) {
             let why = "this server requires TLS: use StartTLS or ldaps";
             return Err(LdapError::new(LdapResultCode::ConfidentialityRequired, why).into());
         }
@@ -346,13 +356,13 @@ impl LdapServerSession {
                 | LdapOp::ModifyDNRequest(_)
                 | LdapOp::DelRequest(_)
         );
-        self.current_caller = None;
+        self.write_caller = None;
         if is_write {
             let service = &self.ldap.frontend.service;
             // Only the read barrier is passed here. The service's `begin_change` would also
             // authenticate the client, so an invalid request from a client whose password has
             // changed would get the error for the password instead.
-            self.current_caller = Some(service.after_read_barrier(&self.caller()?).await?);
+            self.write_caller = Some(service.after_read_barrier(&self.caller()?).await?);
         }
         let controls = match request {
             LdapOp::BindRequest(request) => {
@@ -476,7 +486,7 @@ impl LdapServerSession {
     pub(super) fn caller(&self) -> Result<Caller, ServiceError> {
         // This comes first, because it refuses a certificate that was revoked meanwhile.
         let caller = caller(&self.remote, Interface::Ldap)?;
-        if let Some(current) = &self.current_caller {
+        if let Some(current) = &self.write_caller {
             return Ok(current.clone());
         }
         Ok(match &self.identity {
@@ -545,7 +555,7 @@ impl LdapServerSession {
     ) -> Result<T, Failure> {
         // A write can succeed because it finds nothing to do. It must not conclude that from a
         // leased read, which does not ask the leader, so its reads are linearizable.
-        let consistency = if self.current_caller.is_some() {
+        let consistency = if self.write_caller.is_some() {
             ReadConsistency::Linearizable
         } else {
             ReadConsistency::Leased

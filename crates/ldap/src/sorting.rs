@@ -22,6 +22,8 @@ pub(super) const SORTED_MAX: usize = 10_000;
 const SPARE: usize = 256;
 /// Number of bytes at the start of an attribute value that count for sorting.
 const TEXT_BYTES_MAX: usize = 100;
+/// Length byte that stands for a missing text in a cookie.
+const MISSING_TEXT: u8 = u8::MAX;
 /// Maximum number of attributes by which an LDAP search can sort.
 const KEYS_MAX: usize = 10;
 /// Matching rules that the server accepts for the sorting of LDAP search results. The rules have no
@@ -106,15 +108,16 @@ impl LdapSortControl {
             let is_known = is_known(&key.attribute) || schema.by_ldap_name(name).next().is_some();
             let is_supported =
                 |rule: &str| RULES.iter().any(|known| known.eq_ignore_ascii_case(rule));
-            let code = if !is_known {
-                LdapResultCode::NoSuchAttribute
-            } else if key.rule.as_deref().is_none_or(is_supported) {
-                continue;
-            } else {
-                LdapResultCode::InappropriateMatching
+            let error = |code| LdapSortError {
+                code,
+                attribute: Some(key.attribute.clone()),
             };
-            let attribute = Some(key.attribute.clone());
-            return Err(LdapSortError { code, attribute });
+            if !is_known {
+                return Err(error(LdapResultCode::NoSuchAttribute));
+            }
+            if key.rule.as_deref().is_some_and(|rule| !is_supported(rule)) {
+                return Err(error(LdapResultCode::InappropriateMatching));
+            }
         }
         Ok(())
     }
@@ -126,7 +129,9 @@ impl LdapSortControl {
                 (Some(one), Some(other)) => one.cmp(other),
                 // Search results without a value for the sort attribute are last, or first in
                 // descending order.
-                (one, other) => other.is_some().cmp(&one.is_some()),
+                (Some(_), None) => Ordering::Less,
+                (None, Some(_)) => Ordering::Greater,
+                (None, None) => Ordering::Equal,
             };
             if key.is_reverse {
                 order.reverse()
@@ -141,13 +146,13 @@ impl LdapSortControl {
 
 impl LdapSortCursor {
     /// Encodes the sort position as the cookie for the next page of search results: the id, then
-    /// each text after a byte with its length. The length 255 stands for a missing text.
+    /// each text after a byte with its length. A missing text is the byte [`MISSING_TEXT`].
     pub(super) fn cookie(&self) -> Vec<u8> {
         let mut cookie = self.id.as_bytes().to_vec();
         for text in &self.texts {
             let text = text.as_deref();
-            // A text has at most `TEXT_BYTES_MAX` bytes, so its length fits and is never 255.
-            cookie.push(text.map_or(u8::MAX, |text| u8::try_from(text.len()).unwrap_or(0)));
+            // A text has at most `TEXT_BYTES_MAX` bytes, so its length is below `MISSING_TEXT`.
+            cookie.push(text.map_or(MISSING_TEXT, |text| u8::try_from(text.len()).unwrap_or(0)));
             cookie.extend(text.unwrap_or_default().bytes());
         }
         cookie
@@ -159,7 +164,7 @@ impl LdapSortCursor {
         let (id, mut rest) = cookie.split_first_chunk::<16>()?;
         let mut texts = Vec::new();
         while let Some(&length) = rest.split_off_first() {
-            if length == u8::MAX {
+            if length == MISSING_TEXT {
                 texts.push(None);
             } else {
                 let text = rest.split_off(..usize::from(length))?;

@@ -22,6 +22,7 @@ use super::{
 pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     let name = name.split(';').next().unwrap_or_default();
     let canonical = canonical_name(name);
+    // The two differ if `name` is an alias.
     if canonical != name && schema.by_ldap_name(name).next().is_some() {
         name
     } else {
@@ -33,10 +34,10 @@ pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
 /// attribute is undefined.
 pub(super) fn is_known(name: &str) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let rows = ATTRIBUTES
+        let standard = ATTRIBUTES
             .iter()
             .filter_map(|attribute| oid_and_name(attribute));
-        rows.map(|(_, name)| name).collect()
+        standard.map(|(_, name)| name).collect()
     });
     let name = canonical_name(name);
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
@@ -77,6 +78,7 @@ pub(super) fn schema(
 /// that editors offer them.
 fn with_custom_attributes(class: &str, schema: &Schema) -> String {
     let name = oid_and_name(class).map(|(_, name)| name);
+    // Only the structural class of a kind of object is extended.
     let kind = ObjectKind::ALL
         .iter()
         .find(|kind| Some(structural(**kind)) == name);

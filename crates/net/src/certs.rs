@@ -117,6 +117,7 @@ pub fn make_ca(dir: &Path, days: u32) -> Result<CertPaths, CertError> {
     let ca = CertificateAuthority::generate(days)?;
     ca.save_key(dir)?;
     let certificate = to_pem(ca.certificate());
+    // `false`: an existing file is not replaced.
     write_file(&files.certificate, &certificate, 0o644, false)?;
     Ok(files)
 }
@@ -164,7 +165,7 @@ fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertError> 
         .iter()
         .map(|host| client_host(host))
         .collect::<Result<Vec<_>, _>>()?;
-    alternatives.push(host_name(&peer_server_name(name))?);
+    alternatives.push(alternative_name(&peer_server_name(name))?);
     let mut params = params(name, SERVER_UNIT, 0);
     params.subject_alt_names = alternatives;
     params.extended_key_usages = vec![
@@ -178,6 +179,7 @@ fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertError> 
 /// if there is none.
 fn existing_hosts(name: &str, dir: &Path) -> Vec<String> {
     let chain = inspect(&CertPaths::named(dir, name).certificate);
+    // The first certificate of the chain is that of the server.
     let hosts = chain.map_or_else(|_| Vec::new(), |mut chain| chain.swap_remove(0).hosts);
     let for_clients = |host: &String| *host != peer_server_name(name);
     hosts.into_iter().filter(for_clients).collect()
@@ -262,10 +264,11 @@ fn client_host(host: &str) -> Result<SanType, CertError> {
     if host.to_ascii_lowercase().ends_with(PEER_DOMAIN) {
         return Err(CertError::PeerName(host.to_owned()));
     }
-    host_name(host)
+    alternative_name(host)
 }
 
-fn host_name(host: &str) -> Result<SanType, CertError> {
+/// Parses a host name or IP address as a subject alternative name.
+fn alternative_name(host: &str) -> Result<SanType, CertError> {
     if let Ok(address) = host.parse::<IpAddr>() {
         return Ok(SanType::IpAddress(address));
     }
@@ -275,7 +278,7 @@ fn host_name(host: &str) -> Result<SanType, CertError> {
     // host name.
     let numeric = lower.bytes().all(|b| b.is_ascii_digit() || b == b'.');
     // Host names with underscores are accepted, because Docker Compose generates them and its DNS
-    // resolves them.
+    // resolves them. For the check, an underscore counts as a letter.
     let is_label = |label: &str| is_host_label(&label.replace('_', "a"));
     if lower.len() > 253 || numeric || !lower.split('.').all(is_label) {
         return Err(invalid());

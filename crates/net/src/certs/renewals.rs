@@ -31,28 +31,29 @@ impl CertificateAuthority {
         &self,
         name: &str,
         original: &CertificateDer<'_>,
-        signed: Time,
+        signed_at: Time,
     ) -> Result<Vec<CertificateDer<'static>>, CertError> {
         let not_issued = || CertError::NotIssued(name.to_owned());
         let (_, parsed) = X509Certificate::from_der(original).map_err(|_| not_issued())?;
         let (_, ca) = X509Certificate::from_der(&self.certificate).map_err(|_| not_issued())?;
-        let verified = parsed.verify_signature(Some(ca.public_key()));
+        let is_signed_by_ca = parsed.verify_signature(Some(ca.public_key())).is_ok();
         let mut details = parse_details(original).map_err(|_| not_issued())?;
-        if verified.is_err()
-            || details.purpose != CertificatePurpose::Server
-            || details.name != name
-        {
+        let is_this_server = details.purpose == CertificatePurpose::Server && details.name == name;
+        if !is_signed_by_ca || !is_this_server {
             return Err(not_issued());
         }
-        let issued = issuance_of(original).ok_or_else(not_issued)?.issued_at;
+        let issued_at = issuance_of(original).ok_or_else(not_issued)?.issued_at;
+        // `server` takes only the hosts for clients, and adds the name for peers itself.
         details.hosts.retain(|host| *host != peer_server_name(name));
         let mut params = server(name, &details.hosts)?;
         params.distinguished_name.push(
             DnType::from_oid(&DESCRIPTION),
-            format!("renewal {} {}", issued.0, signed.0),
+            format!("renewal {} {}", issued_at.0, signed_at.0),
         );
         let key = SubjectPublicKeyInfo::from_der(parsed.public_key().raw)?;
 
+        // Each renewal begins `OVERLAP` before its predecessor expires. `sign` shortens the last
+        // one to the lifetime of the CA. All of these times are in seconds since 1970.
         let mut renewals = Vec::new();
         let mut expires = u64::try_from(details.not_after).unwrap_or(0);
         while expires < self.expires && renewals.len() < RENEWALS_MAX {
@@ -60,8 +61,8 @@ impl CertificateAuthority {
             expires = begins + u64::from(LEAF_DAYS) * DAY;
             params.not_before = date(begins);
             // The default serial number depends on the key alone, so all renewals would share it.
-            let unique = Sha256::digest(format!("{name} {} {begins}", signed.0));
-            params.serial_number = Some(SerialNumber::from_slice(&unique[..16]));
+            let digest = Sha256::digest(format!("{name} {} {begins}", signed_at.0));
+            params.serial_number = Some(SerialNumber::from_slice(&digest[..16]));
             renewals.push(self.sign(params.clone(), &key, expires)?);
         }
         Ok(renewals)
@@ -69,7 +70,8 @@ impl CertificateAuthority {
 }
 
 /// Returns when a renewal's original was issued, and when the renewal was signed. `None` for the
-/// subject of any other certificate.
+/// subject of any other certificate. The description is `renewal <issued> <signed>`, with both
+/// times in milliseconds since 1970.
 pub(crate) fn renewal_times(subject: &X509Name<'_>) -> Option<(Time, Time)> {
     let description = subject.iter_attributes().find(|attribute| {
         let arcs = attribute.attr_type().iter();

@@ -95,7 +95,7 @@ enum ConnectionSlotStatus {
     /// certificate.
     Revocable,
     /// A normal slot whose client has shown a certificate, and so keeps it.
-    Open,
+    Kept,
     /// A reserved slot during the TLS handshake. The field is the reason why the client got no
     /// normal slot, with which it is rejected if it shows no certificate.
     Handshaking(SlotRefusal),
@@ -145,22 +145,11 @@ impl ConnectionSlotPool {
         };
         let status = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,
-            Err(full) => {
-                // Without a normal slot, the client may use a reserved one to show a certificate.
-                let slots = table.sources.get(&source);
-                let handshaking = slots.map_or(0, |slots| slots.handshaking);
-                let has_too_many_handshakes = handshaking >= handshakes_max;
-                if has_too_many_handshakes {
-                    return Err(full);
-                }
-                if table.reserved == RESERVED_SLOTS {
-                    let has_freed_slot = table.abort_slowest_handshake();
-                    if !has_freed_slot {
-                        return Err(full);
-                    }
-                }
-                ConnectionSlotStatus::Handshaking(full)
+            // Without a normal slot, the client may use a reserved one to show a certificate.
+            Err(refusal) if table.make_reserved_room(source, handshakes_max) => {
+                ConnectionSlotStatus::Handshaking(refusal)
             }
+            Err(refusal) => return Err(refusal),
         };
         Ok(self.assign(&mut table, source, status, Arc::default()))
     }
@@ -190,14 +179,14 @@ impl ConnectionSlotPool {
     ) -> ConnectionSlot {
         table.last_number += 1;
         let number = table.last_number;
-        let counts = table.slots_mut(source);
-        let load = Arc::clone(&counts.load);
+        let slots = table.slots_mut(source);
+        let load = Arc::clone(&slots.load);
         if status == ConnectionSlotStatus::Revocable {
-            counts.open += 1;
-            counts.revocable.insert(number, Arc::clone(&lost));
+            slots.open += 1;
+            slots.revocable.insert(number, Arc::clone(&lost));
             table.open += 1;
         } else {
-            counts.handshaking += 1;
+            slots.handshaking += 1;
             table.reserved += 1;
             let handshake = (source, Arc::clone(&lost));
             table.handshaking.insert(number, handshake);
@@ -242,11 +231,21 @@ impl ConnectionSlotTable {
     }
 
     fn forget_unused(&mut self, source: SourceAddress) {
-        if let Some(counts) = self.sources.get(&source)
-            && counts.open + counts.handshaking == 0
+        if let Some(slots) = self.sources.get(&source)
+            && slots.open + slots.handshaking == 0
         {
             self.sources.remove(&source);
         }
+    }
+
+    /// Makes sure that a reserved slot is free for a TLS handshake of `source`, if necessary by
+    /// aborting another handshake. Returns false if the address cannot have one.
+    fn make_reserved_room(&mut self, source: SourceAddress, handshakes_max: usize) -> bool {
+        let slots = self.sources.get(&source);
+        if slots.map_or(0, |slots| slots.handshaking) >= handshakes_max {
+            return false;
+        }
+        self.reserved != RESERVED_SLOTS || self.abort_slowest_handshake()
     }
 
     /// Aborts the TLS handshake that has occupied a reserved connection slot for the longest time.
@@ -301,24 +300,24 @@ impl ConnectionSlot {
     /// Decides after the TLS handshake whether a connection may keep its slot.
     pub(super) fn confirm(&mut self, has_certificate: bool) -> Result<(), SlotRefusal> {
         let mut table = self.table.lock();
-        let counts = table.slots_mut(self.source);
+        let slots = table.slots_mut(self.source);
         match self.status {
             // A client with a certificate keeps its normal slot, unless it has already lost it.
             ConnectionSlotStatus::Revocable
-                if has_certificate && counts.revocable.remove(&self.number).is_some() =>
+                if has_certificate && slots.revocable.remove(&self.number).is_some() =>
             {
-                self.status = ConnectionSlotStatus::Open;
+                self.status = ConnectionSlotStatus::Kept;
             }
-            ConnectionSlotStatus::Handshaking(full) => {
+            ConnectionSlotStatus::Handshaking(refusal) => {
                 // A slot that is missing from `handshaking` was given to another connection.
                 if !has_certificate || table.handshaking.remove(&self.number).is_none() {
-                    return Err(full);
+                    return Err(refusal);
                 }
                 table.slots_mut(self.source).handshaking -= 1;
                 self.status = ConnectionSlotStatus::Reserved;
             }
             ConnectionSlotStatus::Revocable
-            | ConnectionSlotStatus::Open
+            | ConnectionSlotStatus::Kept
             | ConnectionSlotStatus::Reserved => {}
         }
         Ok(())
@@ -344,26 +343,24 @@ impl ConnectionSlot {
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut table = self.table.lock();
-        let counts = table.slots_mut(self.source);
-        let mut freed_normal = 0;
-        let mut freed_reserved = 0;
+        let slots = table.slots_mut(self.source);
         match self.status {
             // A connection slot that is missing from `revocable` was already given to another
             // connection, so there is nothing to release.
-            ConnectionSlotStatus::Revocable if counts.revocable.remove(&self.number).is_none() => {}
-            ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Open => freed_normal = 1,
+            ConnectionSlotStatus::Revocable if slots.revocable.remove(&self.number).is_none() => {}
+            ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Kept => {
+                slots.open -= 1;
+                table.open -= 1;
+            }
             ConnectionSlotStatus::Handshaking(_) => {
                 if table.handshaking.remove(&self.number).is_some() {
                     table.slots_mut(self.source).handshaking -= 1;
-                    freed_reserved = 1;
+                    table.reserved -= 1;
                 }
             }
-            ConnectionSlotStatus::Reserved => freed_reserved = 1,
+            ConnectionSlotStatus::Reserved => table.reserved -= 1,
         }
-        table.slots_mut(self.source).open -= freed_normal;
         table.forget_unused(self.source);
-        table.open -= freed_normal;
-        table.reserved -= freed_reserved;
         drop(table);
         self.open_connections.send_modify(|number| *number -= 1);
     }

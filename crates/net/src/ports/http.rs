@@ -79,7 +79,7 @@ pub const IDLE: Duration = Duration::from_secs(15 * 60);
 /// Time for sending the remaining HTTP responses when a connection is being closed.
 const CLOSING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval of HTTP/2 keep-alive pings, and time-out for the answers. A client that has vanished is
-/// detected after twice this time.
+/// detected after twice this time. It is also the time-out for reading HTTP/1.1 headers.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
 /// Response to a client that connects without TLS.
@@ -114,9 +114,9 @@ async fn serve(
     mut phase: watch::Receiver<ShutdownPhase>,
 ) {
     let Remote { port, address, .. } = remote;
-    let sent = Arc::new(WriteProgress::default());
+    let progress = Arc::new(WriteProgress::default());
     let opened = tokio::select! {
-        opened = timeout(OPENING_TIMEOUT, detect_version(stream, &remote, &sent)) => opened,
+        opened = timeout(OPENING_TIMEOUT, detect_version(stream, &remote, &progress)) => opened,
         () = ShutdownPhase::Closing.reached(&mut phase) => return,
     };
     let stream = match opened {
@@ -132,7 +132,7 @@ async fn serve(
         }
     };
     let has_certificate = remote.holder != Holder::Other;
-    let unread = Arc::clone(&remote.unread);
+    let unread_responses = Arc::clone(&remote.unread);
     let in_flight = watch::Sender::new(0);
     let requests = in_flight.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
@@ -140,10 +140,43 @@ async fn serve(
     let service = service_fn(move |mut request: http::Request<Incoming>| {
         request.extensions_mut().insert(remote.clone());
         let (request, body) = unread_body::watch(request);
-        let answered = router.clone().oneshot(request);
+        let handler = router.clone().oneshot(request);
         let guard = InFlightGuard::begin(&in_flight);
-        respond(guard, answered, body, Arc::clone(&sent))
+        respond(guard, handler, body, Arc::clone(&progress))
     });
+    let builder = connection_builder(has_certificate);
+    // The connection's future is pinned where it is created. Storing it in a variable first would
+    // keep two copies of it in the state of this async function.
+    let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    // At shutdown or when it is idle, the connection closes gracefully. If the client does not read
+    // its responses, it is dropped at once.
+    let should_close = async {
+        tokio::select! {
+            () = ShutdownPhase::Closing.reached(&mut phase) => {}
+            () = idle(requests.clone()) => debug!("closing the idle connection from {address}"),
+        }
+    };
+    let serve_until_closed = async {
+        tokio::select! {
+            ended = serving.as_mut() => return ended,
+            () = should_close => serving.as_mut().graceful_shutdown(),
+        }
+        timeout(CLOSING_TIMEOUT, serving).await.unwrap_or(Ok(()))
+    };
+    let ended = tokio::select! {
+        ended = serve_until_closed => ended,
+        () = unread_responses.timed_out() => {
+            debug!("{address} is not reading its responses from the {port} port");
+            return;
+        }
+    };
+    if let Err(error) = ended {
+        debug!("the connection of {address} to the {port} port ended: {error}");
+    }
+}
+
+/// Sets the limits and time-outs of a connection. A client with a certificate gets larger limits.
+fn connection_builder(has_certificate: bool) -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder
         .http1()
@@ -170,46 +203,20 @@ async fn serve(
         // client whose requests time out together.
         http2.max_pending_accept_reset_streams(STREAMS_MAX as usize);
     }
-    // The connection's future is pinned where it is created. Storing it in a variable first would
-    // keep two copies of it in the state of this async function.
-    let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
-    // At shutdown or when it is idle, the connection closes gracefully. If the client does not read
-    // its responses, it is dropped at once.
-    let should_close = async {
-        tokio::select! {
-            () = ShutdownPhase::Closing.reached(&mut phase) => {}
-            () = idle(requests.clone()) => debug!("closing the idle connection from {address}"),
-        }
-    };
-    let serving = async {
-        tokio::select! {
-            ended = serving.as_mut() => return ended,
-            () = should_close => serving.as_mut().graceful_shutdown(),
-        }
-        timeout(CLOSING_TIMEOUT, serving).await.unwrap_or(Ok(()))
-    };
-    let ended = tokio::select! {
-        ended = serving => ended,
-        () = unread.timed_out() => {
-            debug!("{address} is not reading its responses from the {port} port");
-            return;
-        }
-    };
-    if let Err(error) = ended {
-        debug!("the connection of {address} to the {port} port ended: {error}");
-    }
+    builder
 }
 
-/// Counts an HTTP request as running until its response has been sent.
+/// Runs the handler of a request, and discards the part of the request's body that it left unread.
+/// The request counts as running until its response has been sent.
 async fn respond(
     guard: InFlightGuard,
-    answered: Oneshot<Router, http::Request<Body>>,
+    handler: Oneshot<Router, http::Request<Body>>,
     body: unread_body::UnreadRequestBody,
-    sent: Arc<WriteProgress>,
+    progress: Arc<WriteProgress>,
 ) -> Result<Response, Infallible> {
-    let response = answered.await?;
+    let response = handler.await?;
     body.discard().await;
-    Ok(response.map(|body| in_pieces(hold_until_sent(body, guard), sent)))
+    Ok(response.map(|body| in_pieces(hold_until_sent(body, guard), progress)))
 }
 
 /// Counts a request among the running requests of its connection until it is dropped.
@@ -242,7 +249,7 @@ async fn idle(mut in_flight: watch::Receiver<usize>) {
 async fn detect_version<I: AsyncRead + Unpin>(
     mut io: I,
     remote: &Remote,
-    sent: &Arc<WriteProgress>,
+    progress: &Arc<WriteProgress>,
 ) -> io::Result<ThrottledStream<I>> {
     let mut read = Vec::with_capacity(HTTP2_PREFACE.len());
     while read.len() < HTTP2_PREFACE.len() && HTTP2_PREFACE.starts_with(&read) {
@@ -257,6 +264,7 @@ async fn detect_version<I: AsyncRead + Unpin>(
     } else {
         usize::MAX
     };
+    // Servers and admins may start any number of requests in one turn.
     let requests_per_turn = match remote.holder {
         Holder::Other => REQUESTS_PER_TURN,
         Holder::Server(_) | Holder::Admin(_) => usize::MAX,
@@ -267,7 +275,7 @@ async fn detect_version<I: AsyncRead + Unpin>(
         SourceAddress::from_ip(remote.address.ip()),
         frames_after,
         requests_per_turn,
-        Arc::clone(sent),
+        Arc::clone(progress),
         flooded,
     ))
 }

@@ -139,9 +139,9 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
             () = port.until.reached(&mut phase) => break,
             accepted = next_connection(&mut *listener, shared.name, &shared.lines) => accepted,
         };
-        if is_in(&port.balancers, address) {
+        if is_balancer(&port.balancers, address) {
             let slots = Arc::clone(&port.slots);
-            let connection = Arc::clone(&shared).proxied(accepted, address, slots);
+            let connection = Arc::clone(&shared).serve_via_balancer(accepted, address, slots);
             drop(port.threads.spawn(connection));
             continue;
         }
@@ -150,7 +150,7 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
                 let connection = Arc::clone(&shared).connection(accepted, address, slot);
                 drop(port.threads.spawn(connection));
             }
-            Err(full) => shared.refuse(address, &full.to_string()),
+            Err(refusal) => shared.refuse(address, &refusal.to_string()),
         }
     }
     drop(listener);
@@ -182,9 +182,9 @@ pub(super) async fn next_connection(
     }
 }
 
-fn is_in(networks: &[IpNetwork], address: SocketAddr) -> bool {
+fn is_balancer(balancers: &[IpNetwork], address: SocketAddr) -> bool {
     let source = SourceAddress::from_ip(address.ip());
-    networks.iter().any(|network| network.has(source))
+    balancers.iter().any(|network| network.has(source))
 }
 
 fn concerns_one_connection(error: &io::Error) -> bool {
@@ -215,25 +215,27 @@ pub(super) struct ListeningPortSharedState {
 /// Reason why the port did not serve a connection.
 enum HandshakeError {
     /// The client sent no data, as health checks do, or it was a CA that validated a challenge.
-    Silent,
+    /// Neither counts as a refused connection.
+    NothingToServe,
     Refused(String),
 }
 
 impl ListeningPortSharedState {
     /// Serves a connection from a load balancer, which first sends the address of its client.
-    async fn proxied(
+    async fn serve_via_balancer(
         self: Arc<Self>,
         accepted: AcceptedSocket,
         balancer: SocketAddr,
         slots: Arc<ConnectionSlotPool>,
     ) {
-        let announced = async {
+        let read_header = async {
             let mut io = accepted().map_err(ProxyProtocolHeaderError::Unserved)?;
+            // A header without a client address means that the balancer itself is the client.
             let address = origin(&mut io).await?.unwrap_or(balancer);
             Ok((io, address))
         };
-        let (io, address) = match timeout(self.handshake_timeout, announced).await {
-            Ok(Ok(announced)) => announced,
+        let (io, address) = match timeout(self.handshake_timeout, read_header).await {
+            Ok(Ok(client)) => client,
             Ok(Err(ProxyProtocolHeaderError::Silent)) => return,
             Ok(Err(error)) => return self.refuse(balancer, &error.to_string()),
             Err(_) => {
@@ -245,12 +247,15 @@ impl ListeningPortSharedState {
                 self.connection(Box::new(move || Ok(io)), address, slot)
                     .await;
             }
-            Err(full) => self.refuse(address, &full.to_string()),
+            Err(refusal) => self.refuse(address, &refusal.to_string()),
         }
     }
 
     /// Does the handshake and serves a connection until it ends. After StartTLS, the loop repeats
     /// both on the same socket.
+    ///
+    /// `accepted` is a function that opens the socket in the runtime that serves it. A socket that
+    /// is already open is passed as a closure that returns it.
     pub(super) async fn connection(
         self: Arc<Self>,
         mut accepted: AcceptedSocket,
@@ -272,7 +277,7 @@ impl ListeningPortSharedState {
                 Ok(Err(HandshakeError::Refused(reason))) => {
                     return self.refuse(address, &reason);
                 }
-                Ok(Err(HandshakeError::Silent)) => {
+                Ok(Err(HandshakeError::NothingToServe)) => {
                     let port = self.name;
                     debug!("{address} connected to the {port} port and sent nothing");
                     return;
@@ -289,8 +294,8 @@ impl ListeningPortSharedState {
         }
     }
 
-    /// Serves a connection with the protocol of the port until it ends, or until the client asks
-    /// for StartTLS.
+    /// Serves a connection with the protocol of the port. Returns the socket if the client asks for
+    /// StartTLS, or `None` when the connection has ended.
     async fn serve_stream(
         &self,
         stream: MaybeTlsStream,
@@ -302,8 +307,8 @@ impl ListeningPortSharedState {
             Either::Right(_) => None,
         };
         let client_certificate = chain.and_then(|chain| chain.first());
-        if let Err(full) = slot.confirm(client_certificate.is_some()) {
-            self.refuse(address, &full.to_string());
+        if let Err(refusal) = slot.confirm(client_certificate.is_some()) {
+            self.refuse(address, &refusal.to_string());
             return None;
         }
         let holder = client_certificate.map_or(Holder::Other, holder_of);
@@ -361,7 +366,7 @@ impl ListeningPortSharedState {
     }
 
     /// Does the TLS handshake if the first byte begins one. Otherwise returns the plain connection,
-    /// if the port serves those. `accepted` is a function that yields the socket.
+    /// if the port serves those.
     async fn handshake(
         &self,
         accepted: AcceptedSocket,
@@ -373,7 +378,7 @@ impl ListeningPortSharedState {
         let mut first = [0];
         match io.read(&mut first).await {
             Ok(1) => {}
-            Ok(_) | Err(_) => return Err(HandshakeError::Silent),
+            Ok(_) | Err(_) => return Err(HandshakeError::NothingToServe),
         }
         let has_tls = first[0] == TLS_HANDSHAKE;
         if !has_tls && let PlaintextConnectionPolicy::Reject(answer) = self.protocol.without_tls {
@@ -396,6 +401,7 @@ impl ListeningPortSharedState {
                 let acceptor = TlsAcceptor::from(Arc::clone(&config));
                 in_turns(&HANDSHAKES, source, acceptor.accept(peeked)).await
             }
+            // On a port that answers ACME challenges, the `ClientHello` decides the configuration.
             Some(challenges) => {
                 let hello = LazyConfigAcceptor::new(Acceptor::default(), peeked);
                 let hello = Box::pin(hello).await.map_err(failed)?;
@@ -410,7 +416,7 @@ impl ListeningPortSharedState {
                         .map_err(|error| HandshakeError::Refused(error.to_string()))?;
                     let answered = in_turns(&HANDSHAKES, source, hello.into_stream(config));
                     drop(Box::pin(answered).await.map_err(failed)?.shutdown().await);
-                    return Err(HandshakeError::Silent);
+                    return Err(HandshakeError::NothingToServe);
                 }
                 let handshake = hello.into_stream(Arc::clone(&config));
                 Box::pin(in_turns(&HANDSHAKES, source, handshake)).await

@@ -53,7 +53,7 @@ pub(super) fn is_without_tls(headers: &HeaderMap) -> bool {
         let first = schemes.to_str().unwrap_or_default().split(',').next();
         return first.map(str::trim).is_some_and(is_http);
     }
-    let mut elements = forwarded(headers).into_iter();
+    let mut elements = forwarded_elements(headers).into_iter();
     let scheme = elements.find_map(|element| element?.proto);
     scheme.as_deref().is_some_and(is_http)
 }
@@ -78,6 +78,7 @@ pub(super) fn is_trusted(address: SocketAddr, proxies: &[IpNetwork]) -> bool {
     proxies.iter().any(|proxy| proxy.contains(address.ip()))
 }
 
+/// Lists the entries of `X-Forwarded-For`, with `None` for each that is not an address.
 fn x_forwarded_for(headers: &HeaderMap) -> Vec<Option<SocketAddr>> {
     let lines = headers.get_all(X_FORWARDED_FOR).iter();
     // The header is split at commas before it is decoded as UTF-8, so that invalid bytes from a
@@ -86,18 +87,21 @@ fn x_forwarded_for(headers: &HeaderMap) -> Vec<Option<SocketAddr>> {
     let entries = entries
         .map(<[u8]>::trim_ascii)
         .filter(|entry| !entry.is_empty());
-    let address = |entry| std::str::from_utf8(entry).ok().and_then(address);
-    entries.map(address).collect()
+    let parse = |entry| std::str::from_utf8(entry).ok().and_then(parse_address);
+    entries.map(parse).collect()
 }
 
+/// Lists the `for` of each element of `Forwarded`, with `None` if it is missing or not an address.
 fn forwarded_for(headers: &HeaderMap) -> Vec<Option<SocketAddr>> {
-    let elements = forwarded(headers).into_iter();
-    elements.map(|element| address(&element?.client?)).collect()
+    let elements = forwarded_elements(headers).into_iter();
+    elements
+        .map(|element| parse_address(&element?.client?))
+        .collect()
 }
 
 /// Parses an address as proxies write it: with or without a port, an IPv6 address with or without
 /// brackets.
-fn address(text: &str) -> Option<SocketAddr> {
+fn parse_address(text: &str) -> Option<SocketAddr> {
     let inner = text
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'));
@@ -121,10 +125,10 @@ struct ForwardedHeaderElement {
 
 /// Parses the elements of all `Forwarded` headers. An invalid header gives one `None`, because an
 /// open quotation mark from the client could otherwise hide the element that the proxy appended.
-fn forwarded(headers: &HeaderMap) -> Vec<Option<ForwardedHeaderElement>> {
+fn forwarded_elements(headers: &HeaderMap) -> Vec<Option<ForwardedHeaderElement>> {
     let mut all = Vec::new();
     for line in headers.get_all(FORWARDED) {
-        match line.to_str().ok().and_then(elements) {
+        match line.to_str().ok().and_then(parse_elements) {
             Some(elements) => all.extend(elements.into_iter().map(Some)),
             None => all.push(None),
         }
@@ -134,29 +138,24 @@ fn forwarded(headers: &HeaderMap) -> Vec<Option<ForwardedHeaderElement>> {
 
 /// Parses one `Forwarded` header, in which commas separate the elements and semicolons their
 /// parameters: `for=a;proto=https, for=b`. `None` if any part is invalid.
-fn elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
+fn parse_elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
     let mut elements: Vec<ForwardedHeaderElement> = Vec::new();
     let mut rest = line.trim();
     let mut starts_element = true;
     while !rest.is_empty() {
         if let Some(next) = rest.strip_prefix(',') {
-            (rest, starts_element) = (next.trim_start(), true);
+            rest = next.trim_start();
+            starts_element = true;
             continue;
         }
         let (name, after) = rest.split_once('=')?;
-        let (value, after) = match after.strip_prefix('"') {
-            Some(quoted) => unquoted(quoted)?,
-            None => {
-                let end = after.find([',', ';']).unwrap_or(after.len());
-                (plain(after[..end].trim_end())?.to_owned(), &after[end..])
-            }
-        };
+        let (value, after) = read_value(after)?;
         if starts_element {
             elements.push(ForwardedHeaderElement::default());
             starts_element = false;
         }
         let element = elements.last_mut()?;
-        match plain(name)?.to_ascii_lowercase().as_str() {
+        match check_token(name)?.to_ascii_lowercase().as_str() {
             "for" => element.client = Some(value),
             "proto" => element.proto = Some(value),
             _ => {}
@@ -171,16 +170,25 @@ fn elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
     Some(elements)
 }
 
-/// Returns a parameter value of the `Forwarded` header if it is valid without quotation marks.
+/// Reads the value of a parameter, quoted or not. Returns it and the text after it.
+fn read_value(text: &str) -> Option<(String, &str)> {
+    if let Some(quoted) = text.strip_prefix('"') {
+        return read_quoted(quoted);
+    }
+    let (value, after) = text.split_at(text.find([',', ';']).unwrap_or(text.len()));
+    Some((check_token(value.trim_end())?.to_owned(), after))
+}
+
+/// Returns the name or value of a parameter if it is valid without quotation marks.
 /// Accepts unquoted IPv6 addresses, which some proxies send although RFC 7239 requires quotes.
-fn plain(text: &str) -> Option<&str> {
+fn check_token(text: &str) -> Option<&str> {
     let is_plain = !text.contains([' ', '\t', '"', '=', ',', ';']);
     is_plain.then_some(text)
 }
 
 /// Reads a quoted string up to its closing quotation mark. Returns its content and the text after
 /// it.
-fn unquoted(text: &str) -> Option<(String, &str)> {
+fn read_quoted(text: &str) -> Option<(String, &str)> {
     let mut value = String::new();
     let mut chars = text.chars();
     loop {

@@ -104,16 +104,16 @@ pub async fn serve_reverse_proxies(
         slots: config.slots,
         connections: config.connections,
         refused: config.refused,
-        lines: LineLimit::default(),
-        room: Arc::new(Semaphore::new(connections_max)),
-        crowded: Notify::new(),
+        log_limit: LineLimit::default(),
+        proxy_permits: Arc::new(Semaphore::new(connections_max)),
+        close_idle: Notify::new(),
         untrusted_slots: ConnectionSlotPool::new(UNTRUSTED_CONNECTIONS_MAX),
         phase: phase.clone(),
     });
     loop {
         let next = async {
             let permit = port.make_room().await;
-            let accepted = next_connection(&mut *listener, NAME, &port.lines).await;
+            let accepted = next_connection(&mut *listener, NAME, &port.log_limit).await;
             (permit, accepted)
         };
         let (permit, (accepted, address)) = tokio::select! {
@@ -122,13 +122,15 @@ pub async fn serve_reverse_proxies(
         };
         let runtime = config.threads.connection_runtime();
         if is_trusted(address, &port.proxies) {
-            let served = Arc::clone(&port).connection(accepted, address);
+            let served = Arc::clone(&port).serve_proxy(accepted, address);
             drop(runtime.spawn(async move {
                 served.await;
                 drop(permit);
             }));
             continue;
         }
+        // Any other address gets a slot of a separate pool instead of the permit. Its connection
+        // carries only one request.
         let lost = Arc::new(Notify::new());
         let slots = &port.untrusted_slots;
         match slots.take_for_request(address, Arc::clone(&lost)) {
@@ -144,9 +146,9 @@ pub async fn serve_reverse_proxies(
     }
     drop(listener);
     // Each connection of a proxy holds a permit, so all permits are free once they have ended.
-    let all = u32::try_from(connections_max).unwrap_or(u32::MAX);
+    let all_permits = u32::try_from(connections_max).unwrap_or(u32::MAX);
     // `acquire_many` fails only if the semaphore is closed, and this one is never closed.
-    drop(port.room.acquire_many(all).await);
+    drop(port.proxy_permits.acquire_many(all_permits).await);
 }
 
 /// State that all connections of the port share.
@@ -156,11 +158,11 @@ struct PortState {
     slots: Arc<ConnectionSlotPool>,
     connections: IntGauge,
     refused: IntCounter,
-    lines: LineLimit,
+    log_limit: LineLimit,
     /// Semaphore that limits the number of open connections of reverse proxies.
-    room: Arc<Semaphore>,
+    proxy_permits: Arc<Semaphore>,
     /// Notifies one idle connection that it must close, to make room for a new connection.
-    crowded: Notify,
+    close_idle: Notify,
     /// Slots for addresses that are not trusted proxies. They are shared fairly, so that no client
     /// can block a health check.
     untrusted_slots: ConnectionSlotPool,
@@ -180,15 +182,15 @@ impl PortState {
     /// connection that has been idle for longest. Some connection is always idle soon, because more
     /// connections than running requests are allowed.
     async fn make_room(&self) -> Option<OwnedSemaphorePermit> {
-        if let Ok(permit) = Arc::clone(&self.room).try_acquire_owned() {
+        if let Ok(permit) = Arc::clone(&self.proxy_permits).try_acquire_owned() {
             return Some(permit);
         }
-        self.crowded.notify_one();
-        Arc::clone(&self.room).acquire_owned().await.ok()
+        self.close_idle.notify_one();
+        Arc::clone(&self.proxy_permits).acquire_owned().await.ok()
     }
 
     /// Serves the connection of a trusted proxy until it ends.
-    async fn connection(self: Arc<Self>, accepted: AcceptedSocket, proxy: SocketAddr) {
+    async fn serve_proxy(self: Arc<Self>, accepted: AcceptedSocket, proxy: SocketAddr) {
         let io = match accepted() {
             Ok(io) => io,
             Err(error) => {
@@ -222,7 +224,7 @@ impl PortState {
         let grace_period = tokio::select! {
             ended = serving.as_mut() => return self.log_end(proxy, ended),
             () = ShutdownPhase::Closing.reached(&mut phase) => CLOSING_TIMEOUT,
-            () = self.crowded_while_idle(requests) => CLOSING_TIMEOUT,
+            () = self.evicted_while_idle(requests) => CLOSING_TIMEOUT,
             () = connection.lost.notified() => LEAVING_TIMEOUT,
             () = connection.unread.timed_out() => Duration::ZERO,
         };
@@ -281,11 +283,11 @@ impl PortState {
     }
 
     /// Waits until this connection is idle and must close to make room for a new connection.
-    async fn crowded_while_idle(&self, mut requests: watch::Receiver<usize>) {
+    async fn evicted_while_idle(&self, mut requests: watch::Receiver<usize>) {
         // `wait_for` cannot fail here, because the sender lives as long as the connection.
         while requests.wait_for(|number| *number == 0).await.is_ok() {
             tokio::select! {
-                () = self.crowded.notified() => return,
+                () = self.close_idle.notified() => return,
                 _ = requests.changed() => {}
             }
         }
@@ -304,16 +306,17 @@ impl PortState {
         if is_without_tls(headers) {
             return Ok((StatusCode::FORBIDDEN, NEEDS_TLS).into_response());
         }
-        let address = client_address(headers, &self.proxies).unwrap_or_else(|unknown| {
-            // A request without a client address may be a health check by the reverse proxy itself.
+        let address = client_address(headers, &self.proxies).unwrap_or_else(|error| {
+            // Without a client address, the proxy counts as the client. A safe method, such as GET,
+            // causes no warning, because it may be a health check by the proxy itself.
             if !request.method().is_safe()
-                && let Some(left_out) = self.lines.admit(Instant::now())
+                && let Some(suppressed) = self.log_limit.admit(Instant::now())
             {
                 warn!(
                     event = "client_unknown",
                     %proxy,
                     "all clients of the reverse proxy {proxy} share the limits of one IP address, \
-                     because the proxy {unknown}{left_out}"
+                     because the proxy {error}{suppressed}"
                 );
             }
             proxy
@@ -321,10 +324,10 @@ impl PortState {
         let lost = Arc::clone(&connection.lost);
         let slot = match self.slots.take_for_request(address, lost) {
             Ok(slot) => slot,
-            Err(full) => {
-                self.refuse(address, &full.to_string());
+            Err(why) => {
+                self.refuse(address, &why.to_string());
                 let text =
-                    format!("The server rejected this request: {full}. Try again in a moment.\n");
+                    format!("The server rejected this request: {why}. Try again in a moment.\n");
                 return Ok((StatusCode::SERVICE_UNAVAILABLE, text).into_response());
             }
         };
@@ -344,7 +347,7 @@ impl PortState {
 
     fn refuse(&self, address: SocketAddr, reason: &str) {
         self.refused.inc();
-        log_refusal(NAME, &self.lines, address, reason);
+        log_refusal(NAME, &self.log_limit, address, reason);
     }
 }
 
