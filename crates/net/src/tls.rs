@@ -128,9 +128,9 @@ pub fn holder_of(certificate: &CertificateDer<'_>) -> Holder {
 /// Returns the owner and the time of issue of a certificate; none if the certificate belongs to no
 /// server or admin.
 ///
-/// Certificates contain only the start of their validity. Certificates that [`certs`](crate::certs)
-/// creates are valid from an hour before their issue, so that hour is added. A renewal counts as
-/// issued with its original.
+/// A certificate has no field for its time of issue. [`certs`](crate::certs) backdates the start of
+/// the validity by `CLOCK_SKEW`, so adding that gives the time of issue. A renewal counts as issued
+/// with its original, and has that time in its subject.
 #[must_use]
 pub fn issuance_of(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     let holder = match holder_of(certificate) {
@@ -145,16 +145,14 @@ pub fn issuance_of(certificate: &CertificateDer<'_>) -> Option<Issuance> {
     Some(Issuance {
         holder,
         issued_at: renewal.map_or(own_issue_time, |(original_issued, _)| original_issued),
-        renewed: renewal.map(|(_, signed)| signed),
-        expires: time_of(parsed.validity().not_after.timestamp()),
+        renewed: renewal.map(|(_, signed_at)| signed_at),
+        expires: expiry_of(&parsed),
     })
 }
 
 /// Whether the validity of a certificate has ended before `now`.
 pub(crate) fn has_expired(certificate: &CertificateDer<'_>, now: UnixTime) -> bool {
-    let not_after =
-        parse(certificate).map(|certificate| time_of(certificate.validity().not_after.timestamp()));
-    not_after.is_some_and(|not_after| not_after.0 / 1_000 < now.as_secs())
+    parse(certificate).is_some_and(|parsed| expiry_of(&parsed).0 / 1_000 < now.as_secs())
 }
 
 /// Returns true if the name is a valid lower-case label of a host name. Server names must be such
@@ -184,6 +182,10 @@ fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>>
 /// Whether a certificate names this CA as its issuer. Does not verify the signature.
 fn has_issued(ca: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
     ca.subject().as_raw() == certificate.issuer().as_raw()
+}
+
+fn expiry_of(certificate: &X509Certificate<'_>) -> Time {
+    time_of(certificate.validity().not_after.timestamp())
 }
 
 /// Converts a time in a certificate, in seconds since 1970.
@@ -258,7 +260,8 @@ pub struct PeerTlsClientConfig {
 impl PeerTlsClientConfig {
     /// Records that an authenticated peer has closed a connection because this server's certificate
     /// is revoked. The server cannot learn that from the Raft log, because no server replicates to
-    /// it any more.
+    /// it any more. `config` is the configuration that the connection used. Any other `error` is
+    /// ignored.
     pub fn note_failure(&self, config: &Arc<ClientConfig>, error: &std::io::Error) {
         let revoked = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRevoked);
         if error.get_ref().and_then(|cause| cause.downcast_ref()) == Some(&revoked) {
@@ -316,6 +319,7 @@ impl ServerTls {
             return Ok(false);
         }
         new.check(own)?;
+        // A certificate without the host is only rejected if it would replace one that has it.
         if old.check_host(own).is_ok() {
             new.check_host(own)?;
         }
@@ -358,14 +362,16 @@ impl ServerTls {
         Arc::clone(&self.loaded().replicated)
     }
 
-    /// Returns true if this server's own certificate was revoked.
+    /// Returns true if this server's own certificate was revoked, according to its revocation list
+    /// or to another server.
     #[must_use]
     pub fn is_revoked(&self) -> bool {
         // Another server's denial counts only while the denied configuration is still in use.
+        // Loading a new certificate replaces `to_peers`, so comparing the pointers is enough.
         let denied = self.denied.borrow().clone();
         let is_denied = denied.is_some_and(|config| Arc::ptr_eq(&config, &self.to_peers.borrow()));
-        let own = self.loaded().own();
-        is_denied || own.is_some_and(|own| self.revoked.is_revoked(&own))
+        let issuance = self.loaded().own();
+        is_denied || issuance.is_some_and(|issuance| self.revoked.is_revoked(&issuance))
     }
 
     /// Waits until this server's own certificate is revoked.
@@ -373,10 +379,10 @@ impl ServerTls {
         let mut loaded = self.loaded.subscribe();
         let mut denied = self.denied.subscribe();
         while !self.is_revoked() {
-            let own = loaded.borrow_and_update().own();
+            let issuance = loaded.borrow_and_update().own();
             // `changed` cannot fail here, because `self` owns the senders.
             tokio::select! {
-                () = self.revoked.wait_until_revoked(own.as_ref()) => return,
+                () = self.revoked.wait_until_revoked(issuance.as_ref()) => return,
                 _ = loaded.changed() => {}
                 _ = denied.changed() => {}
             }

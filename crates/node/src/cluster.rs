@@ -143,26 +143,19 @@ pub(super) async fn watch_cluster(
     parts: Arc<NodeParts>,
     state: watch::Sender<Arc<ObservedCluster>>,
 ) {
-    // A leader that no majority has answered for this long stops serving.
-    let lease = parts.config.timing.lease();
-    // A follower considers its leader lost after this long. By then, another server could have
-    // been elected.
-    let silence_max = 2 * lease;
     let contact = &parts.local.contact;
     let cluster_id = state.borrow().cluster_id.clone();
     let mut metrics = parts.role.clone();
-    let mut role = None;
+    let mut old_role = None;
     // Raft term and time of the last election that this server won.
     let mut elected: Option<(u64, Instant)> = None;
     loop {
         let current = metrics.pick(Clone::clone);
         let mut observed = ObservedCluster::from_metrics(&cluster_id, &current);
         let new_role = RaftRole::from_state(current.state);
-        // The engine keeps naming a leader that has gone silent or lost its majority, so that
-        // leader is cleared here. Silence changes no metrics, so the loop also wakes after
-        // `next_check_in`.
-        let mut next_check_in = parts.config.timing.heartbeat();
-        if observed.leads() {
+        // The engine keeps naming a leader that has gone silent or lost its majority. Silence
+        // changes no metrics, so the leader is checked on a timer. `None` if it is lost.
+        let next_check_in = if observed.leads() {
             // The first pass of the loop as the leader of a term counts as the time of its
             // election.
             let elected_at = match elected {
@@ -170,47 +163,62 @@ pub(super) async fn watch_cluster(
                 Some(_) | None => Instant::now(),
             };
             elected = Some((observed.term, elected_at));
-            // The only voter is a majority by itself, so its lease cannot expire.
-            if observed.votes_alone() {
-                next_check_in = silence_max;
-            } else {
-                let lease_left = lease.saturating_sub(majority_silence(&parts.raft, elected_at));
-                if lease_left.is_zero() {
-                    observed.leader = None
-                } else {
-                    next_check_in = next_check_in.min(lease_left)
-                }
+            let next_check_in = check_as_leader(&parts, &observed, elected_at);
+            if next_check_in.is_some() {
+                contact.tracker().record_majority();
+                let voters = current.membership_config.voter_ids().collect();
+                let followers = parts.peers.followers();
+                followers.record_leadership(elected_at, voters);
             }
-        } else if contact.silence() >= silence_max {
-            observed.leader = None;
+            next_check_in
         } else {
-            next_check_in = silence_max.saturating_sub(contact.silence());
-        }
-        // `leads` is tested again, because `leader` may just have been cleared above.
-        if observed.leads()
-            && let Some((_, elected_at)) = elected
-        {
-            contact.tracker().record_majority();
-            let voters = current.membership_config.voter_ids().collect();
-            let followers = parts.peers.followers();
-            followers.record_leadership(elected_at, voters);
+            check_as_follower(&parts)
+        };
+        if next_check_in.is_none() {
+            observed.leader = None;
         }
         let before = Arc::clone(&state.borrow());
-        log_role_change(&before, &observed, role, new_role, || contact.handed_over());
+        log_role_change(&before, &observed, old_role, new_role, || {
+            contact.handed_over()
+        });
         log_member_changes(&before, &observed);
-        role = Some(new_role);
-        state.send_if_modified(|current| {
-            let changed = **current != observed;
+        old_role = Some(new_role);
+        state.send_if_modified(|published| {
+            let changed = **published != observed;
             if changed {
-                *current = Arc::new(observed);
+                *published = Arc::new(observed);
             }
             changed
         });
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() { return },
-            () = sleep(next_check_in) => {}
+            () = sleep(next_check_in.unwrap_or(parts.config.timing.heartbeat())) => {}
         }
     }
+}
+
+/// Returns the time until the next check, or `None` if this leader must stop serving because no
+/// majority has answered it for the length of its lease.
+fn check_as_leader(
+    parts: &NodeParts,
+    state: &ObservedCluster,
+    elected: Instant,
+) -> Option<Duration> {
+    let lease = parts.config.timing.lease();
+    // The only voter is a majority by itself, so its lease cannot expire and checks can be rare.
+    if state.votes_alone() {
+        return Some(2 * lease);
+    }
+    let lease_left = lease.saturating_sub(majority_silence(&parts.raft, elected));
+    (!lease_left.is_zero()).then(|| parts.config.timing.heartbeat().min(lease_left))
+}
+
+/// Returns the time until the next check, or `None` if the leader has been silent for two leases.
+/// By then, another server could have been elected.
+fn check_as_follower(parts: &NodeParts) -> Option<Duration> {
+    let silence_max = 2 * parts.config.timing.lease();
+    let contact = &parts.local.contact;
+    (contact.silence() < silence_max).then(|| silence_max.saturating_sub(contact.silence()))
 }
 
 /// Time since a majority last answered this leader, or since this leader was elected if that is
@@ -232,6 +240,8 @@ fn log_role_change(
     handed_over: impl FnOnce() -> bool,
 ) {
     let term = after.term;
+    // The role is the engine's, which stays `Leader` while `leader` is cleared for lack of a
+    // majority.
     let is_still_leader = old_role == Some(RaftRole::Leader)
         && new_role == RaftRole::Leader
         && before.term == after.term;

@@ -256,6 +256,7 @@ impl NodeParts {
 /// The state that a node's requests use. Background tasks do not keep it alive.
 struct NodeInner {
     parts: Arc<NodeParts>,
+    /// Set while the state makes no progress although work is waiting (`election/stall.rs`).
     is_stalled: AtomicBool,
     shortage: watch::Receiver<Option<Arc<DiskShortage>>>,
     /// Timeout of a write, which grows after slow writes. With a fixed timeout, a retry would
@@ -265,6 +266,7 @@ struct NodeInner {
     /// Forwards requests to the leader while this server follows.
     leader: LeaderChannel,
     // The upper layers set these callbacks, which answer requests of other servers.
+    /// Counts the password attempts that followers report.
     guesses: OnceLock<PasswordAttemptCallback>,
     describe: OnceLock<ServerStatusCallback>,
     logins: OnceLock<LoginsCallback>,
@@ -289,6 +291,7 @@ impl RaftNode {
     }
 
     async fn propose_encoded(&self, command: Bytes) -> Result<CommandReply, ServerUnavailable> {
+        // Traces show the write as two stages, which meet when applying began.
         let stages = |applied: &Result<ApplyResult, _>| {
             let applied = applied.as_ref().ok()?;
             Some(TwoStageTraceSpan {
@@ -299,12 +302,14 @@ impl RaftNode {
         };
         let applied = traces::split("propose", self.write(command), stages).await?;
         // Servers with a read lease answer reads without asking the leader. So a command is
-        // acknowledged only when they all see its result. Logins are exempt: a leased read may miss
-        // them. A command that changed nothing (`Impact::Answer`) waits too, because its reply may
-        // reveal an earlier change. `is_planted` tests for a bug that only the simulation injects.
+        // acknowledged only when they all see its result.
         match applied.impact {
+            // A leased read may miss logins.
             Impact::Login => {}
+            // A deliberate bug, which only the simulation switches on.
             Impact::Answer if is_planted(PlantedBug::RetrySkipsHolders) => {}
+            // `Answer` is a rejection or a retry. It changed nothing, but waits too, because its
+            // reply may reveal an earlier change.
             Impact::Answer | Impact::Change => self.await_holders().await,
         }
         let no_outcome = || Fault::new("changing the state", "the command has no outcome").into();
@@ -315,11 +320,11 @@ impl RaftNode {
         self.check_leader()?;
         let write = self.raft().client_write(EncodedLogCommand(command));
         let write = self.while_leader_known(write, || ServerUnavailable::OutcomeUnknown);
-        let result = self
-            .timed_write(|deadline| timeout_at(deadline, write))
-            .await;
-        let result = result.map_err(|_elapsed| ServerUnavailable::OutcomeUnknown)??;
-        let response = result.map_err(|error| self.write_refused(error))?;
+        let timed = self.timed_write(|deadline| timeout_at(deadline, write));
+        // After a timeout or the loss of the leader, the command may still be committed.
+        let unless_leader_lost = timed.await.map_err(|_| ServerUnavailable::OutcomeUnknown)?;
+        let engine_result = unless_leader_lost?;
+        let response = engine_result.map_err(|error| self.write_refused(error))?;
         Ok(response.data)
     }
 
@@ -416,9 +421,10 @@ impl RaftNode {
         if applied >= wanted {
             return Ok(());
         }
+        // Joining fails if too many readers wait, or if `wanted` is too far ahead to exist.
         let joined = self.inner.waiters.join(wanted, applied);
         let mut reader = joined.ok_or_else(|| behind(applied))?;
-        // One task wakes all waiting readers. Start it unless it is running.
+        // One task wakes all waiting readers. `start_following` is true if none is running yet.
         if self.inner.waiters.start_following() {
             tokio::spawn(wake_readers(
                 self.raft().metrics(),
@@ -432,8 +438,9 @@ impl RaftNode {
         }
         match timeout(self.config().write_timeout, reader.woken()).await {
             Ok(true) => Ok(()),
+            // Woken without the revision, because this server will apply no more entries.
             Ok(false) => Err(ServerUnavailable::ShuttingDown),
-            Err(_) => Err(behind(self.applied())),
+            Err(_elapsed) => Err(behind(self.applied())),
         }
     }
 

@@ -7,9 +7,8 @@ use quorid_directory::Time;
 use quorid_runtime::seams::Clock;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
-use x509_parser::prelude::X509Certificate;
 
-use super::{ServerTls, has_issued, loaded::LoadedCertificates, parse, time_of};
+use super::{ServerTls, expiry_of, has_issued, loaded::LoadedCertificates, parse};
 use crate::named_server::NamedServer;
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -88,32 +87,36 @@ impl CertificateExpiryMonitor {
     /// Returns the expiry times of the certificates that the server uses now.
     #[must_use]
     pub fn now(&self) -> CertificateExpiryTimes {
-        let now = self.clock.now().0;
-        let soon = now.saturating_add(self.warning_ms);
+        let now = self.clock.now();
+        let warn_until_ms = now.0.saturating_add(self.warning_ms);
         let loaded = self.loaded.borrow();
         let (certificate, ca) = loaded.expiry_times();
-        // The publicly trusted certificate comes from a file if one is configured, or else from
-        // ACME.
-        let from_file = loaded.public.as_ref();
-        let from_file = from_file.map(|public| (public.begins, public.expires));
-        let from_acme = loaded.replicated.acme();
-        let public = from_file.or(from_acme.map(|acme| (acme.begins, acme.expires)));
-        let public = public.map(|(begins, expires)| {
-            let quarter = expires.0.saturating_sub(begins.0) / 4;
-            PublicCertExpiry {
-                at: expires,
-                is_soon: expires.0 <= now.saturating_add(self.warning_ms.min(quarter)),
-            }
-        });
+        let public = self.public_expiry(&loaded, now);
         // The server switches to its renewals by itself, so only the last one can expire soon.
         let renewed_until = loaded.renewed_until().unwrap_or(certificate);
         CertificateExpiryTimes {
             certificate,
             authority: ca,
             renewed_until,
-            is_soon: renewed_until.min(ca).0 <= soon,
+            is_soon: renewed_until.min(ca).0 <= warn_until_ms,
             public,
         }
+    }
+
+    /// Returns the expiry of the publicly trusted certificate: the one in a file if that is
+    /// configured, or else the one from ACME.
+    fn public_expiry(&self, loaded: &LoadedCertificates, now: Time) -> Option<PublicCertExpiry> {
+        let (begins, expires) = match (&loaded.public, loaded.replicated.acme()) {
+            (Some(file), _) => (file.begins, file.expires),
+            (None, Some(acme)) => (acme.begins, acme.expires),
+            (None, None) => return None,
+        };
+        let quarter_of_validity_ms = expires.0.saturating_sub(begins.0) / 4;
+        let warning_ms = self.warning_ms.min(quarter_of_validity_ms);
+        Some(PublicCertExpiry {
+            at: expires,
+            is_soon: expires.0 <= now.0.saturating_add(warning_ms),
+        })
     }
 
     /// Whether the CA with this SHA-256 fingerprint is one that the server trusts.
@@ -133,21 +136,25 @@ impl CertificateExpiryMonitor {
     /// Returns a warning with instructions for the admin for each certificate that expires soon.
     #[must_use]
     pub fn warnings(&self, own: &NamedServer) -> Vec<String> {
-        let public = self.now().public.filter(|expiry| expiry.is_soon).map(|expiry| {
-            let loaded = self.loaded.borrow();
-            // Without a file, the certificate is from ACME.
-            let Some(public) = &loaded.public else {
-                let at = format_time(expiry.at);
-                return format!("the public certificate expires at {at} and was not renewed; try: quorid acme show");
-            };
-            format!(
-                "the public certificate for {} expires at {}, after which browsers will reject it; renew it, and \
-                 copy it to the files set in tls.public_cert and tls.public_key",
-                public.hosts.join(", "),
-                format_time(expiry.at)
-            )
-        });
+        let public = self.public_warning();
         self.warning(own).into_iter().chain(public).collect()
+    }
+
+    fn public_warning(&self) -> Option<String> {
+        let expiry = self.now().public.filter(|expiry| expiry.is_soon)?;
+        let at = format_time(expiry.at);
+        let loaded = self.loaded.borrow();
+        // Without a file, the certificate is from ACME.
+        let Some(public) = &loaded.public else {
+            return Some(format!(
+                "the public certificate expires at {at} and was not renewed; try: quorid acme show"
+            ));
+        };
+        Some(format!(
+            "the public certificate for {} expires at {at}, after which browsers will reject it; renew it, and \
+             copy it to the files set in tls.public_cert and tls.public_key",
+            public.hosts.join(", ")
+        ))
     }
 
     /// Returns a warning with instructions for the admin if a certificate from the cluster's
@@ -176,17 +183,13 @@ impl CertificateExpiryMonitor {
 impl LoadedCertificates {
     /// Returns the expiry times of the server's certificate chain and of its CA.
     fn expiry_times(&self) -> (Time, Time) {
-        let end = |certificate: &X509Certificate<'_>| {
-            time_of(certificate.validity().not_after.timestamp())
-        };
         let chain: Vec<_> = self.chain.iter().filter_map(parse).collect();
-        let certificate = chain.iter().map(end).min().unwrap_or_default();
+        let chain_expiry = chain.iter().map(expiry_of).min().unwrap_or_default();
         let authorities = self.authorities.iter().filter_map(parse);
-        let authorities =
-            authorities.filter(|ca| chain.iter().any(|issued| has_issued(ca, issued)));
-        // After a renewal of the certificate authority, the list may have two certificates of
-        // CAs with the same name.
-        let authority = authorities.map(|ca| end(&ca)).max();
-        (certificate, authority.unwrap_or(certificate))
+        let issuers = authorities.filter(|ca| chain.iter().any(|issued| has_issued(ca, issued)));
+        // Issuers are matched by name, and a renewed CA may be listed twice under one name. The
+        // certificate that expires later counts.
+        let ca_expiry = issuers.map(|ca| expiry_of(&ca)).max();
+        (chain_expiry, ca_expiry.unwrap_or(chain_expiry))
     }
 }

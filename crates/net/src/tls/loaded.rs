@@ -61,6 +61,7 @@ impl PartialEq for LoadedCertificates {
 }
 
 impl LoadedCertificates {
+    /// Reads the files, and puts the current renewal, if any, at the start of the chain.
     pub(super) fn read(
         files: &ServerTlsFilePaths,
         replicated: Arc<ReplicatedCertificates>,
@@ -92,23 +93,24 @@ impl LoadedCertificates {
         Ok(loaded)
     }
 
-    /// Returns the last renewal that is valid now, even for a client whose clock is behind.
+    /// Returns the last renewal that is not revoked and is valid now, even for a client whose clock
+    /// is behind by `CLOCK_SKEW`.
     pub(super) fn current_renewal(
         &self,
         revoked: &RevocationList,
         now: UnixTime,
     ) -> Option<CertificateDer<'static>> {
         let verifier = self.client_verifier().ok()?;
-        let earlier = Duration::from_secs(now.as_secs()).saturating_sub(CLOCK_SKEW);
-        let times = [UnixTime::since_unix_epoch(earlier), now];
-        // A renewal must be valid both now and `CLOCK_SKEW` ago, and must not be revoked.
+        let slow_clock = Duration::from_secs(now.as_secs()).saturating_sub(CLOCK_SKEW);
+        let intermediates = &self.chain[1..];
         self.renewals().into_iter().rfind(|renewal| {
             let is_valid_at = |time| {
                 verifier
-                    .verify_client_cert(renewal, &self.chain[1..], time)
+                    .verify_client_cert(renewal, intermediates, time)
                     .is_ok()
             };
-            times.into_iter().all(is_valid_at)
+            is_valid_at(UnixTime::since_unix_epoch(slow_clock))
+                && is_valid_at(now)
                 && issuance_of(renewal).is_some_and(|issuance| !revoked.is_revoked(&issuance))
         })
     }
@@ -137,11 +139,11 @@ impl LoadedCertificates {
         clients: Clients,
         revoked: &RevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
-        let optional = self.client_verifier_builder().allow_unauthenticated();
+        let optional_client_cert = self.client_verifier_builder().allow_unauthenticated();
         let verifier: Arc<dyn ClientCertVerifier> = match clients {
             Clients::Browsers => Arc::new(NoClientAuth),
             Clients::Any | Clients::Ldap => Arc::new(ClientCertificateVerifier {
-                of_ca: optional.build().map_err(refused)?,
+                of_ca: optional_client_cert.build().map_err(refused)?,
                 servers_only: false,
                 revoked: revoked.clone(),
             }),
@@ -158,6 +160,7 @@ impl LoadedCertificates {
         Ok(Arc::new(config))
     }
 
+    /// Creates the TLS configuration of the port on which other servers connect to this one.
     pub(super) fn config_for_peers(
         &self,
         revoked: &RevocationList,
@@ -180,8 +183,7 @@ impl LoadedCertificates {
     fn chain_with_ca(&self) -> Vec<CertificateDer<'static>> {
         let mut chain = self.chain.clone();
         let last = &self.chain[self.chain.len() - 1];
-        let issued_last = |ca: &&CertificateDer<'_>| is_issuer(ca, last);
-        let issuer = self.authorities.iter().find(issued_last);
+        let issuer = self.authorities.iter().find(|ca| is_issuer(ca, last));
         // The chain in the file may already end with the CA's certificate.
         chain.extend(issuer.filter(|issuer| *issuer != last).cloned());
         chain
@@ -207,6 +209,7 @@ impl LoadedCertificates {
         Ok(builder.map_err(refused)?.with_root_certificates(roots))
     }
 
+    /// Creates the TLS configuration with which this server connects to other servers.
     pub(super) fn config_to_peers(&self) -> Result<Arc<ClientConfig>, TlsSetupError> {
         let mut config = self
             .client_trusting(Arc::clone(&self.roots))?
@@ -216,6 +219,8 @@ impl LoadedCertificates {
         Ok(Arc::new(config))
     }
 
+    /// Creates the TLS configuration with which this server connects to its own client port. It
+    /// presents the server's certificate if `authenticates`.
     pub(super) fn config_to_itself(
         &self,
         authenticates: bool,
@@ -247,7 +252,7 @@ impl LoadedCertificates {
     }
 
     fn key_refused(&self, error: &rustls::Error) -> TlsSetupError {
-        let another = match holder_of(&self.chain[0]) {
+        let or_new_certificate = match holder_of(&self.chain[0]) {
             Holder::Server(name) => {
                 format!(", or {}", self.remedy_for(&name, None))
             }
@@ -255,7 +260,7 @@ impl LoadedCertificates {
         };
         let key = self.files.key.display();
         let reason = format!("and private key {key} don't match: {error}");
-        let remedy = format!("the key that was generated with the certificate{another}");
+        let remedy = format!("the key that was generated with the certificate{or_new_certificate}");
         unfit(&self.files.cert, reason, &remedy)
     }
 }

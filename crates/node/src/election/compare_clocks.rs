@@ -14,10 +14,11 @@ use std::{
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use openraft::ServerState;
 use parking_lot::Mutex;
+use quorid_net::named_server::NamedServer;
 use tokio::time::{Instant, timeout};
 use tracing::{error, info};
 
-use crate::{NodeParts, peer::wire::proto, types::RaftMembership};
+use crate::{NodeParts, metrics::RoleWatch, peer::wire::proto, types::RaftMembership};
 
 /// Maximum difference in ms between the clocks of two servers that agree with each other. NTP keeps
 /// clocks within a few ms.
@@ -55,8 +56,7 @@ impl ClockStatus {
     fn note(&self, skew: &ClockSkew) {
         let mut ahead_ms = self.ahead_ms.lock();
         *ahead_ms = skew.ahead_ms;
-        self.is_wrong
-            .store(!skew.contradicting_voters.is_empty(), Ordering::Relaxed);
+        self.is_wrong.store(skew.is_outvoted(), Ordering::Relaxed);
     }
 }
 
@@ -75,13 +75,14 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
         });
         let mut skew = ask_others(&parts, members.membership()).await;
         let was_wrong = own_clock.is_wrong();
-        if was_wrong && skew.contradicting_voters.is_empty() {
+        if was_wrong && !skew.is_outvoted() {
             // One lost or late response must not let a server with a wrong clock lead.
             skew = ask_others(&parts, members.membership()).await;
         }
         own_clock.note(&skew);
         // A server with a wrong clock must not start elections, so those of the Raft engine are
-        // turned off. Other modules that start elections check the clock's status themselves.
+        // turned off, and on again once the clock is correct. Other modules that start elections
+        // check the clock's status themselves.
         if own_clock.is_wrong() || was_wrong {
             parts.raft.runtime_config().elect(!own_clock.is_wrong());
         }
@@ -112,27 +113,23 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
             // An error means that the Raft engine has stopped, which also ends this node.
             drop(parts.raft.trigger().transfer_leader(successor).await);
         }
-        let leadership_change = async {
-            let mut was_leader = leads;
-            // Starts as true, so that the first change of metrics without a leader ends the wait.
-            let mut knew_leader = true;
-            while metrics.changed().await.is_ok() {
-                let (leads, leader) =
-                    metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
-                let is_elected = leads && !was_leader;
-                let has_lost_leader = knew_leader && leader.is_none();
-                if is_elected || has_lost_leader {
-                    return;
-                }
-                was_leader = leads;
-                knew_leader = leader.is_some();
-            }
-            pending().await
-        };
-        // The clocks are compared again after the pause, or earlier if this server is elected or
-        // the leader is lost.
-        drop(timeout(pause, leadership_change).await);
+        let _elapsed = timeout(pause, wait_elected_or_leaderless(&mut metrics, leads)).await;
     }
+}
+
+/// Waits for a change of the metrics after which this server is newly elected, or knows no leader.
+async fn wait_elected_or_leaderless(metrics: &mut RoleWatch, mut was_leader: bool) {
+    while metrics.changed().await.is_ok() {
+        let (leads, leader) =
+            metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
+        let is_elected = leads && !was_leader;
+        if is_elected || leader.is_none() {
+            return;
+        }
+        was_leader = leads;
+    }
+    // The engine has stopped. Returning would make the caller compare clocks without a pause.
+    pending().await
 }
 
 /// Result of a comparison of the servers' clocks.
@@ -144,6 +141,13 @@ struct ClockSkew {
     /// Server ids of a majority whose clocks contradict this server's clock; empty if there is no
     /// such majority.
     contradicting_voters: Vec<u64>,
+}
+
+impl ClockSkew {
+    /// Whether the clocks of a majority contradict this server's clock.
+    fn is_outvoted(&self) -> bool {
+        !self.contradicting_voters.is_empty()
+    }
 }
 
 /// Decides whether this server's clock is wrong. `others` has the server id of each voter that
@@ -174,30 +178,10 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkew {
 /// Asks the other voters for the time of their clocks, until a majority contradicts this server's
 /// clock or the time-out is over.
 async fn ask_others(parts: &NodeParts, members: &RaftMembership) -> ClockSkew {
-    let peers = &parts.peers;
-    let clock = &*parts.local.clock;
-    let others = members.voter_ids().filter(|id| *id != peers.this());
-    let requests = others.filter_map(|id| {
+    let other_voters = members.voter_ids().filter(|id| *id != parts.peers.this());
+    let requests = other_voters.filter_map(|id| {
         let server = &members.get_node(&id)?.server;
-        Some(async move {
-            let mut client = peers.vote_client(id, server);
-            let began = Instant::now();
-            let before = clock.now().0;
-            let answer = timeout(ANSWER_TIMEOUT, client.clock(proto::ClockRequest {})).await;
-            let took = began.elapsed();
-            let after = clock.now().0;
-            let theirs = answer.ok()?.ok()?.into_inner().time_ms;
-            // The measured clock difference is discarded if this process was paused or its clock
-            // was set during the call.
-            let took_by_wall_clock = Duration::from_millis(after.checked_sub(before)?);
-            if took.max(took_by_wall_clock) > ANSWER_TIMEOUT {
-                return None;
-            }
-            // Time of this server's clock at about the moment when the other server answered.
-            let own = before.midpoint(after);
-            let ahead = i128::from(own) - i128::from(theirs);
-            Some((id, i64::try_from(ahead).ok()?))
-        })
+        Some(async move { Some((id, measure_ahead_ms(parts, id, server).await?)) })
     });
     let mut answers: FuturesUnordered<_> = requests.collect();
     let voters = members.voter_ids().count();
@@ -205,14 +189,35 @@ async fn ask_others(parts: &NodeParts, members: &RaftMembership) -> ClockSkew {
     while let Some(answer) = answers.next().await {
         others.extend(answer);
         let skew = judge(voters, &others);
-        if !skew.contradicting_voters.is_empty() {
+        if skew.is_outvoted() {
             return skew;
         }
     }
     judge(voters, &others)
 }
 
-/// The difference between two clocks as text, such as "3600 s ahead".
+/// Measures by how many ms this server's clock is ahead of another server's. `None` without a
+/// usable answer.
+async fn measure_ahead_ms(parts: &NodeParts, id: u64, server: &NamedServer) -> Option<i64> {
+    let clock = &*parts.local.clock;
+    let mut client = parts.peers.vote_client(id, server);
+    let began = Instant::now();
+    let before = clock.now().0;
+    let answer = timeout(ANSWER_TIMEOUT, client.clock(proto::ClockRequest {})).await;
+    let took = began.elapsed();
+    let after = clock.now().0;
+    let theirs = answer.ok()?.ok()?.into_inner().time_ms;
+    // The measurement is discarded if this process was paused or its clock was set during the call.
+    let took_by_wall_clock = Duration::from_millis(after.checked_sub(before)?);
+    if took.max(took_by_wall_clock) > ANSWER_TIMEOUT {
+        return None;
+    }
+    // Time of this server's clock at about the moment when the other server answered.
+    let own = before.midpoint(after);
+    i64::try_from(i128::from(own) - i128::from(theirs)).ok()
+}
+
+/// The difference between two clocks as text, such as `3600 s ahead`.
 fn format_skew(ahead_ms: i64) -> String {
     let seconds = ahead_ms.unsigned_abs() / 1000;
     let side = if ahead_ms < 0 { "behind" } else { "ahead" };

@@ -27,7 +27,8 @@ pub(crate) async fn yield_if_behind(
     mut cluster: watch::Receiver<Arc<ObservedCluster>>,
 ) {
     while cluster.changed().await.is_ok() {
-        while let Some(node) = node.upgrade().filter(RaftNode::is_taking_over) {
+        // The backlogs shrink without a change of `cluster`, so they are polled.
+        while let Some(node) = node.upgrade().filter(RaftNode::is_applying_after_election) {
             if let Some(successor) = node.faster_successor() {
                 node.hand_over(&successor).await;
                 break;
@@ -37,8 +38,8 @@ pub(crate) async fn yield_if_behind(
     }
 }
 
-/// Keeps a leader from campaigning against a slow successor, as the engine would after one
-/// election timeout.
+/// Turns off the engine's elections until it is dropped. Otherwise the old leader would campaign
+/// against a slow successor after one election timeout.
 struct ElectionPause<'a>(&'a RaftNode);
 
 impl<'a> ElectionPause<'a> {
@@ -72,9 +73,9 @@ impl RaftNode {
         );
         let _pause = ElectionPause::begin(self);
         let mut cluster = self.cluster();
-        let this = self.state().own_id;
+        let own_id = self.state().own_id;
         let new_leader =
-            cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
+            cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != own_id));
         let request_transfer = async {
             // If the disk of the next leader is slow, its first election may time out. So the
             // request to take over leadership is repeated.
@@ -107,6 +108,7 @@ impl RaftNode {
             .data_metrics()
             .pick(|now| now.replication.clone())?;
         let rank = |(id, lag): &(u64, Lag)| {
+            // Index of the last entry that was replicated to this voter.
             let synced = replication
                 .get(id)
                 .copied()
@@ -127,21 +129,21 @@ impl RaftNode {
     /// Whether this server has won an election and still applies the entries of earlier terms.
     /// Excludes leadership gained by a handover, so that an admin's choice stands and leadership is
     /// not passed around in circles.
-    fn is_taking_over(&self) -> bool {
+    fn is_applying_after_election(&self) -> bool {
         let state = self.state();
         state.leads()
             && !self.has_applied_term(state.term)
             && !self.parts().local.contact.was_offered(state.term)
     }
 
-    /// A voter with less than half of this server's backlog, if the backlog takes longer than
-    /// another election.
+    /// The best other voter, if it has applied more than half of this server's backlog, and that
+    /// backlog has been waiting for longer than an election takes.
     fn faster_successor(&self) -> Option<ClusterMember> {
         let own_lag = self.parts().local.contact.tracker().lag();
         let election = self.config().timing.election_min();
         let (member, lag) = self.best_voter()?;
         let is_worth_an_election = own_lag.time > election;
-        (is_worth_an_election && lag.applied > own_lag.applied + own_lag.entries / 2)
-            .then_some(member)
+        let middle_of_backlog = own_lag.applied + own_lag.entries / 2;
+        (is_worth_an_election && lag.applied > middle_of_backlog).then_some(member)
     }
 }

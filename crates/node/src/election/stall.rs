@@ -25,28 +25,29 @@ pub(crate) async fn watch(node: WeakNode) {
         let Some(node) = node.upgrade() else {
             return;
         };
-        let has_progressed = update(&mut progress, node.parts().store.progress());
-        let has_read = update(&mut rows_read, node.parts().store.rows_read());
+        let has_progressed = replace_count(&mut progress, node.parts().store.progress());
+        let has_read = replace_count(&mut rows_read, node.parts().store.rows_read());
         let is_probe_waiting = probe.as_ref().is_some_and(|probe| !probe.is_finished());
         if !is_probe_waiting {
             probe = Some(node.parts().threads.connection_runtime().spawn(async {}));
         }
         // Work is waiting if committed entries are not applied yet, or if the connection threads
         // neither ran the probe nor read rows. Threads that read rows are busy, not blocked.
-        let is_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
-        if has_progressed || !is_waiting {
+        let is_work_waiting = node.has_backlog() || (is_probe_waiting && !has_read);
+        if has_progressed || !is_work_waiting {
             stalled_for = Duration::ZERO;
             node.inner.is_stalled.store(false, Ordering::Relaxed);
             continue;
         }
         stalled_for += CHECK_INTERVAL;
         let config = node.config();
-        if stalled_for
-            < config.write_timeout + Duration::from_millis(2 * config.timing.election_max_ms)
-        {
+        let election_max_ms = config.timing.election_max_ms;
+        let stall_limit = config.write_timeout + Duration::from_millis(2 * election_max_ms);
+        if stalled_for < stall_limit {
             continue;
         }
-        if !node.inner.is_stalled.swap(true, Ordering::Relaxed) {
+        let was_stalled = node.inner.is_stalled.swap(true, Ordering::Relaxed);
+        if !was_stalled {
             error!(
                 event = "state_stalled",
                 "this server has made no progress for {stalled_for:?}; its disk may be unresponsive"
@@ -63,7 +64,7 @@ pub(crate) async fn watch(node: WeakNode) {
 }
 
 /// Stores a new count, and returns whether it differs.
-fn update(count: &mut u64, new: u64) -> bool {
+fn replace_count(count: &mut u64, new: u64) -> bool {
     std::mem::replace(count, new) != new
 }
 

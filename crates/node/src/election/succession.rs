@@ -98,8 +98,7 @@ pub(crate) struct Succession {
     weaker_candidate: Notify,
 }
 
-/// Deadlines that govern this server's turns. `None` compares as earlier than any time, so it
-/// counts as a deadline that has passed.
+/// Deadlines that govern this server's turns. A *turn* is its time to start an election.
 #[derive(Default)]
 struct Turns {
     /// Until this time, this server tries to succeed the leader.
@@ -110,16 +109,22 @@ struct Turns {
     yields_until: Option<Instant>,
 }
 
+/// Whether the deadline is set and has not passed.
+fn is_pending(deadline: Option<Instant>, now: Instant) -> bool {
+    deadline.is_some_and(|deadline| now < deadline)
+}
+
 impl NodeParts {
     /// Starts elections at this server's turns, until there is a new leader or the length of a
     /// lease has passed. Several attempts may be needed, because voters refuse while they still
     /// hold the old leader's lease. While this server holds that lease, the Raft engine starts no
-    /// election. A server with a wrong clock starts none either. `turn` is the delay between the
-    /// elections of two voters.
+    /// election. A server with a wrong clock starts none either.
+    ///
+    /// `spacing` is the delay between the elections of two voters.
     pub(crate) async fn run_elections(
         &self,
         leader: &FollowedLeader,
-        turn: Duration,
+        spacing: Duration,
     ) -> Result<(), Fatal<TypeConfig>> {
         let lag = self.local.contact.tracker().lag();
         if self.own_clock.is_wrong() {
@@ -127,8 +132,9 @@ impl NodeParts {
         }
         let succession = &self.local.succession;
         let end = Instant::now() + self.config.timing.lease();
-        let round = turn * leader.successors;
-        let mut pause = succession.claim(end, lag.is_current(), round) + turn * leader.position;
+        let round = spacing * leader.successors;
+        let backlog_delay = succession.claim(end, lag.is_current(), round);
+        let mut pause = backlog_delay + spacing * leader.position;
         loop {
             let _elapsed = timeout(pause, succession.weaker_candidate.notified()).await;
             let vote = self.raft.server_metrics().pick(|now| now.vote);
@@ -155,8 +161,9 @@ impl Succession {
         }
     }
 
-    /// Starts trying to succeed the leader, until `end`. Returns the delay of this server's turns.
-    /// `round` is the time in which all voters have had a turn.
+    /// Starts trying to succeed the leader, until `end`. Returns the head start that this server
+    /// gives to the others, which is zero if it is current. `round` is the time in which all voters
+    /// have had a turn.
     fn claim(&self, end: Instant, is_current: bool, round: Duration) -> Duration {
         let delay = if is_current {
             Duration::ZERO
@@ -183,10 +190,10 @@ impl Succession {
     ) {
         let now = Instant::now();
         let mut turns = self.turns.lock();
-        let wins_tie = is_later && turns.defers_until <= Some(now);
+        let wins_tie = is_later && !is_pending(turns.defers_until, now);
         let outranks =
             answer.last_log_id > candidate_log || (wins_tie && answer.last_log_id == candidate_log);
-        if outranks && turns.claims_until > Some(now) {
+        if outranks && is_pending(turns.claims_until, now) {
             answer.vote_granted = false;
             self.weaker_candidate.notify_waiters();
         } else if answer.vote_granted {
@@ -194,12 +201,14 @@ impl Succession {
         }
     }
 
+    /// Whether this server skips its turn because it has recently granted another voter's pre-vote.
     fn yields(&self) -> bool {
-        self.turns.lock().yields_until > Some(Instant::now())
+        is_pending(self.turns.lock().yields_until, Instant::now())
     }
 
     /// Whether the election in which this server last voted may still succeed. After the candidate
-    /// has synced its own vote, two more fsyncs are needed: a voter's vote, and the result.
+    /// has synced its own vote, two more fsyncs are needed: a voter's vote, and the result. Each is
+    /// assumed to take as long as the fsync of this server's last vote.
     pub(crate) fn awaits_result(&self) -> bool {
         let fsync_max = Duration::from_millis(self.timing.election_max_ms);
         self.last_vote

@@ -68,16 +68,16 @@ impl RaftNode {
         witness: Option<Witness>,
         awaits_holders: bool,
     ) -> Result<ReadIndexRevisions, ServerUnavailable> {
-        let last = self.raft().metrics().pick(|now| now.last_log_index);
+        let last_log_index = self.raft().metrics().pick(|now| now.last_log_index);
         self.read_barrier_with(witness).await?;
         if awaits_holders {
             self.await_holders().await;
         }
         Ok(ReadIndexRevisions {
-            // The revision is read from the state itself, because the Raft engine updates its
-            // metrics only after clients have received their responses.
+            // `applied` could be too low: it comes from the engine's metrics, which are updated
+            // only after clients have received their responses. `written` is read from the state.
             acknowledged: self.written(),
-            last: Revision(last.unwrap_or(0)),
+            last: Revision(last_log_index.unwrap_or(0)),
         })
     }
 }
@@ -123,6 +123,7 @@ pub(crate) async fn read_lease(
     let member = node.state().member(from).cloned();
     let member = member
         .ok_or_else(|| Status::failed_precondition("only cluster members can get a lease"))?;
+    // A first request for a lease is a `Renewal` too.
     let renewal = Renewal {
         member,
         starts,
@@ -136,7 +137,8 @@ pub(crate) async fn read_lease(
     })
 }
 
-/// Converts the vote in a follower's request into its confirmation of the leader. `None` if the
+/// Converts the vote in a follower's request into its confirmation of the leader. A read needs
+/// such confirmations from a majority, and this one saves asking that follower. `None` if the
 /// request has no valid vote.
 fn witness(server: u64, vote: Option<quorid_state::proto::Vote>) -> Option<Witness> {
     let vote = wire::vote_from(vote).ok()?;
@@ -164,7 +166,7 @@ pub(crate) async fn count_guess(
         },
     };
     let threads = Arc::clone(&node.parts().threads);
-    let count = move || node.inner.guesses.get().and_then(|count| count(guess));
+    let count = move || node.inner.guesses.get().and_then(|counter| counter(guess));
     let decision = threads.run_in_pool(count).await.or_internal()?;
     let decision = decision
         .ok_or_else(|| Status::unavailable("this server does not count wrong passwords yet"))?;

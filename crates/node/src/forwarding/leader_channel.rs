@@ -126,11 +126,11 @@ pub(crate) struct LeaderChannel {
 /// Readers that share their requests for a read index.
 #[derive(Default)]
 struct ReadIndexQueue {
-    /// Number of requests to the leader for a read index that were started.
-    requests: AtomicU64,
-    /// Number and result of the last request to the leader for a read index. The mutex is locked
-    /// while a request is running.
-    last: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
+    /// Number of requests to the leader that were started. Requests are numbered from 1.
+    started: AtomicU64,
+    /// Number and result of the last finished request. The mutex is locked while a request is
+    /// running, so the readers queue on it.
+    finished: tokio::sync::Mutex<Option<(u64, Result<ReadIndexRevisions, ForwardedRequestError>)>>,
 }
 
 impl LeaderChannel {
@@ -188,30 +188,31 @@ impl LeaderChannel {
         } else {
             &self.plain_reads
         };
-        let started_before = queue.requests.load(Ordering::SeqCst);
-        let mut last = queue.last.lock().await;
+        let started_before = queue.started.load(Ordering::SeqCst);
+        let mut finished = queue.finished.lock().await;
         // A request with a higher number was started after this read began, so its result is fresh
         // enough.
-        if let Some((number, answer)) = &*last
+        if let Some((number, answer)) = &*finished
             && *number > started_before
         {
             return answer.clone();
         }
-        let number = queue.requests.fetch_add(1, Ordering::SeqCst) + 1;
+        let number = queue.started.fetch_add(1, Ordering::SeqCst) + 1;
         let mut client = self.client(leader);
-        let answer = client.read_index(proto::ReadIndexRequest {
+        let call = client.read_index(proto::ReadIndexRequest {
             vote: self.last_vote.get().as_ref().map(wire::vote_message),
             awaits_holders,
         });
+        // A read changes nothing, so its outcome is never reported as unknown.
         let no_answer = || node.not_leader(Some(leader.id));
         let answer = self
-            .await_and_count(node, leader, deadline, answer, no_answer)
+            .await_and_count(node, leader, deadline, call, no_answer)
             .await;
         let index = answer.map(|answer| ReadIndexRevisions {
             acknowledged: Revision(answer.acknowledged),
             last: Revision(answer.last),
         });
-        *last = Some((number, index.clone()));
+        *finished = Some((number, index.clone()));
         index
     }
 
@@ -226,12 +227,12 @@ impl LeaderChannel {
         deadline: Instant,
     ) -> Option<Lease> {
         let mut client = self.client(leader);
-        let answer = client.read_lease(proto::ReadLeaseRequest {
+        let call = client.read_lease(proto::ReadLeaseRequest {
             vote: self.last_vote.get().as_ref().map(wire::vote_message),
             floor: floor.0,
         });
         let answer = self
-            .await_response(node, leader, deadline, answer)
+            .await_response(node, leader, deadline, call)
             .await
             .ok()?;
         Some(Lease {
@@ -263,7 +264,7 @@ impl LeaderChannel {
         deadline: Instant,
     ) -> Option<ThrottleDecision> {
         let mut client = self.client(leader);
-        let answer = client.count_guess(proto::CountGuessRequest {
+        let call = client.count_guess(proto::CountGuessRequest {
             target: guess.target.to_vec(),
             client: guess.client.as_str().to_owned(),
             familiar: guess.is_familiar,
@@ -276,7 +277,7 @@ impl LeaderChannel {
         });
         let no_answer = || ServerUnavailable::OutcomeUnknown;
         let answer = self
-            .await_and_count(node, leader, deadline, answer, no_answer)
+            .await_and_count(node, leader, deadline, call, no_answer)
             .await
             .ok()?;
         Some(ThrottleDecision {
@@ -285,19 +286,19 @@ impl LeaderChannel {
         })
     }
 
-    /// Waits for the leader's answer to a request, until the deadline or until another leader is
-    /// known.
+    /// Waits for the leader's answer to a request, until the deadline or until `leader` is no
+    /// longer known as the leader.
     async fn await_response<A>(
         &self,
         node: &RaftNode,
         leader: &ClusterMember,
         deadline: Instant,
-        answer: impl Future<Output = Result<Response<A>, Status>>,
+        call: impl Future<Output = Result<Response<A>, Status>>,
     ) -> Result<A, Status> {
         let mut cluster = node.cluster();
         let answered = tokio::select! {
             biased;
-            answered = timeout_at(deadline, answer) => answered.ok(),
+            answered = timeout_at(deadline, call) => answered.ok(),
             _ = cluster.wait_for(|state| state.leader != Some(leader.id)) => None,
         };
         let Some(answered) = answered else {
@@ -318,10 +319,10 @@ impl LeaderChannel {
         node: &RaftNode,
         leader: &ClusterMember,
         deadline: Instant,
-        answer: impl Future<Output = Result<Response<A>, Status>>,
+        call: impl Future<Output = Result<Response<A>, Status>>,
         no_answer: impl Fn() -> ServerUnavailable,
     ) -> Result<A, ForwardedRequestError> {
-        let status = match self.await_response(node, leader, deadline, answer).await {
+        let status = match self.await_response(node, leader, deadline, call).await {
             Ok(answer) => {
                 self.answered.fetch_add(1, Ordering::Relaxed);
                 return Ok(answer);
@@ -334,11 +335,12 @@ impl LeaderChannel {
         debug!("a request to the leader {name} for a client of this server failed: {why}");
         // The other server sends `FailedPrecondition` if it does not lead, has no majority, is
         // starting or has stopped.
-        Err(if status.code() == Code::FailedPrecondition {
-            ForwardedRequestError::Retry(node.not_leader(Some(leader.id)))
+        let error = if status.code() == Code::FailedPrecondition {
+            node.not_leader(Some(leader.id))
         } else {
-            ForwardedRequestError::Retry(no_answer())
-        })
+            no_answer()
+        };
+        Err(ForwardedRequestError::Retry(error))
     }
 
     fn client(&self, leader: &ClusterMember) -> PeerGrpcClient {

@@ -90,11 +90,13 @@ impl RaftNode {
             let mut search = LeaderSearch::new(self);
             loop {
                 let result = match search.next().await? {
-                    None => {
+                    Leader::Local => {
                         let result = self.propose_encoded(command.clone()).await;
                         result.map_err(ForwardedRequestError::from)
                     }
-                    Some(leader) => self.propose_at(&leader, &command, search.deadline).await,
+                    Leader::Remote(leader) => {
+                        self.propose_at(&leader, &command, search.deadline).await
+                    }
                 };
                 match result {
                     Ok(reply) => return Ok(reply),
@@ -117,9 +119,9 @@ impl RaftNode {
             && let Some(floor) = self.lease_floor()
         {
             self.wait_applied(floor).await?;
-            // Check the lease again, because it may have expired during a long wait. A leased read
-            // may miss recent logins, and callers rely on `may_lack_logins` to tell them so, but
-            // that holds only until shortly after the lease has ended.
+            // A leased read may miss recent logins. `may_lack_logins` warns callers of that, but
+            // only until shortly after the lease has ended. So if the lease has expired during a
+            // long wait, the read goes through the barrier below.
             if self.lease_floor().is_some() {
                 return Ok(());
             }
@@ -130,12 +132,14 @@ impl RaftNode {
         let awaits_holders = freshness == Freshness::Settled;
         let last_change = self.parts().leases.last_change();
         match self.read_barrier().await {
+            Ok(()) if awaits_holders => self.await_holders().await,
+            Ok(()) => {}
+            // Here the leader waits for the holders, before it answers.
             Err(why) if policy == IfNotLeader::Forward => {
                 self.catch_up(why, awaits_holders, |index| index.acknowledged)
                     .await?
             }
-            Ok(()) if awaits_holders => self.await_holders().await,
-            passed => passed?,
+            Err(why) => return Err(why),
         }
         if awaits_holders {
             self.parts().leases.settle(last_change);
@@ -191,16 +195,18 @@ impl RaftNode {
                 return Ok(());
             }
             let mut search = LeaderSearch::new(self);
+            // `NotLeader` is normal on a follower. Recording it as a failure would make every
+            // forwarded read begin with a pause.
             if !matches!(why, ServerUnavailable::NotLeader { .. }) {
                 search.record_failure(why.into())?;
             }
             loop {
                 let index = match search.next().await? {
-                    None => self
+                    Leader::Local => self
                         .read_index(None, awaits_holders)
                         .await
                         .map_err(ForwardedRequestError::from),
-                    Some(leader) => {
+                    Leader::Remote(leader) => {
                         let channel = &self.inner.leader;
                         channel
                             .read_index(self, &leader, awaits_holders, search.deadline)
@@ -216,13 +222,22 @@ impl RaftNode {
     }
 }
 
+/// The server that executes a request.
+enum Leader {
+    Local,
+    Remote(ClusterMember),
+}
+
 /// Finds the leader for a client's request, and the next leader after a failure, until the time for
 /// the request is over.
 struct LeaderSearch<'n> {
     node: &'n RaftNode,
+    /// Closes when this server shuts down.
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     deadline: Instant,
+    /// Error of the last failed attempt. `OutcomeUnknown` is never replaced.
     last_error: Option<ServerUnavailable>,
+    /// Length of the next pause after a failed attempt.
     pause: Duration,
 }
 
@@ -238,44 +253,50 @@ impl<'n> LeaderSearch<'n> {
         }
     }
 
-    /// Waits for a leader and returns it; `None` if this server is the leader.
-    async fn next(&mut self) -> Result<Option<ClusterMember>, ServerUnavailable> {
+    /// Waits for a leader and returns it. After a failed attempt, pauses first.
+    async fn next(&mut self) -> Result<Leader, ServerUnavailable> {
         if self.last_error.is_some() {
             // For a moment after its failure, the old leader may still be named as the current one.
             // A new one refuses commands until a majority has answered it.
             let pause = self.pause;
             self.pause = (2 * pause).min(self.node.config().timing.heartbeat());
-            if let Ok(Err(_)) = timeout(pause, self.cluster.changed()).await {
-                // The channel of cluster changes was closed, because this server is shutting down.
+            if let Ok(Err(_closed)) = timeout(pause, self.cluster.changed()).await {
                 return Err(self.final_error(ServerUnavailable::ShuttingDown));
             }
         }
-        let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
-        let result = timeout_at(self.deadline, self.cluster.wait_for(is_known)).await;
-        // Cloning ends the borrow of the channel.
-        let result = result.map(|change| change.map(|state| Arc::clone(&state)));
-        let state = match result {
-            // `wait_for` also succeeds on a closed channel, which still names the last leader.
-            // `has_changed` fails on one, and so detects the shutdown.
-            Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,
-            Ok(_) => return Err(self.final_error(ServerUnavailable::ShuttingDown)),
-            // No leader was elected in time. An election takes less time if a majority of the
-            // voters is reachable.
-            Err(_) => return Err(self.final_error(ServerUnavailable::NoQuorum)),
-        };
-        let remote_leader = state
-            .leader_member()
-            .filter(|leader| leader.id != state.own_id);
+        let state = self.wait_until_known().await?;
         let not_leader = || self.node.not_leader(state.leader);
         if Instant::now() >= self.deadline {
             return Err(self.last_error.clone().unwrap_or_else(not_leader));
         }
-        if remote_leader.is_some() && self.node.parts().own_clock.is_wrong() {
+        let Some(leader) = state
+            .leader_member()
+            .filter(|leader| leader.id != state.own_id)
+        else {
+            return Ok(Leader::Local);
+        };
+        if self.node.parts().own_clock.is_wrong() {
             // A follower with a wrong clock forwards no requests to the leader, because its own
             // checks of a request depend on the current time.
             return Err(self.final_error(not_leader()));
         }
-        Ok(remote_leader.cloned())
+        Ok(Leader::Remote(leader.clone()))
+    }
+
+    /// Waits until a member is known to lead, and returns the cluster at that moment.
+    async fn wait_until_known(&mut self) -> Result<Arc<ObservedCluster>, ServerUnavailable> {
+        let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
+        let result = timeout_at(self.deadline, self.cluster.wait_for(is_known)).await;
+        // Cloning ends the borrow of the channel.
+        let result = result.map(|change| change.map(|state| Arc::clone(&state)));
+        match result {
+            // `wait_for` also succeeds on a closed channel, which still names the last leader.
+            // `has_changed` fails on one, and so detects the shutdown.
+            Ok(Ok(state)) if self.cluster.has_changed().is_ok() => Ok(state),
+            Ok(_) => Err(self.final_error(ServerUnavailable::ShuttingDown)),
+            // A reachable majority of the voters would have elected a leader by now.
+            Err(_elapsed) => Err(self.final_error(ServerUnavailable::NoQuorum)),
+        }
     }
 
     /// Stores the error of a request to the leader if the request may be repeated. Returns any

@@ -163,7 +163,8 @@ impl RaftNode {
         let _guard = self.begin_change().await?;
         let state = self.state();
         let known = state.member_named(&new.name);
-        if known.is_some_and(|member| member.voter || stays_learner) {
+        let has_nothing_to_do = known.is_some_and(|member| member.voter || stays_learner);
+        if has_nothing_to_do {
             return Err(MembershipError::Exists(new.name));
         }
         // If an earlier attempt to add the server has already made it a learner, this attempt
@@ -183,7 +184,7 @@ impl RaftNode {
         let member = self.member(name)?;
         if member.voter {
             self.check_removable(&member).await?;
-            self.step_aside(&member).await?;
+            self.step_aside_if_self(&member).await?;
             // Raft cannot change voters and members in one step.
             self.change(ChangeMembers::RemoveVoters(BTreeSet::from([member.id])))
                 .await?;
@@ -193,7 +194,7 @@ impl RaftNode {
 
     /// If `leaving` is this server, hands over leadership and fails: this server could not finish
     /// the change once its certificate is revoked.
-    async fn step_aside(&self, leaving: &ClusterMember) -> Result<(), MembershipError> {
+    async fn step_aside_if_self(&self, leaving: &ClusterMember) -> Result<(), MembershipError> {
         if leaving.id != self.state().own_id {
             return Ok(());
         }
@@ -209,7 +210,7 @@ impl RaftNode {
         member: ClusterMember,
         guard: MutexGuard<'a, ()>,
     ) -> Result<Departure<'a>, MembershipError> {
-        self.step_aside(&member).await?;
+        self.step_aside_if_self(&member).await?;
         Ok(Departure {
             node: self,
             member,
@@ -222,27 +223,28 @@ impl RaftNode {
     /// its membership.
     async fn check_removable(&self, voter: &ClusterMember) -> Result<(), MembershipError> {
         let state = self.state();
-        let others = state.servers.iter();
-        let others: Vec<_> = others
-            .filter(|member| member.voter && member.id != voter.id)
-            .collect();
-        let greetings = others.iter().map(|other| async {
+        let remains = |member: &&ClusterMember| member.voter && member.id != voter.id;
+        let remaining: Vec<_> = state.servers.iter().filter(remains).collect();
+        let greetings = remaining.iter().map(|other| async {
             let hello = bootstrap::hello(self.config(), self.dialer(), &other.server);
             other.id == state.own_id || hello.await.is_ok()
         });
         let answers = join_all(greetings).await;
-        let silent = others.iter().zip(answers).filter(|(_, is_up)| !is_up);
-        let silent: Vec<_> = silent
+        let silent = remaining.iter().zip(answers).filter(|(_, is_up)| !is_up);
+        let silent_names: Vec<_> = silent
             .map(|(other, _)| other.server.name.as_str())
             .collect();
-        // The remaining voters have a majority if fewer than half of them are silent.
-        let why = match (others.len(), silent.len()) {
-            (0, _) => "it is the only voter; add another server first".to_owned(),
-            (others, silent) if 2 * silent < others => return Ok(()),
-            (_, _) => format!(
+        let has_majority = 2 * silent_names.len() < remaining.len();
+        if has_majority {
+            return Ok(());
+        }
+        let why = if remaining.is_empty() {
+            "it is the only voter; add another server first".to_owned()
+        } else {
+            format!(
                 "no majority would be left while {} is not responding; start or replace that server first",
-                silent.join(", ")
-            ),
+                silent_names.join(", ")
+            )
         };
         let name = voter.server.name.clone();
         Err(MembershipError::NotRemovable { name, why })
@@ -257,10 +259,11 @@ impl RaftNode {
         let guard = self.begin_change().await?;
         let old = self.member(name)?;
         let state = self.state();
+        let keeps_name = new.name == old.server.name;
         // A replacement that keeps the name is recognized by it. Any other must match in name and
         // addresses. Server ids grow, so it has a higher one than `old`.
         let is_replacement = |member: &ClusterMember| {
-            let is_new = if new.name == old.server.name {
+            let is_new = if keeps_name {
                 member.server.name == new.name
             } else {
                 member.server == new
@@ -274,7 +277,7 @@ impl RaftNode {
         // The new name may be in use only by the new server itself, which an earlier attempt may
         // have made a learner.
         let conflicts = |member: &ClusterMember| member.voter || member.server != new;
-        if new.name != old.server.name && state.member_named(&new.name).is_some_and(conflicts) {
+        if !keeps_name && state.member_named(&new.name).is_some_and(conflicts) {
             return Err(MembershipError::Exists(new.name));
         }
         let id = self.add_learner(&new).await?;
@@ -285,13 +288,9 @@ impl RaftNode {
             ));
         }
         if old.voter {
-            let mut voters: BTreeSet<u64> = self
-                .state()
-                .servers
-                .iter()
-                .filter(|member| member.voter)
-                .map(|member| member.id)
-                .collect();
+            let current = self.state();
+            let voters = current.servers.iter().filter(|member| member.voter);
+            let mut voters: BTreeSet<u64> = voters.map(|member| member.id).collect();
             voters.remove(&old.id);
             voters.insert(id);
             self.change(ChangeMembers::ReplaceAllVoters(voters)).await?;
@@ -323,7 +322,7 @@ impl RaftNode {
             let own = &self.config().own;
             check_addresses(&moved, &own.client_address, &own.peer_address)?;
         } else {
-            let hello = self.greet(&moved).await?;
+            let hello = self.greet_and_check_addresses(&moved).await?;
             if hello.server_id != member.id || hello.cluster_id != state.cluster_id {
                 return Err(not_ready(
                     &moved.name,
@@ -374,6 +373,7 @@ impl RaftNode {
             return Err(failure("is still starting; try again"));
         }
         match self.hand_over(&target).await {
+            // Any new leader will do if the admin named none.
             Some(leader) if leader == target.id || to.is_none() => Ok(()),
             Some(_) => Err(failure("lost the election to another server; try again")),
             None => Err(failure("did not become the leader in time; see its log")),
@@ -398,9 +398,13 @@ impl RaftNode {
         Ok(hello)
     }
 
-    /// Sends a greeting message to a server at these addresses. Checks that the addresses are those
-    /// in the server's own configuration.
-    async fn greet(&self, server: &NamedServer) -> Result<HelloResponse, MembershipError> {
+    /// Greets a server that is being added or moved. Fails if the addresses are not those in its
+    /// own configuration, or if its certificate is not valid for its client address. An unreachable
+    /// client address is only logged.
+    async fn greet_and_check_addresses(
+        &self,
+        server: &NamedServer,
+    ) -> Result<HelloResponse, MembershipError> {
         let not_ready = |why: String| not_ready(&server.name, why);
         let hello = bootstrap::hello(self.config(), self.dialer(), server).await;
         let hello = hello.map_err(|status| {
@@ -435,7 +439,8 @@ impl RaftNode {
     /// caught up with the log. Returns its server id.
     async fn add_learner(&self, new: &NamedServer) -> Result<u64, MembershipError> {
         let not_ready = |why: String| not_ready(&new.name, why);
-        let hello = self.greet(new).await?;
+        let hello = self.greet_and_check_addresses(new).await?;
+        // A server that was started with `--join` has no initial servers.
         if !hello.initial_servers.is_empty() && hello.cluster_id.is_empty() {
             return Err(not_ready(
                 "it has not found this cluster among its initial servers; try again, or start it with --join".to_owned(),
@@ -449,34 +454,8 @@ impl RaftNode {
                  install the version that the other servers run"
             )));
         }
-        let highest_id = self.read()?.server_id_max()?;
+        let id = self.choose_id(&new.name, &hello)?;
         let cluster_id = self.state().cluster_id.clone();
-        // An interrupted attempt has left the new server either with an id that is not in the log
-        // yet, or as a learner.
-        let is_partly_added = |id| {
-            let is_learner =
-                |member: &ClusterMember| !member.voter && member.server.name == new.name;
-            id > highest_id || self.state().member(id).is_some_and(is_learner)
-        };
-        // A server without a cluster id is empty, and gets the next server id. Any other server is
-        // accepted only if it continues an interrupted attempt.
-        let id = if hello.cluster_id.is_empty() {
-            highest_id + 1
-        } else if hello.cluster_id == cluster_id && is_partly_added(hello.server_id) {
-            // An earlier, interrupted attempt to add the new server already assigned it an id,
-            // which is reused.
-            hello.server_id
-        } else if hello.cluster_id == cluster_id && self.state().member(hello.server_id).is_some() {
-            return Err(not_ready(format!(
-                "it is already a member (server {}); see: quorid cluster status",
-                hello.server_id
-            )));
-        } else {
-            return Err(not_ready(format!(
-                "it was previously server {} of cluster {}; move its data directory aside",
-                hello.server_id, hello.cluster_id
-            )));
-        };
         // The new server stores its ids on disk before the log names it as a member.
         bootstrap::enlist(self.dialer(), new, &cluster_id, id)
             .await
@@ -491,14 +470,41 @@ impl RaftNode {
                 .add_learner(id, member, /* blocking */ true)
                 .await
         };
-        match timeout(CATCH_UP_TIMEOUT, added).await {
-            Ok(result) => result.map(drop).map_err(|error| self.change_error(error))?,
-            Err(_) => {
-                let name = new.name.clone();
-                return Err(MembershipError::CatchingUp { name });
+        let Ok(result) = timeout(CATCH_UP_TIMEOUT, added).await else {
+            let name = new.name.clone();
+            return Err(MembershipError::CatchingUp { name });
+        };
+        result.map(drop).map_err(|error| self.change_error(error))?;
+        Ok(id)
+    }
+
+    /// Returns the server id for a new server that has answered a greeting with `hello`. An empty
+    /// server gets the next id. Any other is accepted only to continue an interrupted attempt to
+    /// add it, and keeps its id.
+    fn choose_id(&self, name: &str, hello: &HelloResponse) -> Result<u64, MembershipError> {
+        let highest_id = self.read()?.server_id_max()?;
+        if hello.cluster_id.is_empty() {
+            return Ok(highest_id + 1);
+        }
+        let id = hello.server_id;
+        if hello.cluster_id == self.state().cluster_id {
+            // An interrupted attempt has left the new server either with an id that is not in the
+            // log yet, or as a learner.
+            let is_learner = |member: &ClusterMember| !member.voter && member.server.name == name;
+            if id > highest_id || self.state().member(id).is_some_and(is_learner) {
+                return Ok(id);
+            }
+            if self.state().member(id).is_some() {
+                let why =
+                    format!("it is already a member (server {id}); see: quorid cluster status");
+                return Err(not_ready(name, why));
             }
         }
-        Ok(id)
+        let why = format!(
+            "it was previously server {id} of cluster {}; move its data directory aside",
+            hello.cluster_id
+        );
+        Err(not_ready(name, why))
     }
 
     /// Makes the Raft engine send a snapshot to a new server if the log is long, because loading
@@ -525,11 +531,11 @@ impl RaftNode {
         let guard = self.parts().membership_lock.try_lock();
         let guard = guard.map_err(|_| MembershipError::InProgress)?;
         self.read_barrier().await?;
+        // A joint membership is a change of voters whose second log entry is still missing.
         if is_joint(self.raft()) {
-            Err(MembershipError::InProgress)
-        } else {
-            Ok(guard)
+            return Err(MembershipError::InProgress);
         }
+        Ok(guard)
     }
 
     /// The entry of a member in the Raft membership, with the feature level that it supported when

@@ -65,7 +65,7 @@ impl RaftNode {
         &self,
         to: Option<FeatureLevel>,
     ) -> Result<FeatureLevel, MembershipError> {
-        let mut lowest = self.config().supports;
+        let mut common = self.config().supports;
         for (member, support) in self.level_support().await {
             let refusal = |why| MembershipError::LevelNotSupported {
                 name: member.server.name.clone(),
@@ -77,15 +77,18 @@ impl RaftNode {
                     "supports level {highest} at most; install a newer version of quorid there first"
                 )));
             }
-            lowest = lowest.min(highest);
+            common = common.min(highest);
         }
-        Ok(to.unwrap_or(lowest))
+        Ok(to.unwrap_or(common))
     }
 
     /// The level of the directory on this server. `None` until it has applied an entry.
     pub fn applied_level(&self) -> Result<Option<FeatureLevel>, Fault> {
         let view = self.read()?;
-        view.position()?.applied.map(|_| view.level()).transpose()
+        if view.position()?.applied.is_none() {
+            return Ok(None);
+        }
+        view.level().map(Some)
     }
 
     /// The lowest level at which this server serves clients.
@@ -112,7 +115,7 @@ impl RaftNode {
     pub async fn check_majority_upgraded(&self) -> Result<(), MembershipError> {
         let mut voters = self.level_support().await;
         voters.retain(|(member, _)| member.voter);
-        let count = voters.len();
+        let voter_count = voters.len();
         let mut obstacles = Vec::new();
         for (member, support) in voters {
             let why = match support {
@@ -124,7 +127,7 @@ impl RaftNode {
             obstacles.push(MembershipError::LevelNotSupported { name, why });
         }
         // A minority of outdated or silent voters is acceptable. Otherwise one of them is reported.
-        if obstacles.len() * 2 < count {
+        if obstacles.len() * 2 < voter_count {
             return Ok(());
         }
         obstacles.pop().map_or(Ok(()), Err)

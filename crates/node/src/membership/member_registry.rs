@@ -17,6 +17,9 @@
 //! A *move* is a member's change of addresses that an admin has set while all servers were stopped,
 //! and that is not in the log yet. `proto::Roll` is the member list as a message. `member_as_of` is
 //! the log index of the last committed membership that included this server.
+//!
+//! A member's *reported* progress is what messages have stated about it. Its *known* progress adds
+//! what this server has seen itself: the member's votes, and its replies to replication.
 
 mod acknowledged;
 mod peer_refusal;
@@ -198,20 +201,20 @@ impl MemberRegistry {
             servers: BTreeMap::new(),
         };
         for member in message.members {
-            let acknowledged = acknowledged_from(member.acknowledged.as_ref());
-            // `term` also counts the member's votes for this server and its replies to replication.
-            // So a report from before that term counts as behind, and is not recorded as if it were
-            // from that term.
+            let reported = acknowledged_from(member.acknowledged.as_ref());
+            // The report is compared with earlier reports, except for the term, which also counts
+            // the member's votes for this server and its replies to replication. So a report from
+            // before that term is behind.
             let known = ExpectedProgress {
                 term: self.known_progress(&data, member.server_id).term,
                 ..data.reported_progress(member.server_id)
             };
             if member.server_id == self.id() {
-                self.check_own_progress(&acknowledged);
-            } else if !is_behind(&acknowledged, &known) {
-                // A server that runs with an older copy of a data directory also answers greetings.
-                // Do not record its start, or the original server would be rejected.
-                self.note_acknowledged(&mut data, member.server_id, acknowledged);
+                self.check_own_progress(&reported);
+            } else if !is_behind(&reported, &known) {
+                // A report that is behind may come from an older copy of the member's data
+                // directory. Recording that copy's start would get the original server rejected.
+                self.note_acknowledged(&mut data, member.server_id, reported);
             }
             let server = wire::initial_server_from(&member.server.unwrap_or_default());
             members.servers.insert(member.server_id, server);
@@ -394,28 +397,10 @@ impl MemberRegistry {
             return Err(PeerRefusal::OwnDataLost);
         }
         let mut data = self.data.lock();
-        let members = data.members();
         // Only an established member checks that the sender is a known member. A server that is
         // still being added may know only an old membership.
         if data.member_as_of.is_some() {
-            let refuse_and_ask_members = |refusal| {
-                // An unknown sender may have been added or moved while this server was stopped, so
-                // this server asks the other members for their member list.
-                self.unknown_caller.notify_one();
-                Err(refusal)
-            };
-            match members.servers.get(&caller.from) {
-                None => return refuse_and_ask_members(PeerRefusal::NoMember),
-                Some(member) if member.name != name => {
-                    return Err(PeerRefusal::OtherName(member.name.clone()));
-                }
-                Some(member) if member.peer_address != caller.peer_address => {
-                    return refuse_and_ask_members(PeerRefusal::Elsewhere(
-                        member.peer_address.clone(),
-                    ));
-                }
-                Some(_) => {}
-            }
+            self.check_listed(data.members(), caller, name)?;
         }
         let known = data.reported_progress(caller.from);
         // Messages that a server sent in the same run may arrive in another order, so they do not
@@ -428,8 +413,31 @@ impl MemberRegistry {
         Ok(())
     }
 
+    /// Checks that the caller is among `members`, with the name in its certificate and its address.
+    fn check_listed(
+        &self,
+        members: &ClusterMemberList,
+        caller: &proto::Introduction,
+        name: &str,
+    ) -> Result<(), PeerRefusal> {
+        let refusal = match members.servers.get(&caller.from) {
+            None => PeerRefusal::NoMember,
+            Some(member) if member.name != name => {
+                return Err(PeerRefusal::OtherName(member.name.clone()));
+            }
+            Some(member) if member.peer_address != caller.peer_address => {
+                PeerRefusal::Elsewhere(member.peer_address.clone())
+            }
+            Some(_) => return Ok(()),
+        };
+        // The caller may have been added or moved while this server was stopped, so this server
+        // asks the other members for their member list.
+        self.unknown_caller.notify_one();
+        Err(refusal)
+    }
+
     /// Returns true if this server has everything on disk that other members know it acknowledged.
-    /// Otherwise the server must stop.
+    /// Otherwise also makes the server stop, with [`end`](Self::end).
     fn check_own_progress(&self, known: &ExpectedProgress) -> bool {
         let Some(own) = self.own.get() else {
             return true;
@@ -448,8 +456,8 @@ impl MemberRegistry {
         false
     }
 
-    /// Checks whether this server is still a member of the cluster. Does nothing before it was
-    /// first a member.
+    /// Advances `member_as_of` if the committed membership includes this server. Makes the server
+    /// stop if it was a member, and a later committed membership does not include it.
     fn check_own_membership(&self, data: &mut RegistryData) {
         let Some(own) = self.own.get() else {
             return;
@@ -485,15 +493,16 @@ impl MemberRegistry {
     fn known_progress(&self, data: &RegistryData, id: u64) -> ExpectedProgress {
         let mut known = data.reported_progress(id);
         known.term = known.term.max(data.votes.get(&id).copied().unwrap_or(0));
-        if let Some((term, index)) = self.replicated(id) {
+        if let Some((term, index)) = self.replicated_to(id) {
             known.term = known.term.max(term);
             known.index = known.index.max(index);
         }
         known
     }
 
-    /// Term and last committed log entry that a follower has acknowledged to this leader.
-    fn replicated(&self, id: u64) -> Option<(u64, u64)> {
+    /// This leader's term, and the index of the last committed log entry that the follower `id` has
+    /// acknowledged to it.
+    fn replicated_to(&self, id: u64) -> Option<(u64, u64)> {
         let engine = self.engine.get()?;
         let term = engine.server_metrics().pick(|now| now.vote.leader_id.term);
         let metrics = engine.data_metrics().pick(Clone::clone);

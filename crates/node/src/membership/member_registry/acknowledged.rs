@@ -6,6 +6,9 @@ use quorid_storage::{ExpectedProgress, StartMarks};
 
 use crate::peer::wire::proto;
 
+/// A *mark* is the random number that a server draws at each start. This value stands for none.
+const UNKNOWN_MARK: u64 = 0;
+
 /// Describes the acknowledged data that is missing on a server's disk; `None` if nothing is
 /// missing. `known` is the progress that the server has acknowledged, `reported` is the progress
 /// that it reports now, and `last_index` is the end of its log.
@@ -17,13 +20,12 @@ pub(super) fn missing_data(
     if is_planted(PlantedBug::OldCopyAdmitted) || supersedes(reported, known) {
         return None;
     }
-    let other_start = has_other_start(reported, known);
     if reported.starts < known.starts {
         Some(format!(
             "the cluster has seen it start {} times, but it reports {} starts",
             known.starts, reported.starts
         ))
-    } else if other_start {
+    } else if has_other_start(reported, known) {
         Some(format!(
             "start number {} was made by another process using its data directory",
             known.starts
@@ -46,6 +48,8 @@ pub(super) fn missing_data(
 /// Whether `reported` has a log entry from a later term than the last one recorded in `earlier`.
 /// The server then has everything that the entry's leader has from those terms (Raft, section 5.3),
 /// so it does not matter any more what it lost.
+///
+/// Despite its name, `committed_term` is the term of a stored entry. `term` is that of a vote.
 pub(super) fn supersedes(reported: &ExpectedProgress, earlier: &ExpectedProgress) -> bool {
     reported.committed_term > earlier.term
 }
@@ -58,12 +62,13 @@ pub(super) fn is_behind(reported: &ExpectedProgress, known: &ExpectedProgress) -
 /// Whether `reported` and `known` have different random marks for the same start number, which
 /// means that two processes ran from copies of one data directory.
 pub(super) fn has_other_start(reported: &ExpectedProgress, known: &ExpectedProgress) -> bool {
-    // Pairs the number of each start with its mark, the latest start first. 0 is an unknown mark.
-    let mut marks = (0..=reported.starts)
-        .rev()
-        .zip([reported.mark].into_iter().chain(reported.earlier_marks));
-    known.mark != 0
-        && marks.any(|(start, mark)| start == known.starts && mark != 0 && mark != known.mark)
+    // Both sequences begin with the latest start.
+    let start_numbers = (0..=reported.starts).rev();
+    let marks = [reported.mark].into_iter().chain(reported.earlier_marks);
+    let conflicts = |(start, mark): (u64, u64)| {
+        start == known.starts && mark != UNKNOWN_MARK && mark != known.mark
+    };
+    known.mark != UNKNOWN_MARK && start_numbers.zip(marks).any(conflicts)
 }
 
 pub(super) fn acknowledged_message(progress: &ExpectedProgress) -> proto::Acknowledged {
@@ -73,7 +78,7 @@ pub(super) fn acknowledged_message(progress: &ExpectedProgress) -> proto::Acknow
         earlier_marks: progress
             .earlier_marks
             .into_iter()
-            .take_while(|mark| *mark != 0)
+            .take_while(|mark| *mark != UNKNOWN_MARK)
             .collect(),
         committed_term: progress.committed_term,
         term: progress.term,
@@ -85,7 +90,13 @@ pub(super) fn acknowledged_from(message: Option<&proto::Acknowledged>) -> Expect
     let Some(message) = message else {
         return ExpectedProgress::default();
     };
-    let mark = |at: usize| message.earlier_marks.get(at).copied().unwrap_or(0);
+    let mark = |at: usize| {
+        message
+            .earlier_marks
+            .get(at)
+            .copied()
+            .unwrap_or(UNKNOWN_MARK)
+    };
     let earlier_marks: StartMarks = std::array::from_fn(mark);
     ExpectedProgress {
         starts: message.starts,
