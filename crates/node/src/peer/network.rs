@@ -2,8 +2,8 @@
 //! heartbeats, snapshots and votes each use a separate connection, so that none delays another.
 //! Read barriers also have a separate connection (`ask_voters`).
 //!
-//! A *lane* is one of these purposes, and a *standing* connection is one that is kept open for a
-//! lane.
+//! `Lane` selects the connection for entries, heartbeats or votes, and `StandingChannels` keeps
+//! those connections open.
 
 mod answers;
 
@@ -286,7 +286,15 @@ pub(crate) type PeerGrpcClient = PeerClient<InterceptedService<Channel, Identity
 
 pub(crate) type RaftRpcError = RPCError<TypeConfig>;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum VoteKind {
+    /// Asks whether the server would grant a vote, without starting an election.
+    PreVote,
+    Vote,
+}
+
 impl RaftPeerClient {
+    /// Awaits a gRPC call for at most `time_limit`. `action` names the call in a timeout error.
     async fn call<T>(
         &self,
         action: RPCTypes,
@@ -309,6 +317,17 @@ impl RaftPeerClient {
         self.peers.vote_client(self.target, &self.server())
     }
 
+    /// The client for a new stream of append requests. After a timeout, it uses a new connection
+    /// whose pings may take longer.
+    fn append_client(&self) -> PeerGrpcClient {
+        let Some(retry_timeout) = self.retry_timeout else {
+            return self.client.clone();
+        };
+        let ping_timeout = retry_timeout.max(KEEP_ALIVE);
+        self.peers
+            .bulk_client(self.target, &self.server, ping_timeout)
+    }
+
     fn timed_out(&self, action: RPCTypes, after: Duration) -> RpcTimeout<TypeConfig> {
         RpcTimeout {
             action,
@@ -324,11 +343,11 @@ impl RaftPeerClient {
         &mut self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
-        is_pre_vote: bool,
+        kind: VoteKind,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
         // Do not begin another election while the one in which this server last voted may still
         // succeed.
-        if is_pre_vote && self.peers.succession.awaits_result() {
+        if kind == VoteKind::PreVote && self.peers.succession.awaits_result() {
             let why = "the last election may still succeed";
             return Err(RPCError::Network(NetworkError::from_string(why)));
         }
@@ -339,7 +358,7 @@ impl RaftPeerClient {
         };
         let mut client = self.vote_client();
         let time_limit = option.soft_ttl();
-        let answer = if is_pre_vote {
+        let answer = if kind == VoteKind::PreVote {
             self.call(RPCTypes::Vote, time_limit, client.pre_vote(message))
                 .await
         } else {
@@ -349,6 +368,7 @@ impl RaftPeerClient {
             self.call(RPCTypes::Vote, time_limit, client.vote(message))
                 .await
         };
+        // A connection whose calls keep timing out is replaced.
         match &answer {
             Ok(_) => self.peers.standing.record_answer(&self.server()),
             Err(RPCError::Timeout(_)) => self.peers.standing.record_time_out(&self.server()),
@@ -356,7 +376,7 @@ impl RaftPeerClient {
         }
         let response = answer?;
         let vote = wire::vote_from(response.vote)?;
-        if !is_pre_vote && response.vote_granted {
+        if kind == VoteKind::Vote && response.vote_granted {
             self.peers
                 .registry
                 .note_vote(self.target, request.vote.leader_id.term);
@@ -364,6 +384,26 @@ impl RaftPeerClient {
         let last = response.last_log_id.map(wire::log_id_from);
         Ok(VoteResponse::new(vote, last, response.vote_granted))
     }
+}
+
+/// Encodes append requests, and records the commit index that each one announces. Counts them in
+/// `sent` and notes their end, so that `AppendResponses` can tell whether a response is missing.
+fn counted_requests(
+    requests: impl Stream<Item = RaftAppendRequest> + Send + 'static,
+    sent: Arc<RequestCount>,
+    announced_commit: AnnouncedCommit,
+) -> impl Stream<Item = proto::AppendRequest> + Send + 'static {
+    let sent_at_end = Arc::clone(&sent);
+    requests
+        .inspect(move |request| {
+            announced_commit.note(request);
+            sent.requests.fetch_add(1, Ordering::Relaxed);
+        })
+        .map(wire::append_message)
+        .chain(stream::poll_fn(move |_| {
+            sent_at_end.is_finished.store(true, Ordering::Relaxed);
+            Poll::Ready(None)
+        }))
 }
 
 /// The timeout with which to retry a transfer that exceeded `timeout`.
@@ -430,30 +470,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            // Count the requests and note when they end, so that `AppendResponses` can tell whether
-            // a response is missing.
             let sent = Arc::new(RequestCount::default());
-            let counter = Arc::clone(&sent);
-            let sent_at_end = Arc::clone(&sent);
             let announced_commit = self.peers.announced_commit.clone();
-            let requests = input
-                .inspect(move |request| {
-                    announced_commit.note(request);
-                    counter.requests.fetch_add(1, Ordering::Relaxed);
-                })
-                .map(wire::append_message)
-                .chain(stream::poll_fn(move |_| {
-                    sent_at_end.is_finished.store(true, Ordering::Relaxed);
-                    Poll::Ready(None)
-                }));
-            // Open the stream. After a timeout, use a new connection whose pings may take longer.
-            let mut client = match self.retry_timeout {
-                Some(limit) => {
-                    self.peers
-                        .bulk_client(self.target, &self.server, limit.max(KEEP_ALIVE))
-                }
-                None => self.client.clone(),
-            };
+            let requests = counted_requests(input, Arc::clone(&sent), announced_commit);
+            let mut client = self.append_client();
             let time_limit = self
                 .peers
                 .time_limit
@@ -477,10 +497,12 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 let began = Instant::now();
                 let answer = reader.next(peer_client).await?;
                 if opened.elapsed() >= RESET_TIMEOUT_AFTER * time_limit {
+                    // The stream has lasted, so it and the next one get the usual timeout.
                     peer_client.retry_timeout = None;
                     reader.time_limit = peer_client.peers.time_limit;
                 } else if answer.is_err() {
                     // A new stream that timed out may just be slow, so retry with a longer timeout.
+                    // Either the response or a ping can time out, so the shorter limit counts.
                     let has_timed_out = began.elapsed() >= time_limit.min(KEEP_ALIVE);
                     peer_client.retry_timeout = has_timed_out.then(|| lengthen(time_limit));
                 }
@@ -498,7 +520,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
-        self.ask_vote(rpc, option, /* is_pre_vote */ false).await
+        self.ask_vote(rpc, option, VoteKind::Vote).await
     }
 
     async fn pre_vote(
@@ -506,7 +528,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
-        self.ask_vote(rpc, option, /* is_pre_vote */ true).await
+        self.ask_vote(rpc, option, VoteKind::PreVote).await
     }
 
     async fn full_snapshot(
@@ -545,8 +567,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                     Ok(SnapshotResponse::new(vote))
                 }
                 Err(status) => {
-                    // Log only slow failures: immediate ones, as with a server that is down, would
-                    // flood the log.
+                    // A slow failure may be a ping that waited behind the data, so the retry allows
+                    // more time. Immediate failures, as with a server that is down, are not logged:
+                    // they would flood the log.
                     if began.elapsed() >= ping_timeout {
                         self.retry_timeout = Some(lengthen(ping_timeout));
                         tracing::warn!(

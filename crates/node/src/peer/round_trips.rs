@@ -1,4 +1,4 @@
-//! Round-trip times to the other members, measured by their greetings.
+//! Round-trip times to the other members, measured by the `Hello` calls to them.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -13,7 +13,7 @@ const SAMPLES_MAX: usize = 10;
 /// Number of measurements that a member needs before it counts.
 const SAMPLES_MIN: usize = 5;
 
-/// The last measurements, by server id.
+/// The last measurements by server id, the newest first.
 #[derive(Debug, Default)]
 pub(crate) struct RoundTrips(Mutex<BTreeMap<u64, VecDeque<Duration>>>);
 

@@ -161,6 +161,7 @@ fn membership_from(message: state::Membership) -> Result<RaftMembership, Malform
             (member.id, RaftMember { server, level })
         })
         .collect();
+    // A server that is not in a cluster yet has the empty membership.
     if configs.is_empty() && members.is_empty() {
         return Ok(RaftMembership::default());
     }
@@ -272,7 +273,8 @@ pub(crate) fn append_from(
     })
 }
 
-/// Encodes an append request without its entries as a heartbeat.
+/// Encodes an append request without its entries as a heartbeat. The caller fills in
+/// `write_delay_ms`.
 pub(crate) fn heartbeat_message(id: u64, request: &RaftAppendRequest) -> proto::HeartbeatRequest {
     proto::HeartbeatRequest {
         id,
@@ -359,13 +361,15 @@ pub(crate) fn append_result_from(
     })
 }
 
-/// Decodes a conflict hint. Returns `None` for an empty hint, which the engine would mistake for an
-/// empty log, and for one whose index would overflow.
+/// Decodes a conflict hint: sample positions from the follower's log. Returns `None` for an empty
+/// hint, which the engine would mistake for an empty log, and for one whose index would overflow.
 fn hint_from(samples: Vec<state::LogId>) -> Option<ConflictHint<TypeConfig>> {
-    let is_usable = samples.last()?.index < u64::MAX;
+    let last = samples.last()?;
+    let is_usable = last.index < u64::MAX;
     is_usable.then(|| ConflictHint::new(samples.into_iter().map(log_id_from).collect()))
 }
 
+/// Encodes the response to heartbeat `id`. The caller fills in `lag`.
 pub(crate) fn heartbeat_outcome_message(
     id: u64,
     outcome: RaftStreamAppendResult,
@@ -375,6 +379,15 @@ pub(crate) fn heartbeat_outcome_message(
         outcome: Some(append_result_message(outcome)),
         lag: None,
     }
+}
+
+pub(crate) fn heartbeat_outcome_from(
+    message: proto::HeartbeatResponse,
+) -> Result<RaftStreamAppendResult, MalformedPeerMessage> {
+    let outcome = message
+        .outcome
+        .ok_or(MalformedPeerMessage("heartbeat response"))?;
+    append_result_from(outcome)
 }
 
 pub(crate) fn lag_message(lag: Lag) -> proto::Lag {
@@ -393,15 +406,6 @@ pub(crate) fn lag_from(message: proto::Lag) -> Lag {
         time: Duration::from_millis(message.time_ms),
         has_caught_up: message.has_caught_up,
     }
-}
-
-pub(crate) fn heartbeat_outcome_from(
-    message: proto::HeartbeatResponse,
-) -> Result<RaftStreamAppendResult, MalformedPeerMessage> {
-    let outcome = message
-        .outcome
-        .ok_or(MalformedPeerMessage("heartbeat response"))?;
-    append_result_from(outcome)
 }
 
 pub(crate) fn snapshot_meta_message(meta: &RaftSnapshotMetadata) -> state::SnapshotMeta {

@@ -3,8 +3,6 @@
 //!
 //! The leader has one gRPC stream to each voter, which is opened for the first check, and sends one
 //! check at a time.
-//!
-//! The code calls a check a *question*.
 
 use std::{sync::Arc, time::Duration};
 
@@ -39,7 +37,7 @@ pub(crate) struct LeadershipCheckResponse {
     pub(crate) from: u64,
     /// Sequence number of the leadership check that this answer belongs to. The leader may have
     /// sent newer checks since.
-    pub(crate) question: u64,
+    pub(crate) check_id: u64,
     /// True if the voter's latest Raft vote is still the one that elected this leader.
     pub(crate) is_confirmed: bool,
 }
@@ -61,8 +59,8 @@ pub(crate) struct LeadershipCheckStreams {
     tasks: JoinSet<()>,
     answer_sender: mpsc::Sender<LeadershipCheckResponse>,
     answers: mpsc::Receiver<LeadershipCheckResponse>,
-    /// Number of the last question that was sent to the voters for a read barrier.
-    last_question: u64,
+    /// Sequence number of the last leadership check that was sent.
+    last_check_id: u64,
 }
 
 struct VoterHandle {
@@ -70,7 +68,7 @@ struct VoterHandle {
     server: NamedServer,
     /// Passes leadership checks to the task that sends them to this voter. The task ends when this
     /// sender is dropped.
-    question: watch::Sender<proto::BarrierRequest>,
+    check_sender: watch::Sender<proto::BarrierRequest>,
 }
 
 impl LeadershipCheckStreams {
@@ -87,23 +85,16 @@ impl LeadershipCheckStreams {
             tasks: JoinSet::new(),
             answer_sender,
             answers,
-            last_question: 0,
+            last_check_id: 0,
         }
     }
 
     /// Updates the list of voters to this cluster membership, without the server `this`. Existing
     /// streams to voters that remain are kept.
-    pub(crate) fn follow(&mut self, members: &Arc<StoredMembership>, this: u64) {
-        // If the task of a voter's stream has panicked, the panic is passed on to the caller. Tasks
-        // that ended without a panic belong to removed voters.
-        while let Some(ended) = self.tasks.try_join_next() {
-            if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
-                std::panic::resume_unwind(panic);
-            }
-        }
-        let is_same = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
-        // The membership is the one of the last call, so the voters have not changed.
-        if self.members.as_ref().is_some_and(is_same) {
+    pub(crate) fn update_voters(&mut self, members: &Arc<StoredMembership>, this: u64) {
+        self.propagate_panics();
+        let is_unchanged = |known: &Arc<StoredMembership>| Arc::ptr_eq(known, members);
+        if self.members.as_ref().is_some_and(is_unchanged) {
             return;
         }
         self.members = Some(Arc::clone(members));
@@ -116,31 +107,43 @@ impl LeadershipCheckStreams {
             is_voter(voter.id) && server_of(voter.id).is_some_and(|server| *server == voter.server)
         });
         for id in members.voter_ids().filter(|id| *id != this) {
-            if self.voters.iter().any(|voter| voter.id == id) {
-                continue;
+            let has_task = self.voters.iter().any(|voter| voter.id == id);
+            if !has_task && let Some(server) = server_of(id) {
+                self.add_voter(id, server);
             }
-            let Some(server) = server_of(id) else {
-                continue;
-            };
-            let (question, questions) = watch::channel(proto::BarrierRequest::default());
-            let peers = self.peers.clone();
-            let to = server.clone();
-            let client = move || peers.client(id, &to);
-            let task = LeadershipCheckTask {
-                from: id,
-                name: server.name.clone(),
-                questions,
-                answer_sender: self.answer_sender.clone(),
-                time_limit: self.time_limit,
-                pause: self.pause,
-            };
-            self.tasks.spawn(task.run(client));
-            self.voters.push(VoterHandle {
-                id,
-                server: server.clone(),
-                question,
-            });
         }
+    }
+
+    /// Collects the tasks that have ended, and panics if one of them did. The others belonged to
+    /// removed voters.
+    fn propagate_panics(&mut self) {
+        while let Some(ended) = self.tasks.try_join_next() {
+            if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
+                std::panic::resume_unwind(panic);
+            }
+        }
+    }
+
+    /// Adds a voter to the end of the list, and starts the task that sends it leadership checks.
+    fn add_voter(&mut self, id: u64, server: &NamedServer) {
+        let (check_sender, checks) = watch::channel(proto::BarrierRequest::default());
+        let peers = self.peers.clone();
+        let to = server.clone();
+        let connect = move || peers.client(id, &to);
+        let task = LeadershipCheckTask {
+            voter_id: id,
+            name: server.name.clone(),
+            checks,
+            answer_sender: self.answer_sender.clone(),
+            time_limit: self.time_limit,
+            pause: self.pause,
+        };
+        self.tasks.spawn(task.run(connect));
+        self.voters.push(VoterHandle {
+            id,
+            server: server.clone(),
+            check_sender,
+        });
     }
 
     /// Server ids of the voters other than this server, in the order in which they are asked.
@@ -150,21 +153,22 @@ impl LeadershipCheckStreams {
 
     /// Moves the voters with these ids to the front, so that they are asked first.
     pub(crate) fn prefer(&mut self, ids: &[u64]) {
+        // `false` sorts first, and the sort is stable.
         self.voters.sort_by_key(|voter| !ids.contains(&voter.id));
     }
 
     /// Asks the selected voters whether `vote` is still their latest Raft vote. Returns the
     /// sequence number of this leadership check.
     pub(crate) fn ask(&mut self, vote: &RaftVote, is_selected: impl Fn(u64) -> bool) -> u64 {
-        self.last_question += 1;
-        let question = proto::BarrierRequest {
-            id: self.last_question,
+        self.last_check_id += 1;
+        let check = proto::BarrierRequest {
+            id: self.last_check_id,
             vote: Some(wire::vote_message(vote)),
         };
         for voter in self.voters.iter().filter(|voter| is_selected(voter.id)) {
-            voter.question.send_replace(question);
+            voter.check_sender.send_replace(check);
         }
-        self.last_question
+        self.last_check_id
     }
 
     /// Waits for the next answer of any voter to a leadership check.
@@ -177,10 +181,9 @@ impl LeadershipCheckStreams {
 /// Task of the leader that sends leadership checks to one voter. Uses one gRPC stream, and a new
 /// one after an error.
 struct LeadershipCheckTask {
-    /// Server id of the voter that this task asks.
-    from: u64,
+    voter_id: u64,
     name: String,
-    questions: watch::Receiver<proto::BarrierRequest>,
+    checks: watch::Receiver<proto::BarrierRequest>,
     answer_sender: mpsc::Sender<LeadershipCheckResponse>,
     time_limit: Duration,
     pause: Duration,
@@ -189,7 +192,7 @@ struct LeadershipCheckTask {
 /// Reason why the leader opens a new gRPC stream to a voter.
 enum StreamError {
     Broken(Status),
-    /// The voter has not answered a question in time. Without this check, a stream over a cut
+    /// The voter has not answered a check in time. Without this limit, a stream over a cut
     /// network path could stay open for long.
     Silent,
 }
@@ -199,7 +202,7 @@ impl LeadershipCheckTask {
     /// check opens a new stream.
     async fn run(mut self, connect: impl Fn() -> PeerGrpcClient) {
         let mut client = connect();
-        while self.questions.changed().await.is_ok() {
+        while self.checks.changed().await.is_ok() {
             // A leadership check that was lost with its stream is not resent here, because the read
             // barrier retries it.
             let why = match self.run_stream(&mut client).await {
@@ -218,30 +221,30 @@ impl LeadershipCheckTask {
 
     /// Opens a stream to the voter and forwards its answers, until the stream ends or fails.
     async fn run_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
-        let response = client.barriers(newest(self.questions.clone())).await;
+        let response = client.barriers(newest(self.checks.clone())).await;
         let mut answers = response.map_err(StreamError::Broken)?.into_inner();
         let mut last_answered = 0;
+        // The voter counts as silent at the second time-out with an unanswered check. The first
+        // proves nothing, because the check may have been sent just before it.
         let mut is_overdue = false;
         loop {
             let answer = match timeout(self.time_limit, answers.next()).await {
                 Ok(Some(answer)) => answer.map_err(StreamError::Broken)?,
                 Ok(None) => return Ok(()),
-                // A leadership check may have been sent just before this time-out, so the task
-                // waits one more period for the answer.
-                Err(_) if !is_overdue => {
-                    is_overdue = self.questions.borrow().id != last_answered;
+                Err(_) if is_overdue => return Err(StreamError::Silent),
+                Err(_) => {
+                    is_overdue = self.checks.borrow().id != last_answered;
                     continue;
                 }
-                Err(_) => return Err(StreamError::Silent),
             };
             last_answered = answer.id;
             is_overdue = false;
             // Marks the leadership checks so far as seen, so that only a new check opens another
             // stream if this one ends.
-            self.questions.mark_unchanged();
+            self.checks.mark_unchanged();
             let answer = LeadershipCheckResponse {
-                from: self.from,
-                question: answer.id,
+                from: self.voter_id,
+                check_id: answer.id,
                 is_confirmed: answer.held,
             };
             if self.answer_sender.send(answer).await.is_err() {

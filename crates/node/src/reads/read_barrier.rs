@@ -55,8 +55,8 @@ pub(crate) enum ReadBarrierError {
     Stopped,
 }
 
-/// The vote that a follower sends with its request for a read. It was read after the read had
-/// begun, so it counts as that follower's confirmation of the leader.
+/// A follower and its last vote, which it sends with its request for a read. The follower looked
+/// the vote up after the read had begun, so it counts as that follower's answer in a round.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Witness {
     pub(crate) server: u64,
@@ -90,7 +90,7 @@ impl ReadBarrier {
             own: own.clone(),
             voters: LeadershipCheckStreams::new(parts.peers.clone(), lease, ask_again),
             ask_again,
-            confirmed_term: None,
+            applied_term: None,
         };
         let barrier = Self {
             readers,
@@ -101,16 +101,15 @@ impl ReadBarrier {
     }
 
     /// Like [`pass`](Self::pass), but skips asking the voters if this server and the witness are a
-    /// majority. The read must have begun before the witness read its vote.
+    /// majority. The read must have begun before the witness looked up its vote.
     pub(crate) async fn pass_with(&self, witness: Option<Witness>) -> Result<(), ReadBarrierError> {
         if let Some(witness) = witness {
             let announced_index = self.own.announced_commit.index();
             let leadership = self.own.leadership()?;
             let vote = leadership.vote;
             let pair = [leadership.this, witness.server];
-            if witness.vote.leader_id == vote.leader_id
-                && is_majority(leadership.members.membership(), &pair)
-            {
+            let confirms_leader = witness.vote.leader_id == vote.leader_id;
+            if confirms_leader && is_majority(leadership.members.membership(), &pair) {
                 // Wait for the same entries as a full round: one of this leader's term, and all
                 // that it has announced as committed.
                 let applied = self.own.wait_applied(|last| {
@@ -142,7 +141,7 @@ struct ReadBarrierTask {
     /// Pause before the voters that have not confirmed this server's leadership are asked again.
     ask_again: Duration,
     /// The last term in which this server was the leader and had applied an entry of that term.
-    confirmed_term: Option<u64>,
+    applied_term: Option<u64>,
 }
 
 impl ReadBarrierTask {
@@ -168,22 +167,43 @@ impl ReadBarrierTask {
     async fn round(&mut self) -> Result<(), ReadBarrierError> {
         let announced_index = self.own.announced_commit.index();
         let leadership = self.own.leadership()?;
-        let this = leadership.this;
-        let vote = leadership.vote;
-        let is_first_of_term = self.wait_for_own_term(&vote).await?;
-        self.voters.follow(&leadership.members, this);
+        let term = leadership.vote.leader_id.term;
+        let is_first_of_term = self.applied_term != Some(term);
+        if is_first_of_term {
+            // A leader that has applied an entry of its own term has applied all of earlier terms.
+            self.own
+                .wait_applied(|last| last.leader_id.term >= term)
+                .await?;
+            self.applied_term = Some(term);
+        }
+        self.voters
+            .update_voters(&leadership.members, leadership.this);
+        // At first, ask only as many voters as a majority needs. The first round of a term asks all
+        // of them, so that their streams are open when later rounds need them.
         let members = leadership.members.membership();
-        // At first, ask only as many voters as a majority needs.
-        let mut asked_first = vec![this];
+        let mut asked_first = vec![leadership.this];
         for id in self.voters.ids() {
-            // The first read barrier of a Raft term asks all voters, so that the streams to them
-            // are open when later barriers need them.
             if is_first_of_term || !is_majority(members, &asked_first) {
                 asked_first.push(id);
             }
         }
-        let question = self.voters.ask(&vote, |id| asked_first.contains(&id));
-        let mut round = ReadBarrierRound::new(question, this);
+        self.confirm_leadership(&leadership, &asked_first).await?;
+        self.own
+            .wait_applied(|last| last.index >= announced_index)
+            .await
+    }
+
+    /// Asks the voters, beginning with `asked_first`, until a majority has confirmed this leader.
+    /// Fails if that can no longer happen.
+    async fn confirm_leadership(
+        &mut self,
+        leadership: &Leadership,
+        asked_first: &[u64],
+    ) -> Result<(), ReadBarrierError> {
+        let vote = leadership.vote;
+        let members = leadership.members.membership();
+        let check_id = self.voters.ask(&vote, |id| asked_first.contains(&id));
+        let mut round = ReadBarrierRound::new(check_id, leadership.this);
         let mut has_asked_all = false;
         let mut ask_all_at = Instant::now() + ASK_OTHERS_AFTER;
         // Collect answers. At `ask_all_at`, ask every voter that has not confirmed yet.
@@ -209,23 +229,7 @@ impl ReadBarrierTask {
         if has_asked_all {
             self.voters.prefer(&round.supporters);
         }
-        self.own
-            .wait_applied(|last| last.index >= announced_index)
-            .await
-    }
-
-    /// Waits until this leader has applied an entry of its own term, and so all entries of earlier
-    /// terms. Returns true if this is the first read barrier of the term.
-    async fn wait_for_own_term(&mut self, vote: &RaftVote) -> Result<bool, ReadBarrierError> {
-        let term = vote.leader_id.term;
-        if self.confirmed_term == Some(term) {
-            return Ok(false);
-        }
-        self.own
-            .wait_applied(|last| last.leader_id.term >= term)
-            .await?;
-        self.confirmed_term = Some(term);
-        Ok(true)
+        Ok(())
     }
 }
 
@@ -293,11 +297,11 @@ impl Leadership {
     }
 }
 
-/// Answers of the voters to the questions of one read barrier.
+/// Answers of the voters in one round of the read barrier.
 struct ReadBarrierRound {
-    /// Number of the first question in this round of the read barrier. Answers to earlier questions
-    /// do not count.
-    question: u64,
+    /// Sequence number of the round's first leadership check. Answers to earlier checks do not
+    /// count.
+    first_check_id: u64,
     /// Server ids of the leader and of the voters that have confirmed its leadership.
     supporters: Vec<u64>,
     /// Server ids of the voters that did not confirm the leader: they have voted for another
@@ -306,9 +310,9 @@ struct ReadBarrierRound {
 }
 
 impl ReadBarrierRound {
-    fn new(question: u64, leader: u64) -> Self {
+    fn new(first_check_id: u64, leader: u64) -> Self {
         Self {
-            question,
+            first_check_id,
             supporters: vec![leader],
             objectors: Vec::new(),
         }
@@ -316,9 +320,10 @@ impl ReadBarrierRound {
 
     fn record_answer(&mut self, answer: &LeadershipCheckResponse) {
         let from = answer.from;
-        if answer.question < self.question || self.supporters.contains(&from) {
+        if answer.check_id < self.first_check_id || self.supporters.contains(&from) {
             return;
         }
+        // A voter that objected is asked again, and its new answer replaces the old one.
         self.objectors.retain(|other| *other != from);
         if answer.is_confirmed {
             self.supporters.push(from)
@@ -386,10 +391,10 @@ mod tests {
     #[test]
     fn a_round_counts_each_voter_once_if_it_holds_the_vote_now() {
         let mut round = ReadBarrierRound::new(5, 1);
-        let mut hear = |from, question, is_confirmed| {
+        let mut hear = |from, check_id, is_confirmed| {
             round.record_answer(&LeadershipCheckResponse {
                 from,
-                question,
+                check_id,
                 is_confirmed,
             });
             round.supporters.clone()
@@ -404,9 +409,9 @@ mod tests {
     fn a_round_is_lost_when_no_majority_can_confirm_the_vote() {
         let three = members(&[&[1, 2, 3]]);
         let mut round = ReadBarrierRound::new(5, 1);
-        let denies = |from, question| LeadershipCheckResponse {
+        let denies = |from, check_id| LeadershipCheckResponse {
             from,
-            question,
+            check_id,
             is_confirmed: false,
         };
         round.record_answer(&denies(2, 5));

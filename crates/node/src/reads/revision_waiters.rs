@@ -56,15 +56,15 @@ impl RevisionWaiters {
         })
     }
 
-    /// Returns true if the caller has to start a task that wakes the readers waiting for a
-    /// revision. The task calls [`wake`](Self::wake) after each change until `wake` returns false.
-    /// Only the first caller gets true.
+    /// Claims the job of waking the readers. Returns false if a task already has it. After true,
+    /// the caller must start a task that calls [`wake`](Self::wake) after each change, until `wake`
+    /// returns false.
     pub(crate) fn start_following(&self) -> bool {
         !std::mem::replace(&mut self.0.lock().has_waker_task, true)
     }
 
     /// Wakes all readers whose revision this server has applied. Returns true if other readers
-    /// still wait.
+    /// still wait. After false, the calling task must end: the next reader starts a new one.
     pub(crate) fn wake(&self, applied: Revision) -> bool {
         let mut queue = self.0.lock();
         while let Some(reader) = queue.readers.first_entry()
@@ -80,6 +80,7 @@ impl RevisionWaiters {
     /// Wakes all waiting readers with an error, because this server will apply no further entries.
     pub(crate) fn end(&self) {
         let mut queue = self.0.lock();
+        // Dropping a reader's sender wakes it.
         queue.readers.clear();
         queue.has_waker_task = false;
     }

@@ -37,7 +37,8 @@ impl RaftNode {
     pub fn archive_epoch(&self) -> Result<Option<Epoch>, Fault> {
         let view = self.read()?;
         let epoch = (view.level()?, *self.parts().secrets.current().borrow());
-        Ok((view.setting_in_effect(DirectorySetting::LogArchive)? == 1).then_some(epoch))
+        let is_on = view.setting_in_effect(DirectorySetting::LogArchive)? == 1;
+        Ok(is_on.then_some(epoch))
     }
 
     /// Reads about `bytes_max` of the entries after a revision. `None` if they were truncated.
@@ -46,6 +47,7 @@ impl RaftNode {
         after: Revision,
         bytes_max: u64,
     ) -> Result<Option<AppliedEntries>, Fault> {
+        // Fetch the current cluster secret if this server is missing it, so that the result has it.
         let current = *self.parts().secrets.current().borrow();
         if let Some(current) = current {
             self.obtain_secret(current).await?;
@@ -78,8 +80,6 @@ impl RaftNode {
     ) -> Result<Option<AppliedEntries>, Fault> {
         let applied = self.read()?.position()?.applied.unwrap_or_default();
         let mut entries = Vec::new();
-        let mut last = after.0;
-        let mut history = None;
         if applied.index > after.0 {
             if !self.is_logged(applied)? {
                 return Ok(None);
@@ -92,9 +92,13 @@ impl RaftNode {
             if entries.first().is_none_or(|(at, _)| at.index != first) {
                 return Ok(None);
             }
-            last += entries.len() as u64;
-            history = self.read_history(last)?;
         }
+        let last = after.0 + entries.len() as u64;
+        let history = if entries.is_empty() {
+            None
+        } else {
+            self.read_history(last)?
+        };
         Ok(Some(AppliedEntries {
             entries,
             is_complete: last >= applied.index,
@@ -104,8 +108,8 @@ impl RaftNode {
         }))
     }
 
-    /// Whether the log has the applied entry. Right after a snapshot, it may still have entries
-    /// that were never committed instead.
+    /// Whether the log has the last applied entry. Right after a snapshot was installed, the log
+    /// may still have other entries, which were never committed.
     fn is_logged(&self, applied: RaftLogPosition) -> Result<bool, Fault> {
         let newest = self.read_log(applied.index..applied.index + 1)?.pop();
         Ok(newest.is_some_and(|(at, _)| at == applied))

@@ -86,8 +86,9 @@ impl CheckpointWriter {
         // `received` is the index of the snapshot from which the state was created, if any. The
         // entries up to it need not be in this server's log, so there is nothing to wait for.
         let received = self.store.durable().received.map(|at| at.index);
-        match self.store.last_sum() {
-            Some((applied, _)) if Some(applied) > received => {
+        let last_applied = self.store.last_sum().map(|(index, _)| index);
+        match last_applied {
+            Some(applied) if Some(applied) > received => {
                 self.synced_index.wait_synced(applied).await
             }
             Some(_) | None => Ok(()),
@@ -97,22 +98,25 @@ impl CheckpointWriter {
     /// Writes a checkpoint of the state with all changes so far.
     ///
     /// A server may apply an entry that a majority has synced before its own log is synced that
-    /// far. The checkpoint waits for this log. So a log that ends before the checkpoint has
-    /// certainly lost entries.
+    /// far. The checkpoint waits for that sync. So a log that ends before the checkpoint has lost
+    /// entries, unless the state came from a snapshot.
     pub(crate) async fn write(&self) -> Result<StatePosition, Fault> {
-        // The checkpoint waits twice for the log to be synced: first without the state's write
-        // lock, while entries are still applied, and then briefly with the lock.
         let checkpoint_guard = self.store.lock_checkpoint().await;
+        // Wait first without the write lock, so that entries are still applied. The second wait
+        // blocks them, but is short: it covers only those applied during the first.
         self.wait_for_log_sync().await?;
         let writer_guard = self.store.lock_writer().await;
         self.wait_for_log_sync().await?;
+        // Each guard moves into the step that needs it. So entries are applied again after `begin`,
+        // and the next checkpoint can start after `finish`.
         let store = Arc::clone(&self.store);
         let begin = move || {
             let _writer_guard = writer_guard;
             store.begin_checkpoint()
         };
-        let Self { store, threads, .. } = self.clone();
-        // A begun checkpoint must be finished, also if the caller is aborted.
+        let store = Arc::clone(&self.store);
+        let threads = Arc::clone(&self.threads);
+        // A task of its own finishes a begun checkpoint even if the caller is aborted.
         let task = tokio::spawn(async move {
             // `begin` fills the page cache. It runs on the thread that applies commands, because
             // the cache takes less memory if one thread allocates it.

@@ -102,41 +102,47 @@ pub(crate) async fn compare(parts: Arc<NodeParts>) {
                 names.join(", ")
             ),
             Verdict::Wrong(names) => {
-                let why = format!(
-                    "the state at revision {index} is not that of the majority ({})",
-                    names.join(", ")
-                );
-                match StateStore::rename_differing_state(&*parts.disk) {
-                    Ok(true) => {
-                        error!(
-                            event = "state_differs",
-                            revision = index,
-                            "{why}; this server is stopping; it keeps the state as \
-                             {DIFFERING_STATE} and will rebuild it at the next start; to list \
-                             changes that exist only in that file, run: quorid salvage \
-                             DATA_DIR/{DIFFERING_STATE}"
-                        );
-                        parts.fail(Fault::new(
-                            "comparing the state with the other servers",
-                            why,
-                        ));
-                    }
-                    // The file from an earlier mismatch still exists. Either replaying this
-                    // server's log reproduces the wrong state, or no admin has examined that file
-                    // yet.
-                    Ok(false) => {
-                        let what = format!(
-                            "{why}, and {DIFFERING_STATE} already holds a state from an earlier \
-                             mismatch"
-                        );
-                        error!(event = "state_differs", revision = index, "{what}");
-                        parts.local.registry.end(StartRefusal::Diverged { what });
-                    }
-                    Err(fault) => parts.fail(fault),
-                }
+                stop_with_wrong_state(&parts, index, &names);
                 return;
             }
         }
+    }
+}
+
+/// Stops this server, because its state after entry `index` differs from that of the servers in
+/// `majority`. Renames the state file if it can, so that the next start rebuilds the state.
+fn stop_with_wrong_state(parts: &NodeParts, index: u64, majority: &[String]) {
+    let why = format!(
+        "the state at revision {index} is not that of the majority ({})",
+        majority.join(", ")
+    );
+    match StateStore::rename_differing_state(&*parts.disk) {
+        Ok(true) => {
+            error!(
+                event = "state_differs",
+                revision = index,
+                "{why}; this server is stopping; it keeps the state as \
+                 {DIFFERING_STATE} and will rebuild it at the next start; to list \
+                 changes that exist only in that file, run: quorid salvage \
+                 DATA_DIR/{DIFFERING_STATE}"
+            );
+            parts.fail(Fault::new(
+                "comparing the state with the other servers",
+                why,
+            ));
+        }
+        // Nothing was renamed, because the file from an earlier mismatch still exists. Either
+        // replaying this server's log reproduces the wrong state, or no admin has examined that
+        // file yet.
+        Ok(false) => {
+            let what = format!(
+                "{why}, and {DIFFERING_STATE} already holds a state from an earlier \
+                 mismatch"
+            );
+            error!(event = "state_differs", revision = index, "{what}");
+            parts.local.registry.end(StartRefusal::Diverged { what });
+        }
+        Err(fault) => parts.fail(fault),
     }
 }
 
@@ -173,17 +179,17 @@ fn judge(
     voter_count: usize,
     answers: &[(String, StateRowHashSum)],
 ) -> Verdict {
-    let names = |matches: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
+    let names_where = |matches: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
         let matching = answers.iter().filter(|(_, sum)| matches(*sum));
         matching.map(|(name, _)| name.clone()).collect()
     };
-    let differing = names(&|sum| sum != own_sum);
+    let differing = names_where(&|sum| sum != own_sum);
     if differing.is_empty() || is_planted(PlantedBug::SumNotCompared) {
         return Verdict::Same;
     }
     let majority = voter_count / 2 + 1;
     for (_, other) in answers.iter().filter(|(_, sum)| *sum != own_sum) {
-        let same = names(&|sum| sum == *other);
+        let same = names_where(&|sum| sum == *other);
         if same.len() >= majority {
             return Verdict::Wrong(same);
         }
@@ -208,12 +214,13 @@ async fn ask(
     let request = proto::RowSumRequest { index };
     let answer = timeout(ANSWER_TIMEOUT, client.row_sum(request)).await;
     let sum = answer.ok()?.ok()?.into_inner().sum;
+    // A server without the checksum sends no bytes, which do not parse.
     let sum = StateRowHashSum::from_bytes(&sum).ok()?;
     Some((server.name.clone(), sum))
 }
 
 /// Answers another server that asks for the checksum of this server's state after a log entry.
-/// Waits for a short time until the entry is applied.
+/// Waits for a short time until the entry is applied. An empty `sum` means that it is unknown.
 pub(crate) async fn answer(
     raft: &RaftEngine,
     store: &DirectoryStore,
@@ -227,8 +234,9 @@ pub(crate) async fn answer(
         Ok::<_, Status>(())
     };
     let known = match timeout(APPLY_TIMEOUT, applied).await {
-        Ok(applied) => applied.map(|()| store.sum_at(index))?,
-        Err(_) => None,
+        Ok(Ok(())) => store.sum_at(index),
+        Ok(Err(stopped)) => return Err(stopped),
+        Err(_timed_out) => None,
     };
     let sum = known.map_or(Vec::new(), |sum| sum.to_bytes().to_vec());
     Ok(proto::RowSumResponse { sum })

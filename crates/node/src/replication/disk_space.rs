@@ -86,7 +86,7 @@ impl fmt::Display for DiskShortage {
         let low = self
             .low
             .iter()
-            .map(|(name, room)| format!("{name} has {room}"));
+            .map(|(name, space)| format!("{name} has {space}"));
         let silent = self
             .silent
             .iter()
@@ -179,23 +179,27 @@ enum VoterDisk {
     Silent,
 }
 
+/// For each other voter by server id, the time and the result of its last answer.
+type LastAnswers = BTreeMap<u64, (Instant, VoterDisk)>;
+
 /// Returns the reason to refuse commands that make the directory larger, if there is one. Full
 /// disks of a minority are no reason, because the other servers can commit without them.
 fn judge(voters: Vec<(String, VoterDisk)>) -> Option<DiskShortage> {
     let majority = voters.len() / 2 + 1;
     let with_room = voters
         .iter()
-        .filter(|(_, space)| matches!(space, VoterDisk::Room))
+        .filter(|(_, disk)| matches!(disk, VoterDisk::Room))
         .count();
     let mut low = Vec::new();
     let mut silent = Vec::new();
-    for (name, space) in voters {
-        match space {
+    for (name, disk) in voters {
+        match disk {
             VoterDisk::Room => {}
-            VoterDisk::Low(room) => low.push((name, room)),
+            VoterDisk::Low(space) => low.push((name, space)),
             VoterDisk::Silent => silent.push(name),
         }
     }
+    // Silent voters alone are no shortage: without a majority, nothing is committed anyway.
     (with_room < majority && !low.is_empty()).then_some(DiskShortage { low, silent })
 }
 
@@ -207,9 +211,7 @@ pub(crate) async fn watch_disks(
 ) {
     let peers = &parts.peers;
     let mut timer = ticker(CHECK_INTERVAL);
-    // For each other voter by server id, the time and the result of its last answer about free disk
-    // space.
-    let mut last_answers: BTreeMap<u64, (Instant, VoterDisk)> = BTreeMap::new();
+    let mut last_answers = LastAnswers::new();
     loop {
         timer.tick().await;
         let monitor = Arc::clone(&parts.local.disk_space);
@@ -222,47 +224,55 @@ pub(crate) async fn watch_disks(
         let others = voters.iter().filter(|(id, _)| *id != peers.this());
         let requests = others.map(|(id, server)| async { (*id, ask(peers, *id, server).await) });
         let answers = join_all(requests).await;
-        let now = Instant::now();
         last_answers.retain(|id, _| voters.iter().any(|(voter, _)| voter == id));
-        for (id, answer) in answers {
-            // A voter that never answered counts as having free disk space until it was silent for
-            // too long.
-            let initial = (now, VoterDisk::Room);
-            let last = last_answers.entry(id).or_insert(initial);
-            if let Some(space) = answer {
-                *last = (now, space);
-            }
-        }
+        record_answers(&mut last_answers, answers);
         let statuses = voters.iter().map(|(id, server)| {
-            let space = match last_answers.get(id) {
+            let disk = match last_answers.get(id) {
                 Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDisk::Silent,
-                Some((_, space)) => space.clone(),
+                Some((_, disk)) => disk.clone(),
                 // Every other voter has an entry, so this is the server itself.
                 None => classify(parts.local.disk_space.status()),
             };
-            (server.name.clone(), space)
+            (server.name.clone(), disk)
         });
         let current = judge(statuses.collect()).map(Arc::new);
         let before = shortage.send_replace(current.clone());
-        match (before, current) {
-            (None, Some(shortage)) => warn!(
-                event = "creates_refused",
-                "the cluster is rejecting new accounts, groups and members until a majority of the \
-                 servers have enough disk space; {shortage}"
-            ),
-            (Some(_), None) => info!(
-                event = "creates_accepted",
-                "a majority of the servers have enough disk space: the cluster accepts new \
-                 accounts, groups and members again"
-            ),
-            (Some(_), Some(_)) | (None, None) => {}
+        log_change(before.as_deref(), current.as_deref());
+    }
+}
+
+/// Records the answers of one round, in which `None` stands for a voter that did not answer.
+fn record_answers(last_answers: &mut LastAnswers, answers: Vec<(u64, Option<VoterDisk>)>) {
+    let now = Instant::now();
+    for (id, answer) in answers {
+        // A voter that has never answered counts as having room until `SILENCE_MAX` has passed.
+        let last = last_answers.entry(id).or_insert((now, VoterDisk::Room));
+        if let Some(disk) = answer {
+            *last = (now, disk);
         }
     }
 }
 
-fn classify(room: DiskSpace) -> VoterDisk {
-    if room.is_low {
-        VoterDisk::Low(room)
+/// Logs the beginning and the end of a shortage.
+fn log_change(before: Option<&DiskShortage>, current: Option<&DiskShortage>) {
+    match (before, current) {
+        (None, Some(shortage)) => warn!(
+            event = "creates_refused",
+            "the cluster is rejecting new accounts, groups and members until a majority of the \
+             servers have enough disk space; {shortage}"
+        ),
+        (Some(_), None) => info!(
+            event = "creates_accepted",
+            "a majority of the servers have enough disk space: the cluster accepts new \
+             accounts, groups and members again"
+        ),
+        (Some(_), Some(_)) | (None, None) => {}
+    }
+}
+
+fn classify(space: DiskSpace) -> VoterDisk {
+    if space.is_low {
+        VoterDisk::Low(space)
     } else {
         VoterDisk::Room
     }

@@ -37,25 +37,23 @@ impl DivergenceDetector {
     pub(crate) fn check_append(&self, request: &RaftAppendRequest) -> Result<(), Status> {
         let checkpoint = self.store.durable();
         let log = self.log.state();
+        // Both the log and the state's last checkpoint prove that an entry is committed.
         let committed = log.committed.max(checkpoint.applied);
-        // Check only commits after `checkpoint.received`, the position of the snapshot from which
-        // the state was created. A state that was fetched from another member may be newer than
-        // every leader that this server knows.
+        // Entries that this server only got in a snapshot (up to `received`) are not checked. A
+        // snapshot fetched from another member may be newer than every leader this server knows.
         let Some(committed) = committed.filter(|at| Some(*at) > checkpoint.received) else {
             return Ok(());
         };
         // A deposed leader may lack committed entries. The Raft engine refuses its messages.
-        if log
-            .vote
-            .is_some_and(|own| request.vote.leader_id.term < own.term)
-        {
+        let leader = wire::log_vote(&request.vote);
+        let is_deposed = log.vote.is_some_and(|own| leader.term < own.term);
+        if is_deposed {
             return Ok(());
         }
-        // Two leaders of one term give the same positions to different entries.
-        let leader = wire::log_vote(&request.vote);
-        if log.vote.is_some_and(|own| are_rival_leaders(own, leader))
-            && committed.term == leader.term
-        {
+        // Two leaders of one term give the same positions to different entries, so comparing
+        // positions would miss this case.
+        let has_rival = log.vote.is_some_and(|own| are_rival_leaders(own, leader));
+        if has_rival && committed.term == leader.term {
             return Err(self.stop(format!(
                 "entry {} of term {} is committed here, but that term now has a second leader",
                 committed.index, committed.term
@@ -96,13 +94,15 @@ impl DivergenceDetector {
     }
 }
 
-/// Whether a majority has elected each of two servers in the same term.
+/// Whether a majority has elected each of two servers in the same term. A vote is `committed` once
+/// its candidate has won.
 fn are_rival_leaders(one: StoredRaftVote, other: StoredRaftVote) -> bool {
     one.committed && other.committed && one.term == other.term && one.candidate != other.candidate
 }
 
 /// Whether one log can have entries at both positions. Terms never decrease in a log.
 fn can_share_log(one: RaftLogPosition, other: RaftLogPosition) -> bool {
+    // Positions are ordered by term first, so the entry of a later term needs a higher index.
     let earlier = one.min(other);
     let later = one.max(other);
     earlier.term == later.term || earlier.index < later.index

@@ -1,4 +1,4 @@
-//! Data of the member registry: the members of the cluster, as in this server's log and in messages
+//! What this server knows about the members of the cluster, from its own log and from the messages
 //! of other servers.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,23 +99,15 @@ impl RegistryData {
     }
 
     /// Adds to what a member is known to have acknowledged. Returns true if this reveals a new
-    /// start of the member.
+    /// start of the member. Each start has a number (`starts`) and a random `mark`.
     pub(super) fn merge_acknowledged(&mut self, id: u64, reported: ExpectedProgress) -> bool {
         let known = self.acknowledged.entry(id).or_default();
-        let before = *known;
-        // A report supersedes another if it has a log entry from a later term than the other's last
-        // vote. Each start of a member has a number (`starts`) and a random `mark`.
-        // `has_other_start` finds two marks for one number, which means that the data directory was
-        // copied.
+        let mark_before = known.mark;
         if supersedes(&reported, known) {
+            // The member has since stored an entry of a later term, so it has caught up with a
+            // leader and what it acknowledged before no longer matters.
             *known = reported;
-        } else if !supersedes(known, &reported)
-            && !has_other_start(&reported, known)
-            && !has_other_start(known, &reported)
-        {
-            // Merge only compatible reports. A report from an older copy of the member's data
-            // directory must neither overwrite the progress that exposes the copy, nor raise the
-            // recorded term.
+        } else if can_merge(known, &reported) {
             if reported.starts > known.starts {
                 known.starts = reported.starts;
                 known.mark = reported.mark;
@@ -125,6 +117,16 @@ impl RegistryData {
             known.index = known.index.max(reported.index);
             known.committed_term = known.committed_term.max(reported.committed_term);
         }
-        known.mark != before.mark
+        known.mark != mark_before
     }
+}
+
+/// Whether a report may add to the known progress. A report from an older copy of the member's data
+/// directory may not: it would overwrite the progress that exposes the copy, or raise the recorded
+/// term.
+fn can_merge(known: &ExpectedProgress, reported: &ExpectedProgress) -> bool {
+    let is_outdated = supersedes(known, reported);
+    // Two marks for the same start number mean that the data directory was copied.
+    let is_copy = has_other_start(reported, known) || has_other_start(known, reported);
+    !is_outdated && !is_copy
 }

@@ -1,7 +1,7 @@
 //! The handlers of the peer RPCs, and the checks of their messages.
 //!
-//! A handler that begins with `engine`, `node_for` or `node_for_secrets` thereby checks that the
-//! caller may use it. The messages are documented in `proto/peer.proto`.
+//! `self.engine`, `self.node_for` and `self.node_for_secrets` also authorize the caller, so some
+//! handlers call one and discard its result. The messages are documented in `proto/peer.proto`.
 
 use std::{
     pin::Pin,
@@ -50,24 +50,24 @@ impl Peer for PeerService {
         &self,
         request: Request<proto::HelloRequest>,
     ) -> Result<Response<proto::HelloResponse>, Status> {
-        let peer = caller_name(&request);
+        let certificate_name = caller_name(&request);
         let hello = request.get_ref();
-        if peer.is_some_and(|name| name != hello.name) {
+        if certificate_name.is_some_and(|name| name != hello.name) {
             return Err(Status::permission_denied(
                 "the name in the request does not match the name in the certificate",
             ));
         }
         self.check_addressee(&hello.to)?;
         self.note_caller(request.metadata());
-        // A greeting message is answered even if its sender is no member, so the result of `admit`
+        // This request is answered even if its sender is no member, so the result of `admit`
         // is ignored. The call only records a member's progress, or logs why the sender is refused.
         if let Ok(caller) = introduction(request.metadata())
-            && let Some(name) = peer
+            && let Some(name) = certificate_name
         {
             drop(self.local.registry.admit(&caller, name));
         }
         let identity = self.local.identity.known().clone().unwrap_or_default();
-        // In the response, 0 stands for an unknown server.
+        // The server ids of the leader and of the caller. In the response, 0 stands for unknown.
         let mut leader_id = 0;
         let mut asker_id = 0;
         if let Some(running) = self.local.running.get() {
@@ -130,19 +130,19 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::AppendStreamStream>, Status> {
         let (running, from) = self.engine(&request)?;
         let raft = running.raft.clone();
-        // The stream of append requests ends at a connection error or an invalid message. The
-        // leader then opens a new stream and continues after the last response.
         let contact = Arc::clone(&self.local.contact);
-        let engine = raft.clone();
+        let raft_for_checks = raft.clone();
         let supports = self.local.supports;
         let divergence = running.divergence.clone();
+        // The stream of append requests ends at a connection error or an invalid message. The
+        // leader then opens a new stream and continues after the last response.
         // `scan` keeps no state here: it only ends the stream at the first `None`.
         let requests = request.into_inner().scan((), move |(), message| {
             let request = message.and_then(|message| {
                 let request = decode_append(message, supports)?;
-                check_vote(&engine, from, &request.vote)?;
+                check_vote(&raft_for_checks, from, &request.vote)?;
                 divergence.check_append(&request)?;
-                contact.record_message(&engine, &request);
+                contact.record_message(&raft_for_checks, &request);
                 Ok(request)
             });
             std::future::ready(request.ok())
@@ -220,10 +220,10 @@ impl Peer for PeerService {
         let mut response = raft.pre_vote(request).await.or_unavailable()?;
         // Servers take turns to start elections. This server may deny a pre-vote that the engine
         // has granted, if it has the better claim to be the candidate.
-        let has_later_turn = from > self.local.registry.id();
+        let candidate_is_later = from > self.local.registry.id();
         self.local
             .succession
-            .judge_pre_vote(has_later_turn, candidate_log, &mut response);
+            .judge_pre_vote(candidate_is_later, candidate_log, &mut response);
         Ok(Response::new(vote_response(&response)))
     }
 
@@ -236,8 +236,9 @@ impl Peer for PeerService {
         let mut request = vote_request(message)?;
         check_vote(raft, from, &request.vote)?;
         if message.leadership_transfer {
-            // A term has one leader, so the handover comes from the leader of the previous term. It
-            // must not override the lease of any other leader.
+            // A handover overrides the lease of the leader that hands over, but the message does
+            // not name that leader. It led the term before the candidate's, so this server's own
+            // vote stands for it only if it is from that term. No other lease is overridden.
             let own_vote = raft.server_metrics().pick(|now| now.vote);
             if own_vote.leader_id.term + 1 == request.vote.leader_id.term {
                 request.leadership_transfer_from = Some(own_vote);
@@ -412,6 +413,7 @@ impl Peer for PeerService {
     ) -> Result<Response<proto::ReturnLeaseResponse>, Status> {
         let node = self.node_for(&request)?;
         let caller = introduction(request.metadata())?;
+        // `starts` identifies the process, so a late message does not end the next one's lease.
         let starts = caller.own.unwrap_or_default().starts;
         node.parts().leases.release(caller.from, starts);
         Ok(Response::new(proto::ReturnLeaseResponse {}))
@@ -438,7 +440,8 @@ impl Peer for PeerService {
     }
 }
 
-/// Returns an error if a Raft vote is not the sender's own, or if its term is implausibly high.
+/// Checks the Raft vote in a request from server `from`. A candidate or leader sends only its vote
+/// for itself, so a vote for another server is an error. So is an implausibly high term.
 fn check_vote(raft: &RaftEngine, from: u64, vote: &RaftVote) -> Result<(), Status> {
     let term = vote.leader_id.term;
     let candidate = vote.leader_id.voted_for;
@@ -479,7 +482,7 @@ fn decode_append(
 /// Streams the whole directory state as a snapshot to a member that asks for it.
 async fn snapshot_for(
     running: &RunningRaftEngine,
-    peer: Option<&str>,
+    certificate_name: Option<&str>,
 ) -> Result<impl Stream<Item = proto::SnapshotPart> + Send + use<>, Status> {
     let store = Arc::clone(&running.store);
     let reader = running.threads.run_in_pool(move || store.snapshot()).await;
@@ -489,7 +492,7 @@ async fn snapshot_for(
         let mut members = meta.last_membership.membership().nodes();
         members.any(|(_, member)| member.server.name == name)
     };
-    if peer.is_some_and(|name| !is_member(name)) {
+    if certificate_name.is_some_and(|name| !is_member(name)) {
         return Err(Status::permission_denied(
             "only members may fetch the state",
         ));
@@ -499,9 +502,11 @@ async fn snapshot_for(
     let progress = Arc::new(AtomicU64::new(0));
     let threads = Arc::clone(&running.threads);
     let parts = snapshot_parts(head, reader, threads, Arc::clone(&progress));
+    // The stream ends early if the member stops reading it.
     Ok(parts.take_until(Box::pin(stalled(progress))))
 }
 
+/// Decodes a request for a vote or a pre-vote. `leadership_transfer` is left to the `vote` handler.
 pub(crate) fn vote_request(message: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, Status> {
     let last = message.last_log_id.map(wire::log_id_from);
     Ok(VoteRequest::new(wire::vote_from(message.vote)?, last))

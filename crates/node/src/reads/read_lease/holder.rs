@@ -1,4 +1,7 @@
 //! The holder's side: renews this server's lease, and decides whether a read may use it.
+//!
+//! While the lease is valid, this server serves reads without asking the leader, provided that it
+//! has applied the lease's minimum revision (`floor`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,12 +21,15 @@ const INTERVAL_MIN: Duration = Duration::from_millis(25);
 /// Time after the end of a lease in which a request that began with it may still run.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
+/// One moment, by the monotonic clock and by the wall clock.
+type ClockReadings = (Instant, Time);
+
 /// The lease that this server holds.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct OwnLease {
     /// Expiry by the monotonic and by the wall clock; the earlier one applies. The monotonic clock
     /// stops while the host is suspended, and the wall clock can be set back.
-    expiry: Option<(Instant, Time)>,
+    expiry: Option<ClockReadings>,
     /// The revision that this server must have applied before it serves a read with the lease.
     floor: Revision,
     /// Whether this process has permanently stopped using leases.
@@ -31,14 +37,15 @@ pub(super) struct OwnLease {
 }
 
 impl OwnLease {
-    /// Stores a lease, counting its length from the time at which it was requested.
-    fn renew(&mut self, (instant, time): (Instant, Time), lease: Lease) {
+    /// Stores a lease, counting its length from the time at which it was requested. The length is
+    /// cut by a margin for clock drift. A refused lease has length zero, so it is never valid.
+    fn renew(&mut self, (instant, time): ClockReadings, lease: Lease) {
         self.floor = self.floor.max(lease.floor);
         let length = lease.length - margin(lease.length);
         self.expiry = Some((instant + length, time.after(length.as_millis() as u64)));
     }
 
-    fn is_valid(&self, (instant, time): (Instant, Time)) -> bool {
+    fn is_valid(&self, (instant, time): ClockReadings) -> bool {
         let Some((end_instant, end_time)) = self.expiry else {
             return false;
         };
@@ -47,7 +54,7 @@ impl OwnLease {
 }
 
 impl Leases {
-    fn now(&self) -> (Instant, Time) {
+    fn now(&self) -> ClockReadings {
         (self.clock.monotonic(), self.clock.now())
     }
 
@@ -67,20 +74,22 @@ pub(crate) async fn renew(
     while !leases.own_lease.lock().is_returned {
         let length = leases.length();
         if length.is_zero() {
+            // Leases are off.
             leases.switched_on.notified().await;
             continue;
         }
         let began = Instant::now();
-        let state = Arc::clone(&cluster.borrow_and_update());
+        let observed = Arc::clone(&cluster.borrow_and_update());
         let requested_at = leases.now();
         if let Some(node) = node.upgrade()
-            && let Some(lease) = node.ask_for_lease(&state).await
+            && let Some(lease) = node.ask_for_lease(&observed).await
         {
             leases.own_lease.lock().renew(requested_at, lease);
         }
         let next = began + (length / RENEWALS).max(INTERVAL_MIN);
-        // Renew at `next`, or earlier if the cluster changes, for example to a new leader.
-        if let Ok(Err(_stopped)) = timeout_at(next, cluster.changed()).await {
+        // Renew at `next`, or earlier if the cluster changes, for example to a new leader. The
+        // channel closes when the node stops.
+        if let Ok(Err(_closed)) = timeout_at(next, cluster.changed()).await {
             return;
         }
     }
@@ -97,7 +106,8 @@ impl RaftNode {
         } else {
             own_lease.floor
         };
-        (own_lease.is_valid(leases.now()) && !self.parts().own_clock.is_wrong()).then_some(floor)
+        let is_usable = own_lease.is_valid(leases.now()) && !self.parts().own_clock.is_wrong();
+        is_usable.then_some(floor)
     }
 
     /// Whether a running request may have used a lease. Logins are acknowledged without waiting for
@@ -123,6 +133,7 @@ impl RaftNode {
         }
     }
 
+    /// Requests a lease from the leader, which may be this server. `None` if the request fails.
     async fn ask_for_lease(&self, state: &ObservedCluster) -> Option<Lease> {
         if state.leads() {
             return self

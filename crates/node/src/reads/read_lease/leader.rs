@@ -23,7 +23,8 @@ use crate::{
 const PAUSE: Duration = Duration::from_millis(25);
 
 impl RaftNode {
-    /// Grants a lease to the member in `renewal`, or to this server if that is `None`.
+    /// Grants a lease to the member in `renewal`, or to this server if that is `None`. A lease of
+    /// length zero is a refusal: leases are off, or suspended for this member.
     pub(crate) async fn grant_lease(
         &self,
         renewal: Option<Renewal>,
@@ -36,6 +37,7 @@ impl RaftNode {
         let mut ledger = leases.ledger.lock();
         let now = leases.clock.monotonic();
         if let Some(Renewal { member, floor, .. }) = &renewal {
+            // A renewal also reports the floor that its sender has now.
             ledger.confirm(member.id, *floor);
             if leases.suspensions.lock().is_suspended(member.id, now) {
                 return Ok(Lease {
@@ -47,9 +49,12 @@ impl RaftNode {
         Ok(ledger.grant(now, renewal, written))
     }
 
-    /// Waits until every lease covers the changes that this server has applied as the leader. Takes
-    /// at most the length of a lease plus its margin. Also works after losing leadership, because
-    /// the leases of later leaders cover these changes.
+    /// Called by the leader before it acknowledges a command other than a login, or confirms a
+    /// `Freshness::Settled` read. Notifies the holders, and waits until every lease covers the last
+    /// applied change or has expired. Takes at most the length of a lease plus its margin.
+    ///
+    /// Also works after losing leadership. A later leader has applied the change by the time that
+    /// its read barrier lets it grant a lease, so each of its leases covers the change.
     pub(crate) async fn await_holders(&self) {
         let leases = &self.parts().leases;
         let Some(pending) = leases.ledger.lock().pending(leases.clock.monotonic()) else {
@@ -60,14 +65,16 @@ impl RaftNode {
             join_all(holders.map(|holder| self.await_holder(holder, pending.revision))).await;
             // Earlier leaders may have granted leases that this server does not know of, so it can
             // only wait until they have expired.
-            self.wait_while(pending.unknown_end, || true).await;
+            self.wait_until(pending.earlier_terms_end).await;
         };
         wait.boxed().await;
     }
 
-    /// Waits until every lease covers the changes that this server has exposed to readers. A
-    /// request that finds its change already made calls this before it reports success. Without a
-    /// leader, waits until these leases expire.
+    /// Called on any server by a request that finds its change already made, before it reports
+    /// success. That success acknowledges the earlier change, which a lease may not cover yet.
+    ///
+    /// Has the leader wait for the holders. If that fails or takes too long, as without a leader,
+    /// waits until the leases that may be missing the change have expired.
     pub async fn await_settled(&self) {
         let leases = &self.parts().leases;
         let Some(end) = leases
@@ -81,7 +88,7 @@ impl RaftNode {
             tokio::select! {
                 biased;
                 Ok(()) = self.read_barrier_anywhere(IfNotLeader::Forward, Freshness::Settled) => {}
-                () = self.wait_while(end, || true) => {}
+                () = self.wait_until(end) => {}
             }
         };
         wait.boxed().await;
@@ -98,6 +105,8 @@ impl RaftNode {
         let began = self.parts().leases.clock.monotonic();
         let lacks_revision = || ledger.lock().lacks(*id, revision);
         let notify = async {
+            // Waiting changes take turns. A message carries the newest change, so those that are
+            // next in line often have nothing left to send.
             let _send_guard = holder.send_lock.lock().await;
             while lacks_revision() {
                 let floor = ledger.lock().last_change();
@@ -110,6 +119,8 @@ impl RaftNode {
                 }
             }
         };
+        // The first branch ends the wait if the lease expires, is returned or is confirmed by a
+        // renewal, even while `notify` is stuck on an unresponsive holder.
         tokio::select! {
             biased;
             () = self.wait_while(holder.end, lacks_revision) => {}
@@ -143,7 +154,12 @@ impl RaftNode {
         }
     }
 
-    /// Waits while a condition holds, but not beyond `end` on the clock of the leases.
+    /// Sleeps until `end` on the clock of the leases.
+    async fn wait_until(&self, end: Instant) {
+        self.wait_while(end, || true).await;
+    }
+
+    /// Polls while a condition holds, but not beyond `end` on the clock of the leases.
     async fn wait_while(&self, end: Instant, condition: impl Fn() -> bool) {
         let clock = &self.parts().leases.clock;
         while condition() && clock.monotonic() < end {

@@ -1,15 +1,16 @@
 //! Tracks the leases that may be missing a change, and when they expire. Reads no clock: all times
 //! are arguments.
 //!
-//! **Invariant:** a lease that is missing an entry began before this server applied that entry;
-//! otherwise the read barrier of its grant would have seen the entry. This bounds the expiry of
-//! leases from earlier leaders and earlier settings, which are not recorded here: such a lease
-//! has expired at the latest one lease length, plus `margin`, after this server applied the entry.
-//!
 //! A read lease lets a server, its *holder*, answer reads without asking the leader. So a change is
 //! acknowledged only when each lease includes it or has expired. The *floor* of a lease is the
-//! revision that its holder must have applied before it answers a read. `margin` allows for clocks
-//! that run at different rates.
+//! revision that its holder must have applied before it answers a read.
+//!
+//! **Invariant:** a lease that is missing an entry began before this server applied that entry. A
+//! later request passes a read barrier that sees the entry, so its floor includes the entry.
+//!
+//! So a lease without the entry has expired one lease length, plus the margin, after this server
+//! applied the entry. This also holds for leases from earlier leaders and earlier settings, which
+//! are not recorded here.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -70,7 +71,7 @@ pub(super) struct Pending {
     pub(super) revision: Revision,
     /// Time by which the leases of earlier terms, whose holders this server may not know, have
     /// expired or include `revision`.
-    pub(super) unknown_end: Instant,
+    pub(super) earlier_terms_end: Instant,
     /// The holders to wait for. Later renewals include `revision`, so they do not extend these
     /// expiry times.
     pub(super) holders: Vec<Holder>,
@@ -102,7 +103,7 @@ impl Ledger {
     /// snapshot. Assumes the worst case: that the last entry reduced the lease length from its
     /// maximum.
     pub(super) fn opened(&mut self, now: Instant, revision: Revision, length: Duration) {
-        let end = now + LENGTH_MAX + margin(LENGTH_MAX);
+        let end = expiry(now, LENGTH_MAX);
         self.length = length;
         self.earlier_lengths_expired_at = end;
         self.last_change = revision;
@@ -121,7 +122,7 @@ impl Ledger {
         // the length from before the entry.
         let end = self
             .earlier_lengths_expired_at
-            .max(now + self.length + margin(self.length));
+            .max(expiry(now, self.length));
         if self.length != length {
             self.length = length;
             self.earlier_lengths_expired_at = end;
@@ -139,18 +140,19 @@ impl Ledger {
 
     /// Grants a lease; the caller must have passed a read barrier. `renewal` is `None` for the
     /// leader's own lease, which is not tracked because the leader applies a change before it
-    /// acknowledges it.
+    /// acknowledges it. `written` is at least every revision that this server has shown to readers.
     pub(super) fn grant(
         &mut self,
         now: Instant,
         renewal: Option<Renewal>,
-        applied: Revision,
+        written: Revision,
     ) -> Lease {
-        let floor = applied.max(self.last_change);
-        let end = now + self.length + margin(self.length);
+        let floor = written.max(self.last_change);
+        let end = expiry(now, self.length);
         self.holders.retain(|_, holder| now < holder.end);
         if let Some(Renewal { member, starts, .. }) = renewal {
-            // Keep the floor of an existing lease, because this response may never arrive.
+            // A holder with an unexpired lease keeps its recorded floor, because this response may
+            // never arrive. A new holder gets its lease and its floor together.
             let holder = self.holders.entry(member.id).or_insert_with(|| Holder {
                 member,
                 end,
@@ -183,11 +185,14 @@ impl Ledger {
     /// Records that a process has returned its lease. A delayed message must not end the lease of
     /// the server's next process.
     pub(super) fn release(&mut self, server: u64, starts: u64) {
-        if let Some(holder) = self.holders.get_mut(&server) {
-            holder.is_returned |= holder.starts == starts;
+        if let Some(holder) = self.holders.get_mut(&server)
+            && holder.starts == starts
+        {
+            holder.is_returned = true;
         }
     }
 
+    /// Whether a server has an unreturned lease whose confirmed floor is below `revision`.
     pub(super) fn lacks(&self, server: u64, revision: Revision) -> bool {
         self.holders
             .get(&server)
@@ -206,7 +211,8 @@ impl Ledger {
             .then_some(self.stale_leases_expired_at)
     }
 
-    /// The leases that may lack the last change, if there are any.
+    /// What an acknowledgement of the last change must wait for: known holders that lack it, and
+    /// the unknown leases of earlier terms. `None` if it need not wait.
     pub(super) fn pending(&self, now: Instant) -> Option<Pending> {
         let lacking = self
             .holders
@@ -222,15 +228,21 @@ impl Ledger {
             .filter(|holder| now < holder.end)
             .collect();
         // A lease of an earlier term is a risk only while it can be both valid and stale.
-        let unknown_end = self
+        let earlier_terms_end = self
             .earlier_terms_expired_at
             .min(self.stale_leases_expired_at);
-        (now < unknown_end || !holders.is_empty()).then_some(Pending {
+        (now < earlier_terms_end || !holders.is_empty()).then_some(Pending {
             revision: self.last_change,
-            unknown_end,
+            earlier_terms_end,
             holders,
         })
     }
+}
+
+/// The time by which a lease that began no later than `now` has expired. The margin allows for
+/// clocks that run at different rates.
+fn expiry(now: Instant, length: Duration) -> Instant {
+    now + length + margin(length)
 }
 
 #[cfg(test)]
@@ -293,7 +305,7 @@ mod tests {
             .holders
             .iter()
             .map(|holder| holder.end)
-            .fold(pending.unknown_end, Instant::max);
+            .fold(pending.earlier_terms_end, Instant::max);
         Some((end - start).as_millis())
     }
 
