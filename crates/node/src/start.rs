@@ -1,4 +1,9 @@
 //! Startup of a server: opens its data directory, finds its cluster and starts the Raft engine.
+//!
+//! `become_member` has the steps in order: `open_data`, `prepare_state` and `start_engine`.
+//!
+//! *Old data* is a state below the oldest feature level that this version serves. The other members
+//! may then still run a release with which this one cannot share a cluster.
 
 pub(crate) mod bootstrap;
 pub(crate) mod fetch_state;
@@ -196,14 +201,15 @@ impl StartingClusterNode {
         );
         let data = self.open_data(&dialer).await?;
         let identity = &data.identity;
-        // Record this start. From here on, calls to other members carry this server's id and
-        // progress.
         let registry = &local.registry;
+        // Count this start on disk, together with its mark: a random number that identifies it.
+        let starts = local.identity.begin(registry.mark())?;
+        // From here on, calls to other members carry this server's id and progress.
         registry.begin(OwnIdentity {
             cluster_id: identity.cluster_id.clone(),
             id: identity.server_id,
             server: config.own.clone(),
-            starts: local.identity.begin(registry.mark())?,
+            starts,
             durable: progress_reader(Arc::clone(&data.log), Arc::clone(&data.store), local),
         });
         let peers = PeerClientFactory::new(
@@ -256,6 +262,8 @@ impl StartingClusterNode {
         )
         .await?;
         let identity = enlistment.identity;
+
+        // Open the state, and read the cluster secrets.
         let disk = Arc::clone(&seams.disk);
         let options = config.store.clone();
         let open = move || fetch_state::open(&disk, &options);
@@ -264,6 +272,8 @@ impl StartingClusterNode {
         let disk = Arc::clone(&seams.disk);
         let read = move || secret_store::read(&*disk);
         let secrets = seams.threads.run_in_pool(read).await?;
+
+        // Only a state that has applied an entry is checked for its feature level.
         let level = store.level()?;
         let supports = config.supports;
         if store.durable().applied.is_some() && level > supports {
@@ -318,8 +328,6 @@ impl StartingClusterNode {
         fetch_state::truncate_superseded(&*data.log, &data.store)
             .await
             .or_fault("truncating the log")?;
-        // Old data is below the oldest feature level that this version serves. The other members
-        // may then still run a release with which this one cannot share a cluster.
         let may_have_old_data =
             match old_data::stored_level(&data.store, &data.log, &self.seams.threads).await? {
                 Some(level) => level < config.oldest_served(),
@@ -388,7 +396,9 @@ impl StartingClusterNode {
         )
         .await
         .or_fault("starting the engine")?;
+        // As the leader, this server learns the progress of its followers from the engine.
         local.registry.follow(raft.clone());
+        // From here on, the peer service answers the Raft messages of other servers.
         service.open(
             raft.clone(),
             Arc::clone(&log),
@@ -428,6 +438,7 @@ impl StartingClusterNode {
             fault,
         });
         let node = RaftNode::run(parts, role_filter, &identity.cluster_id, may_have_old_data);
+        // From here on, it also answers the requests that followers forward.
         service.attach_node(&node);
         Ok(node)
     }
@@ -473,15 +484,16 @@ fn progress_reader(
         let applied = store.durable().applied;
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
         let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
-        let term = last_vote.persisted_term().max(term_at_start);
+        let vote_term = last_vote.persisted_term().max(term_at_start);
+        // The term of the last log entry counts, up to the term of the last vote, because that
+        // entry may be committed although this server has not learned it, or has forgotten it in a
+        // crash.
+        let log_term = term_of(log.last).min(vote_term);
         DurableProgress {
-            term,
+            term: vote_term,
             last_index: index(log.last).max(index(applied)),
             committed: index(applied),
-            // The term of the last log entry counts, up to the term of the last vote, because that
-            // entry may be committed although this server has not learned it, or has forgotten it
-            // in a crash.
-            entry_term: term_of(log.last).min(term).max(term_of(applied)),
+            entry_term: log_term.max(term_of(applied)),
         }
     })
 }
@@ -507,7 +519,8 @@ async fn form(
 }
 
 impl RaftNode {
-    /// Starts the background tasks. `role_filter` is the future from [`RoleWatch::new`].
+    /// Starts the background tasks. `role_filter` is the future that keeps `parts.role` up to date.
+    /// It completes when the engine stops, which is how `watch_engine` learns of that.
     fn run(
         parts: Arc<NodeParts>,
         role_filter: impl Future<Output = ()> + Send + 'static,
@@ -542,6 +555,7 @@ impl RaftNode {
         // The task that asks voters runs on a thread for client connections, so that readers on
         // that thread need not wait for another thread.
         tasks.spawn_on(rounds, &parts.threads.connection_runtime());
+        // The last tasks need the node, which in turn owns the supervisor of all tasks.
         let inner = Arc::new_cyclic(|node| {
             let weak = || WeakNode(node.clone());
             tasks.spawn(stall::watch(weak()));

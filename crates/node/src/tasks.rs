@@ -1,6 +1,9 @@
 //! Background tasks of a server in the cluster, such as checkpoints and checks of its disk.
 //!
 //! A *checkpoint* makes the applied state durable. A task stops the server with `parts.fail`.
+//!
+//! `run_in_pool` wraps the result of its work in another one, which is an error if the work has
+//! panicked or the server shuts down. `pick` copies a value out of the engine's current metrics.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -84,7 +87,7 @@ pub(super) async fn make_checkpoints(parts: Arc<NodeParts>) {
                 );
             }
             // `watch_state` stops the server, after it has renamed the file.
-            Err(_) if store.damaged().now_or_never().is_some() => return,
+            Err(_) if is_state_damaged(&parts) => return,
             Err(error) => {
                 error!(event = "fault", %error, "a checkpoint failed");
                 parts.fail(error);
@@ -113,6 +116,7 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
             let effective = Arc::clone(&now.membership_config);
             (effective, Arc::clone(&now.committed_membership_config))
         });
+        // Update the members in memory, then save them in the identity file.
         registry.note_members(&effective, &committed);
         let (member_as_of, members) = registry.identity_members();
         let registered = members.iter().find(|member| member.name == configured.name);
@@ -140,7 +144,7 @@ pub(super) async fn note_members(parts: Arc<NodeParts>) {
 }
 
 /// Writes new addresses of members to the log once this server leads. An admin has set the
-/// addresses while all servers were stopped.
+/// addresses while all servers were stopped. The task ends when the log has all of them.
 pub(super) async fn commit_moves(parts: Arc<NodeParts>) {
     let mut role = parts.role.clone();
     loop {
@@ -154,14 +158,14 @@ pub(super) async fn commit_moves(parts: Arc<NodeParts>) {
         });
         if leads {
             let nodes = members.membership().nodes();
-            let moved: BTreeMap<u64, RaftMember> = nodes
+            let updated: BTreeMap<u64, RaftMember> = nodes
                 .filter_map(|(id, known)| {
                     let server = moved.get(id)?.clone();
                     let level = known.level;
                     Some((*id, RaftMember { server, level }))
                 })
                 .collect();
-            let change = ChangeMembers::SetNodes(moved);
+            let change = ChangeMembers::SetNodes(updated);
             match parts
                 .raft
                 .change_membership(change, /* retain */ true)
@@ -176,7 +180,7 @@ pub(super) async fn commit_moves(parts: Arc<NodeParts>) {
                 Err(error) => debug!("the members' new addresses are not in the log yet: {error}"),
             }
         }
-        if let Ok(Err(_)) = timeout(MOVES_RETRY, role.changed()).await {
+        if let Ok(Err(_engine_stopped)) = timeout(MOVES_RETRY, role.changed()).await {
             return;
         }
     }
@@ -226,6 +230,8 @@ pub(super) async fn scrub(parts: Arc<NodeParts>) {
     loop {
         timer.tick().await;
         let state = Arc::clone(store);
+        // The closure takes the progress to the pool, and hands it back as `rest`. `done` means
+        // that this pass has reached the end of the state.
         let read = move || scrub.advance(&state, SCRUB_BYTES).map(|done| (done, scrub));
         let Ok(Ok((done, rest))) = parts.threads.run_in_pool(read).await else {
             return;
@@ -252,6 +258,11 @@ pub(super) async fn watch_state(parts: Arc<NodeParts>) {
         error!(event = "fault", %error, "could not rename the damaged state file");
     }
     parts.fail(damage);
+}
+
+/// Whether damage has been found in the state so far. Does not wait.
+fn is_state_damaged(parts: &NodeParts) -> bool {
+    parts.store.damaged().now_or_never().is_some()
 }
 
 /// Stops this server when its data directory is removed or replaced. Everything that the server
@@ -286,7 +297,7 @@ pub(super) async fn watch_data_directory(parts: Arc<NodeParts>) {
 pub(super) async fn watch_engine(parts: Arc<NodeParts>, stopped: impl Future<Output = ()>) {
     stopped.await;
     // The Raft engine has stopped because the state is damaged, which `watch_state` reports.
-    if parts.store.damaged().now_or_never().is_some() {
+    if is_state_damaged(&parts) {
         return;
     }
     let state = parts.raft.metrics().pick(|now| now.running_state.clone());

@@ -2,6 +2,13 @@
 //!
 //! An *API* is a resource server that is registered in the directory. An *M2M app* is a client that
 //! gets tokens for itself, without a user.
+//!
+//! A token has one of three formats:
+//!
+//! - For the userinfo endpoint: that endpoint is its audience.
+//! - For an API: it has [`ApiClaims`], and always the claim `rev`.
+//! - Keycloak's, for apps that were set up for Keycloak: it has [`KeycloakClaims`], and always the
+//!   claim `typ`.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -140,15 +147,13 @@ impl OauthAccessTokenClaims {
             (None, Some([only])) => json!(only),
             (None, Some(several)) => json!(several),
         };
-        // `to_map` leaves out null values, so a `None` omits its claim. `account_id` is omitted if
-        // it equals `sub`.
+        let account_id = (self.account_id != self.subject).then_some(&self.account_id);
+        let confirmation = self.key.as_ref().map(|key| json!({ "jkt": key }));
+        // `to_map` leaves out null values, so a `None` omits its claim.
         to_map(vec![
             ("iss", json!(issuer.as_str())),
             ("sub", json!(self.subject)),
-            (
-                "account_id",
-                json!(Some(&self.account_id).filter(|id| **id != self.subject)),
-            ),
+            ("account_id", json!(account_id)),
             ("aud", audience),
             ("typ", json!(keycloak.map(|_| self.token_type()))),
             ("azp", json!(keycloak.map(|_| &self.client_id))),
@@ -163,10 +168,7 @@ impl OauthAccessTokenClaims {
             ("act", json!(api.and_then(|api| api.actor.as_ref()))),
             ("acr", json!(login.map(|login| &login.acr))),
             ("auth_time", json!(login.map(|login| login.time_ms / 1_000))),
-            (
-                "cnf",
-                json!(self.key.as_ref().map(|key| json!({ "jkt": key }))),
-            ),
+            ("cnf", json!(confirmation)),
             ("jti", json!(self.id)),
             ("iat", json!(self.issued_at_ms / 1_000)),
             ("exp", json!(self.expires_at_ms / 1_000)),
@@ -213,6 +215,7 @@ impl OauthAccessTokenClaims {
                 .map(str::to_owned)
                 .collect()
         };
+        // Despite its name, `is_access_token` is true only for Keycloak's format.
         let keycloak = is_access_token(claims).then(|| KeycloakClaims {
             audiences: audiences(claims)
                 .iter()
@@ -221,19 +224,22 @@ impl OauthAccessTokenClaims {
                 .collect(),
             scopes: custom_scopes(),
         });
-        // A token is for an API unless it is in Keycloak's format, or is for the userinfo endpoint
-        // and has no `rev`. A token for an API must have `rev`.
-        let api = match claims.get("rev") {
-            _ if keycloak.is_some() => None,
-            None if text("aud")? == issuer.url(USERINFO_PATH) => None,
-            revision => Some(ApiClaims {
+        let is_for_userinfo = || {
+            !claims.contains_key("rev")
+                && text("aud").is_some_and(|audience| audience == issuer.url(USERINFO_PATH))
+        };
+        let api = if keycloak.is_some() || is_for_userinfo() {
+            None
+        } else {
+            Some(ApiClaims {
                 audience: text("aud")?,
                 scopes: custom_scopes(),
-                revision: revision?.as_u64()?,
+                revision: claims.get("rev")?.as_u64()?,
                 actor: claims.get("act").map(Actor::deserialize).transpose().ok()?,
-            }),
+            })
         };
         let grant = text("grant_id").map(TokenOrigin::Grant);
+        let origin = grant.or_else(|| text("credential_id").map(TokenOrigin::Credential));
         if text("iss")? != issuer.as_str() {
             return None;
         }
@@ -243,7 +249,7 @@ impl OauthAccessTokenClaims {
             account_id: text("account_id").or_else(|| text("sub"))?,
             scopes: OauthScopeSet::parse(&scope),
             session_id: text("sid"),
-            origin: grant.or_else(|| text("credential_id").map(TokenOrigin::Credential))?,
+            origin: origin?,
             api,
             keycloak,
             authentication: text("acr")

@@ -103,13 +103,11 @@ impl SignedAssertion {
         now_ms: u64,
     ) -> Result<VerifiedAssertion, OauthError> {
         let claims = &self.claims;
-        let is_assertion_type = |typ: &str| {
-            ["JWT", "client-authentication+jwt"]
-                .iter()
-                .any(|known| known.eq_ignore_ascii_case(typ))
-        };
-        let has_valid_type = self.typ.as_deref().is_none_or(is_assertion_type);
-        if !has_valid_type {
+        // The header `typ` is optional, but must not name another kind of token.
+        if let Some(typ) = &self.typ
+            && !typ.eq_ignore_ascii_case("JWT")
+            && !typ.eq_ignore_ascii_case("client-authentication+jwt")
+        {
             return Err(invalid_client(
                 "The typ of the client_assertion indicates a different kind of token.",
             ));
@@ -119,35 +117,14 @@ impl SignedAssertion {
                 "Both iss and sub of the client_assertion must be the client id.",
             ));
         }
-        // By default, only the issuer is accepted as the audience. Another server could advertise
-        // this server's token endpoint as its own, and replay here the assertions that clients send
-        // to it. The issuer cannot be faked in this way (CVE-2025-27370).
-        let is_own_url = |audience: &Value| {
-            let path = audience
-                .as_str()
-                .and_then(|url| url.strip_prefix(issuer.as_str()));
-            path.is_some_and(|path| path.is_empty() || ENDPOINTS.contains(&path))
-        };
-        let audiences = audiences(claims);
-        let names_own_endpoints = !audiences.is_empty() && audiences.iter().all(is_own_url);
-        let is_valid_audience =
-            audiences == [issuer.as_str()] || (allows_endpoint && names_own_endpoints);
-        if !is_valid_audience {
-            let advice = if names_own_endpoints {
-                ". An admin can allow an endpoint URL with --endpoint-audience."
-            } else {
-                ""
-            };
-            return Err(invalid_client(&format!(
-                "The only aud of the client_assertion must be the issuer, {issuer}{advice}"
-            )));
-        }
+        self.check_audience(issuer, allows_endpoint)?;
         let now_s = now_ms as f64 / 1_000.0;
         if is_premature(claims, now_s + CLOCK_AHEAD_MAX_S) {
             return Err(invalid_client(
                 "The client_assertion is not valid yet. Check the client's clock.",
             ));
         }
+        // A missing `exp` reads as 0, and so as expired.
         let expiry_s = expiry_s(claims);
         if expiry_s <= now_s || expiry_s > now_s + LIFETIME_MAX_S + CLOCK_AHEAD_MAX_S {
             return Err(invalid_client(
@@ -163,5 +140,38 @@ impl SignedAssertion {
             id: id.to_owned(),
             expires_at_ms: (expiry_s * 1_000.0).ceil() as u64,
         })
+    }
+
+    /// By default, only the issuer is accepted as the audience. Another server could advertise this
+    /// server's token endpoint as its own, and replay here the assertions that clients send to it.
+    /// The issuer cannot be faked in this way (CVE-2025-27370).
+    fn check_audience(
+        &self,
+        issuer: &OidcIssuerUrl,
+        allows_endpoint: bool,
+    ) -> Result<(), OauthError> {
+        let audiences = audiences(&self.claims);
+        if audiences == [issuer.as_str()] {
+            return Ok(());
+        }
+        let is_issuer_or_endpoint = |audience: &Value| {
+            let path = audience
+                .as_str()
+                .and_then(|url| url.strip_prefix(issuer.as_str()));
+            path.is_some_and(|path| path.is_empty() || ENDPOINTS.contains(&path))
+        };
+        let has_only_own_urls =
+            !audiences.is_empty() && audiences.iter().all(is_issuer_or_endpoint);
+        if has_only_own_urls && allows_endpoint {
+            return Ok(());
+        }
+        let advice = if has_only_own_urls {
+            ". An admin can allow an endpoint URL with --endpoint-audience."
+        } else {
+            ""
+        };
+        Err(invalid_client(&format!(
+            "The only aud of the client_assertion must be the issuer, {issuer}{advice}"
+        )))
     }
 }

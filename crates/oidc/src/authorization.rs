@@ -289,6 +289,7 @@ impl OauthAuthorizationRequest {
     pub fn parse<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, NonRedirectableError> {
+        // The client id is filled in once the parameters have been read.
         let mut request = Self::for_client(String::new(), pairs);
         let client_id = request
             .parameters
@@ -298,6 +299,7 @@ impl OauthAuthorizationRequest {
         Ok(request)
     }
 
+    /// Like [`Self::parse`], if the client id is known already.
     pub(crate) fn for_client<'a>(
         client_id: String,
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
@@ -327,7 +329,8 @@ impl OauthAuthorizationRequest {
         ApiRequest::read(&self.parameters)
     }
 
-    /// Compares the request with the registration of its app.
+    /// Compares the request with the registration of its app. Until the redirect URI is known to be
+    /// the app's, an error is shown on a page. Later errors are sent to that URI.
     pub fn check(
         &self,
         app: &OidcAppRegistration,
@@ -340,8 +343,8 @@ impl OauthAuthorizationRequest {
         let redirect_uri = self
             .redirect_uri(app, uri)
             .map_err(OauthAuthorizationError::Page)?;
-        // `response_mode` and `state` are read first, because every error response to the app needs
-        // them.
+        // Every error response to the app needs `response_mode` and `state`. If one of them is
+        // invalid itself, `target` gets a default for it, so that this error can be sent too.
         let mode = self.response_mode();
         let state = self.parameters.text("state");
         // `redirect_uri` has been accepted, so unless it is registered itself, it is a *page*: a
@@ -353,11 +356,10 @@ impl OauthAuthorizationRequest {
             state.as_ref().ok().cloned().flatten(),
         );
         target.is_page = is_page;
-        // An invalid `state` or `response_mode` was replaced by a default in `target`, so that its
-        // error can now be sent to the app.
-        let checked = state
-            .and(mode)
-            .and_then(|_| self.check_parameters(app, target.clone(), has_redirect_uri));
+        let checked = match (state, mode) {
+            (Err(error), _) | (Ok(_), Err(error)) => Err(error),
+            (Ok(_), Ok(_)) => self.check_parameters(app, target.clone(), has_redirect_uri),
+        };
         checked.map_err(|error| OauthAuthorizationError::Redirect { target, error })
     }
 
@@ -472,14 +474,15 @@ impl OauthAuthorizationRequest {
     fn claimed_acr(&self) -> Option<(Vec<String>, bool)> {
         let claims: Value = serde_json::from_str(self.parameters.get("claims").ok()??).ok()?;
         let acr = &claims["id_token"]["acr"];
-        let values = acr["values"].as_array().into_iter().flatten();
-        let values = values.chain([&acr["value"]]).filter_map(Value::as_str);
-        let mut values: Vec<_> = values.map(str::to_owned).collect();
         let is_essential = acr["essential"] == true;
         // Values that are not essential must not replace the parameter `acr_values`.
         if !is_essential && self.parameters.has("acr_values") {
-            values.clear();
+            return None;
         }
+        // The request may have a list, `values`, or a single `value`.
+        let values = acr["values"].as_array().into_iter().flatten();
+        let values = values.chain([&acr["value"]]).filter_map(Value::as_str);
+        let values: Vec<_> = values.map(str::to_owned).collect();
         (!values.is_empty()).then_some((values, is_essential))
     }
 
@@ -517,17 +520,14 @@ impl OauthAuthorizationRequest {
         app: &OidcAppRegistration,
     ) -> Result<Option<PkceCodeChallenge>, OauthError> {
         let Some(challenge) = self.parameters.get("code_challenge")? else {
-            return if app.needs_pkce && app.is_public {
-                Err(invalid_request(
-                    "The app has no client secret, so it must send a code_challenge (PKCE).",
-                ))
-            } else if app.needs_pkce {
-                Err(invalid_request(
-                    "This app must send a code_challenge (PKCE).",
-                ))
+            if !app.needs_pkce {
+                return Ok(None);
+            }
+            return Err(invalid_request(if app.is_public {
+                "The app has no client secret, so it must send a code_challenge (PKCE)."
             } else {
-                Ok(None)
-            };
+                "This app must send a code_challenge (PKCE)."
+            }));
         };
         if self.parameters.get("code_challenge_method")? != Some("S256") {
             return Err(invalid_request("The code_challenge_method must be S256."));
@@ -586,16 +586,17 @@ impl PendingAuthorization {
     /// `prompt=select_account` also needs a new login, because accounts are chosen on the login
     /// page.
     pub fn accepts_login(&self, authenticated_at_ms: u64, now_ms: u64) -> bool {
+        if authenticated_at_ms >= self.received_at_ms {
+            return true;
+        }
+        let prompt = &self.request.prompt;
+        if prompt.contains(&OidcPromptParameter::Login)
+            || prompt.contains(&OidcPromptParameter::SelectAccount)
+        {
+            return false;
+        }
         let age_ms = now_ms.saturating_sub(authenticated_at_ms);
         let is_recent = |max_age_s: u64| age_ms <= max_age_s.saturating_mul(1_000);
-        let asks_again = |prompt: &OidcPromptParameter| {
-            matches!(
-                prompt,
-                OidcPromptParameter::Login | OidcPromptParameter::SelectAccount
-            )
-        };
-        let needs_new_login = self.request.prompt.iter().any(asks_again);
-        authenticated_at_ms >= self.received_at_ms
-            || (!needs_new_login && self.request.max_age_s.is_none_or(is_recent))
+        self.request.max_age_s.is_none_or(is_recent)
     }
 }

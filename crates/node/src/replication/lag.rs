@@ -61,7 +61,7 @@ struct State {
     contact: Option<Instant>,
     /// The first commit index that this process learned of since its start, or since contact was
     /// lost. The server has caught up once it has applied that index.
-    first_commit: Option<u64>,
+    catch_up_to: Option<u64>,
     applied: u64,
     /// Commit indexes above `applied`, ascending, with the time at which each became known.
     pending: VecDeque<(u64, Instant)>,
@@ -80,13 +80,13 @@ impl LagTracker {
     }
 
     pub(crate) fn lag(&self) -> Lag {
-        self.state.lock().evaluate()
+        self.state.lock().refresh()
     }
 
     /// Whether the lag is small enough to serve requests, with hysteresis.
     pub(crate) fn keeps_up(&self) -> bool {
         let mut state = self.state.lock();
-        state.evaluate();
+        state.refresh();
         state.keeps_up
     }
 
@@ -96,11 +96,13 @@ impl LagTracker {
         contact.is_some_and(|time| time.elapsed() < self.silence_max)
     }
 
+    /// Records contact with a leader. A server that was cut off may have missed commits, so it has
+    /// to catch up again.
     pub(crate) fn record_leader_message(&self) {
         let was_cut_off = !self.has_contact();
         let mut state = self.state.lock();
         if was_cut_off {
-            state.first_commit = None;
+            state.catch_up_to = None;
         }
         state.contact = Some(Instant::now());
     }
@@ -117,13 +119,15 @@ impl LagTracker {
             return;
         };
         let mut state = self.state.lock();
-        state.first_commit.get_or_insert(commit.index);
-        let lag = state.evaluate();
-        // The sum is the highest commit index that is known already.
-        if commit.index <= lag.applied + lag.entries {
+        state.catch_up_to.get_or_insert(commit.index);
+        let lag = state.refresh();
+        let highest_known = lag.applied + lag.entries;
+        if commit.index <= highest_known {
             return;
         }
-        // Coarser timestamps keep the queue short on a server that applies nothing for days.
+        // A commit that closely follows the last queue entry is merged into it, and takes its time.
+        // The window widens with the lag, which keeps the queue short on a server that applies
+        // nothing for days.
         let resolution = RESOLUTION + lag.time / 100;
         match state.pending.back_mut() {
             Some((index, time)) if time.elapsed() < resolution => *index = commit.index,
@@ -138,13 +142,14 @@ impl LagTracker {
             .pending
             .partition_point(|(index, _)| *index <= applied);
         state.pending.drain(..applied_count);
-        state.evaluate();
+        state.refresh();
     }
 }
 
 impl State {
-    /// Computes the lag, and updates `keeps_up`.
-    fn evaluate(&mut self) -> Lag {
+    /// Computes the present lag, and updates `keeps_up` from it. The lag grows with time alone, so
+    /// readers call this too.
+    fn refresh(&mut self) -> Lag {
         let lag = Lag {
             applied: self.applied,
             entries: self
@@ -155,7 +160,7 @@ impl State {
                 .pending
                 .front()
                 .map_or(Duration::ZERO, |(_, time)| time.elapsed()),
-            has_caught_up: self.first_commit.is_some_and(|index| index <= self.applied),
+            has_caught_up: self.catch_up_to.is_some_and(|index| index <= self.applied),
         };
         let limit = if self.keeps_up {
             UNREADY_ABOVE

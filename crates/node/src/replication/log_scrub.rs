@@ -19,7 +19,8 @@ use crate::{
     types::{RaftEngine, TypeConfig},
 };
 
-/// Reads one file of the log after each `compare_interval`, and counts the damaged ones.
+/// Checks the next part of the log after each `compare_interval`. A damaged file is counted and
+/// logged once, but `scrub` returns it in every round until it has been purged.
 pub(crate) async fn run(parts: Arc<NodeParts>) {
     let interval = parts.config.compare_interval;
     let mut reported_file = None;
@@ -31,6 +32,7 @@ pub(crate) async fn run(parts: Arc<NodeParts>) {
             return;
         };
         let Some(LogDamage { file, error, last }) = damage else {
+            // If a file was reported earlier, it has been purged by now.
             if reported_file.take().is_some() {
                 info!(
                     event = "log_mended",
@@ -50,9 +52,9 @@ pub(crate) async fn run(parts: Arc<NodeParts>) {
                  replace the file with a checkpoint; then create a backup and test the disk"
             );
         }
-        // Purge up to `last`, the damaged file's last entry, but at least one more entry than is
-        // purged already. If `last` was truncated, the file is only removed by purging an entry
-        // from a later term.
+        // Purging up to `last`, the damaged file's last entry, normally removes the file. But if
+        // `last` was truncated, only purging an entry from a later term does. So each round purges
+        // at least one more entry than is purged already.
         let first_unpurged = parts.log.state().purged.map_or(0, |at| at.index + 1);
         let index = last.map_or(0, |at| at.index).max(first_unpurged);
         if purge(&parts.raft, index, interval).await.is_err() {
@@ -67,6 +69,7 @@ async fn purge(
     index: u64,
     time_limit: Duration,
 ) -> Result<(), Fatal<TypeConfig>> {
+    // To build a snapshot for the engine, the state machine writes a checkpoint.
     raft.trigger().snapshot().await?;
     // The engine purges only entries that its last snapshot includes, so wait for the checkpoint
     // that was just triggered. After a time-out, the next round purges the rest.

@@ -3,6 +3,10 @@
 //! **Invariant:** the engine grants a vote, and follows a leader, only through the log's
 //! `save_vote`. That records the vote in memory, for the read barriers of others, before it writes
 //! it to disk.
+//!
+//! A committed entry is read for the state machine in two steps, to bound memory: `entries_stream`
+//! replaces a large command with empty bytes, and `load_command` reads it again just before it is
+//! applied.
 
 use std::{
     fmt::Debug,
@@ -18,7 +22,7 @@ use openraft::{
     storage::{IOFlushed, LogState, RaftLogStorage},
 };
 use quorid_runtime::seams::Executor;
-use quorid_storage::{DurableRaftLog, Fault, LogRead, RaftLogFlushCallback, RaftLogPosition};
+use quorid_storage::{DurableRaftLog, Fault, LogRead, RaftLogFlushCallback};
 use tokio::{
     sync::{Semaphore, oneshot, watch},
     time::Instant,
@@ -93,8 +97,10 @@ impl RaftLogStore {
         self.lag.record_applied(index);
     }
 
-    /// Reads the command of an entry that `entries_stream` has returned without it.
+    /// Reads the command of an entry that `entries_stream` has returned without it. Returns any
+    /// other entry unchanged.
     pub(crate) async fn load_command(&self, entry: RaftEntry) -> io::Result<RaftEntry> {
+        // Only an empty command has been unloaded; see `unload_large_command`.
         if !matches!(&entry.payload, EntryPayload::Normal(command) if command.0.is_empty()) {
             return Ok(entry);
         }
@@ -194,14 +200,16 @@ impl RaftLogReader<TypeConfig> for RaftLogStore {
         let Range { start, end } = indexes_of(&range);
         let store = &*self;
         let pieces = stream::try_unfold(start, move |next| async move {
-            let piece = if next < end {
-                store.read_limited(next..end).await?
-            } else {
-                Vec::new()
+            if next >= end {
+                return Ok::<_, io::Error>(None);
+            }
+            let piece = store.read_limited(next..end).await?;
+            let Some(last) = piece.last() else {
+                return Ok(None);
             };
-            let after = piece.last().map(|last| last.log_id.index + 1);
-            let piece = stream::iter(piece.into_iter().map(unload_large_command).map(Ok));
-            Ok::<_, io::Error>(after.map(|after| (piece, after)))
+            let next = last.log_id.index + 1;
+            let entries = piece.into_iter().map(unload_large_command).map(Ok);
+            Ok(Some((stream::iter(entries), next)))
         });
         pieces.try_flatten()
     }
@@ -236,8 +244,9 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     }
 
     async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), io::Error> {
-        if let Some(leader) = self.last_vote.get() {
-            self.lag.record_commit(&leader, committed);
+        // This server's latest vote names the leader that it follows.
+        if let Some(vote) = self.last_vote.get() {
+            self.lag.record_commit(&vote, committed);
         }
         match committed {
             Some(committed) => self.log.save_committed(wire::log_pos(&committed)),
@@ -259,9 +268,8 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<_> = entries.into_iter().map(wire::payload).collect();
-        let index = |entry: Option<&(RaftLogPosition, _)>| entry.map_or(0, |(at, _)| at.index);
-        let first = index(entries.first());
-        let last = index(entries.last());
+        let first = entries.first().map_or(0, |(at, _)| at.index);
+        let last = entries.last().map_or(0, |(at, _)| at.index);
         let bytes: usize = entries.iter().map(|(_, entry)| entry.bytes().len()).sum();
         // Wait while too many bytes are unsynced. A batch above the limit takes all permits,
         // because it could never get more.
@@ -286,10 +294,10 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<RaftLogId>) -> Result<(), io::Error> {
-        let first_removed = last_log_id.map_or(0, |last| last.index + 1);
+        let last_kept = last_log_id.map(|last| last.index);
+        let first_removed = last_kept.map_or(0, |index| index + 1);
         write_durably(|done| self.log.truncate(first_removed, done)).await?;
-        self.synced_index
-            .note_truncation(first_removed.checked_sub(1));
+        self.synced_index.note_truncation(last_kept);
         Ok(())
     }
 

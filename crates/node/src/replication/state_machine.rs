@@ -4,8 +4,8 @@
 //! behind. A batch also ends after 2,500 changed rows. At a start, `openraft` reads the log 64
 //! entries at a time.
 //!
-//! `is_planted` and the functions named `…_by_bug` concern deliberate bugs that only the simulation
-//! switches on. In a release, they always return false.
+//! `is_planted` and the names that end in `_by_bug` concern deliberate bugs that only the
+//! simulation switches on. In a release, they are always false.
 
 use std::{collections::VecDeque, io, sync::Arc};
 
@@ -91,7 +91,9 @@ impl StateMachine {
         &self.checkpoints
     }
 
-    /// Applies log entries on their own thread, and answers the clients that wait for them.
+    /// Applies log entries on the thread for commands, and answers the clients that wait for them.
+    /// The caller has limited the number and size of the entries. They take several transactions if
+    /// they change more than [`BATCH_ROWS`] rows.
     async fn apply_in_batches(
         &self,
         mut pending: VecDeque<EntryResponder<TypeConfig>>,
@@ -104,6 +106,7 @@ impl StateMachine {
                 supports: self.supports,
                 leases: Arc::clone(&self.leases),
             };
+            // The closure takes `pending` to the other thread, and returns what is left of it.
             let apply = move || {
                 let _writer_guard = writer_guard;
                 applier
@@ -135,6 +138,7 @@ impl StateMachine {
         }
     }
 
+    /// Reads from the state in the thread pool, because the consensus thread must not use it.
     async fn read<T: Send + 'static>(
         &self,
         read: fn(&DirectoryStore) -> Result<T, Fault>,
@@ -173,7 +177,7 @@ impl Applier {
         let mut answers = Vec::new();
         let first = pending.front().map_or(0, |(entry, _)| entry.log_id.index);
         let mut last = first;
-        let applies_twice = is_planted(PlantedBug::CommandAppliedTwice)
+        let applies_twice_by_bug = is_planted(PlantedBug::CommandAppliedTwice)
             && self.store.durable().applied == self.store.read()?.position()?.applied;
         let (old_level, new_level) = self.store.write(|state| {
             let old_level = state.level()?;
@@ -181,48 +185,13 @@ impl Applier {
                 && let Some((entry, responder)) = pending.pop_front()
             {
                 last = entry.log_id.index;
-                let at = wire::log_pos(&entry.log_id);
-                // `impact` says whether read leases must learn of the entry. An entry without a
-                // command counts like a rejected command, which changes nothing.
-                let mut impact = Impact::Answer;
-                let reply = match entry.payload {
-                    EntryPayload::Blank => {
-                        state.applied(at);
-                        None
-                    }
-                    EntryPayload::Normal(proposal)
-                        if (responder.is_none() && is_skipped_by_bug(&proposal.0)?)
-                            || self.is_ignored_by_bug(&proposal.0)? =>
-                    {
-                        state.applied(at);
-                        None
-                    }
-                    EntryPayload::Normal(proposal) => {
-                        let reply;
-                        (reply, impact) = state.command_with_impact(at, &proposal.0)?;
-                        if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
-                            state.plant_outcome(&proposal.0)?;
-                        }
-                        if applies_twice {
-                            state.command(at, &as_another_request(&proposal.0)?)?;
-                        }
-                        Some(reply)
-                    }
-                    EntryPayload::Membership(membership) => {
-                        store_membership(state, entry.log_id, membership)?;
-                        None
-                    }
-                };
-                // Record the entry within the transaction, before any reader can see it.
-                self.leases.applied(at, impact, state.read_lease());
-                let result = ApplyResult {
-                    reply,
-                    impact,
-                    began,
-                };
-                answers.extend(responder.map(|responder| (responder, result)));
+                let answer =
+                    self.apply_entry(state, entry, responder, began, applies_twice_by_bug)?;
+                answers.extend(answer);
             }
-            Ok((old_level, self.check_level(state.level()?)?))
+            let new_level = state.level()?;
+            self.check_level(new_level)?;
+            Ok((old_level, new_level))
         })?;
         if new_level != old_level {
             info!(
@@ -235,9 +204,59 @@ impl Applier {
         Ok(answers)
     }
 
+    /// Applies one entry within a transaction. There is a `responder`, and so an answer, only if a
+    /// client waits for the entry at this server.
+    fn apply_entry(
+        &self,
+        state: &mut StateWriteBatch<'_, '_>,
+        entry: RaftEntry,
+        responder: Option<ApplyResponder<TypeConfig>>,
+        began: Instant,
+        applies_twice_by_bug: bool,
+    ) -> Result<Option<Answer>, Fault> {
+        let at = wire::log_pos(&entry.log_id);
+        // `impact` says whether read leases must learn of the entry. An entry without a command has
+        // the impact of a rejected command, `Answer`: it changes nothing.
+        let (reply, impact) = match entry.payload {
+            EntryPayload::Blank => {
+                state.applied(at);
+                (None, Impact::Answer)
+            }
+            EntryPayload::Normal(proposal)
+                if (responder.is_none() && is_skipped_by_bug(&proposal.0)?)
+                    || self.is_ignored_by_bug(&proposal.0)? =>
+            {
+                state.applied(at);
+                (None, Impact::Answer)
+            }
+            EntryPayload::Normal(proposal) => {
+                let (reply, impact) = state.command_with_impact(at, &proposal.0)?;
+                if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
+                    state.plant_outcome(&proposal.0)?;
+                }
+                if applies_twice_by_bug {
+                    state.command(at, &as_another_request(&proposal.0)?)?;
+                }
+                (Some(reply), impact)
+            }
+            EntryPayload::Membership(membership) => {
+                store_membership(state, entry.log_id, membership)?;
+                (None, Impact::Answer)
+            }
+        };
+        // Tell the read leases within the transaction, before any reader can see the entry.
+        self.leases.applied(at, impact, state.read_lease());
+        let result = ApplyResult {
+            reply,
+            impact,
+            began,
+        };
+        Ok(responder.map(|responder| (responder, result)))
+    }
+
     /// Returns a fault, which stops the server, if the directory's feature level is above the
     /// highest one that the server supports.
-    fn check_level(&self, level: FeatureLevel) -> Result<FeatureLevel, Fault> {
+    fn check_level(&self, level: FeatureLevel) -> Result<(), Fault> {
         let supports = self.supports;
         if level > supports && !is_planted(PlantedBug::FieldIgnored) {
             let why = format!(
@@ -246,7 +265,7 @@ impl Applier {
             );
             return Err(Fault::new("applying the log", why));
         }
-        Ok(level)
+        Ok(())
     }
 
     /// Returns true if a bug that is injected for testing makes this server skip a command that
@@ -330,6 +349,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let install = move || {
             let _writer_guard = writer_guard;
             let durable = store.install(loaded)?;
+            // The read leases have not seen the entries that the snapshot includes.
             leases.opened(&store).map(|()| durable)
         };
         let durable = self.threads.run_in_pool(install).await??;
@@ -385,11 +405,11 @@ pub(crate) fn store_membership(
     log_id: RaftLogId,
     membership: RaftMembership,
 ) -> Result<(), Fault> {
-    let highest = membership.nodes().map(|(id, _)| *id).max();
+    let server_id_max = membership.nodes().map(|(id, _)| *id).max().unwrap_or(0);
     let stored = StoredMembership::new(Some(log_id), membership);
     let bytes = wire::encode_stored_membership(&stored);
     let level = wire::level_of(stored.membership());
-    state.membership(wire::log_pos(&log_id), &bytes, highest.unwrap_or(0), level)
+    state.membership(wire::log_pos(&log_id), &bytes, server_id_max, level)
 }
 
 /// The last applied entry and the membership of a state, in the types of the Raft engine.

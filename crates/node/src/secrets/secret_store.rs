@@ -1,4 +1,7 @@
-//! The cluster secrets of this server, in memory and on disk.
+//! Local storage of the cluster secrets, which encrypt signing keys and TOTP seeds.
+//!
+//! The replicated state has only the fingerprint of the current secret. If this server does not
+//! have the secret itself, `share_secrets` fetches it from another member.
 
 use std::sync::Arc;
 
@@ -66,9 +69,10 @@ impl ClusterSecretStore {
 
     /// Whether the current secret is missing, but may still arrive from another member.
     pub(crate) fn is_fetching(&self) -> bool {
-        let current = *self.current.borrow();
-        current.is_some_and(|current| self.get(current).is_none())
-            && current != *self.lost_fingerprint.lock()
+        let Some(current) = *self.current.borrow() else {
+            return false;
+        };
+        self.get(current).is_none() && *self.lost_fingerprint.lock() != Some(current)
     }
 
     /// Records that no reachable member has this secret, so that [`is_fetching`](Self::is_fetching)
@@ -114,6 +118,7 @@ impl ClusterSecretStore {
     pub(crate) async fn salvage(self: &Arc<Self>, fingerprint: [u8; 16]) -> Result<(), Fault> {
         let store = Arc::clone(self);
         let search = move || {
+            // Keep `write` from changing the files during the search.
             let _guard = store.write_lock.lock();
             if store.get(fingerprint).is_some() {
                 return None;
@@ -131,6 +136,7 @@ impl ClusterSecretStore {
         Ok(())
     }
 
+    /// Adds a secret to the file, and only then to memory. Blocks on the disk.
     fn write(&self, secret: ClusterSecret) -> Result<(), Fault> {
         let _guard = self.write_lock.lock();
         if self.get(secret.fingerprint()).is_some() {
@@ -148,12 +154,13 @@ impl ClusterSecretStore {
         // If too many cluster secrets are stored, the oldest one is dropped, but never the current
         // one.
         let current = *self.current.borrow();
-        let is_unused = |secret: &Arc<ClusterSecret>| Some(secret.fingerprint()) != current;
+        let is_not_current = |secret: &Arc<ClusterSecret>| Some(secret.fingerprint()) != current;
         while secrets.len() > CLUSTER_SECRETS_MAX
-            && let Some(oldest) = secrets.iter().rposition(is_unused)
+            && let Some(oldest) = secrets.iter().rposition(is_not_current)
         {
             secrets.remove(oldest);
         }
+        // Do not write secrets into a directory that has replaced this server's data directory.
         let in_place = self.disk.check_not_replaced();
         in_place.or_fault("looking for the data directory")?;
         let content: Vec<_> = secrets.iter().map(|secret| *secret.expose()).collect();

@@ -3,6 +3,8 @@
 //!
 //! A *cluster secret* is 32 random bytes that encrypt signing keys and TOTP seeds. It is never in
 //! the log or the state, which name the current one only by its fingerprint.
+//!
+//! Like other small calls, these share the connection that is kept open for votes (`vote_client`).
 
 use std::{sync::Arc, time::Duration};
 
@@ -68,15 +70,18 @@ impl RaftNode {
                 // Each transfer of the secret is a separate task, so that it continues after a
                 // majority has answered and this function has returned.
                 let sent = tokio::spawn(send);
+                // The three results are those of the task, the time-out and the call.
                 async { matches!(sent.await, Ok(Ok(Ok(_)))).then_some(*id) }
             })
             .collect();
         let mut holders = vec![peers.this()];
-        // Each answer is the id of a server that has stored the secret, or `None` for a failed
-        // transfer. If the answers run out first, no majority has the secret.
         while !is_majority(members, &holders) {
-            let answer = answers.next().await;
-            holders.extend(answer.ok_or(ServerUnavailable::NoQuorum)?);
+            match answers.next().await {
+                Some(Some(id)) => holders.push(id),
+                // This transfer has failed, but the others may still make a majority.
+                Some(None) => {}
+                None => return Err(ServerUnavailable::NoQuorum),
+            }
         }
         Ok(())
     }
@@ -93,7 +98,8 @@ pub(crate) async fn store(
     Ok(proto::StoreSecretResponse {})
 }
 
-/// Answers another member that lacks a cluster secret.
+/// Answers another member that lacks a cluster secret. The answer is empty if this server does not
+/// have it either.
 pub(crate) fn fetch(
     node: &RaftNode,
     request: &proto::FetchSecretRequest,
@@ -133,25 +139,30 @@ pub(crate) async fn fetch_current(parts: Arc<NodeParts>) {
             Err(_) => return,
         }
         failed_rounds += 1;
-        let members = current_members(&parts.raft);
-        let is_alone = members.nodes().all(|(id, _)| *id == parts.peers.this());
-        // Once the secret is marked as lost, the server can become ready without it. The rounds of
-        // asking continue.
-        if is_alone || failed_rounds == WARNING_ROUND {
-            secrets.mark_lost(missing);
-        }
-        if failed_rounds == WARNING_ROUND {
-            warn!(
-                event = "secret_missing",
-                "this server lacks the cluster secret, and no reachable member has it, so single \
-                 sign-on is unavailable on this server; try: {ADVICE}"
-            );
-        }
+        report_failed_round(&parts, missing, failed_rounds);
         match timeout(ROUND_PAUSE, current.changed()).await {
+            // The state names another secret now.
             Ok(Ok(())) => failed_rounds = 0,
-            Ok(Err(_)) => return,
-            Err(_) => {}
+            Ok(Err(_closed)) => return,
+            Err(_elapsed) => {}
         }
+    }
+}
+
+/// Marks a secret as lost, so that the server can become ready without it: at once if there is no
+/// other member to ask, and otherwise together with the warning. The rounds of asking continue.
+fn report_failed_round(parts: &NodeParts, missing: [u8; 16], failed_rounds: u64) {
+    let members = current_members(&parts.raft);
+    let is_alone = members.nodes().all(|(id, _)| *id == parts.peers.this());
+    if is_alone || failed_rounds == WARNING_ROUND {
+        parts.secrets.mark_lost(missing);
+    }
+    if failed_rounds == WARNING_ROUND {
+        warn!(
+            event = "secret_missing",
+            "this server lacks the cluster secret, and no reachable member has it, so single \
+             sign-on is unavailable on this server; try: {ADVICE}"
+        );
     }
 }
 

@@ -61,6 +61,16 @@ pub(crate) struct Enlistment {
     pub(crate) initial_members: Option<BTreeMap<u64, RaftMember>>,
 }
 
+impl Enlistment {
+    /// The result for a server that does not have to start the log.
+    fn member(identity: ServerIdentity) -> Self {
+        Self {
+            identity,
+            initial_members: None,
+        }
+    }
+}
+
 /// Determines the cluster id and server id of this server. In a new cluster, waits until all
 /// initial servers are ready.
 pub(crate) async fn find_cluster(
@@ -79,23 +89,17 @@ pub(crate) async fn find_cluster(
             });
         }
         StartRefusal::check_identity(&identity)?;
-        let resumes_forming = !identity.formed && log_is_empty && !config.join && config.is_first();
-        if !resumes_forming {
-            return Ok(Enlistment {
-                identity,
-                initial_members: None,
-            });
+        // The first server resumes forming the cluster if it was stopped after it created the
+        // cluster id, and before it started the log.
+        let was_forming = !identity.formed && log_is_empty && !config.join && config.is_first();
+        if was_forming {
+            return enlist_others(identity_store, config, dialer, identity).await;
         }
-        // This server was stopped while it formed the cluster, after creating the cluster id and
-        // before starting the Raft log. It resumes forming the cluster.
-        return form(identity_store, config, dialer, identity).await;
+        return Ok(Enlistment::member(identity));
     }
     if config.join {
         log_how_to_add(&config.own);
-        return Ok(Enlistment {
-            identity: identity_store.enlisted().await,
-            initial_members: None,
-        });
+        return Ok(Enlistment::member(identity_store.enlisted().await));
     }
     let is_own = |server: &NamedServer| server.name == config.own.name;
     if !config.initial_servers.iter().any(is_own) {
@@ -109,11 +113,11 @@ pub(crate) async fn find_cluster(
         return Err(StartRefusal::Alone { name });
     }
     tokio::select! {
-        // `biased` gives priority to the case that the founding server has already added this
-        // server to the new cluster. The other servers may then report it as a known member, which
-        // would be mistaken for lost data.
+        // `biased`: being enlisted wins if both branches are ready. Once the first server has
+        // enlisted this one, the others may report it as a known member, which the second branch
+        // would mistake for lost data.
         biased;
-        identity = identity_store.enlisted() => Ok(Enlistment { identity, initial_members: None }),
+        identity = identity_store.enlisted() => Ok(Enlistment::member(identity)),
         outcome = await_initial_servers(identity_store, config, dialer) => {
             if let Some(formed) = outcome? {
                 log_formed(&config.own, &formed);
@@ -122,15 +126,15 @@ pub(crate) async fn find_cluster(
             // Only the first initial server forms a cluster, and only if none exists. Every other
             // server waits to be enlisted.
             if identity_store.has_found_formed() || !config.is_first() {
-                let identity = identity_store.enlisted().await;
-                return Ok(Enlistment { identity, initial_members: None });
+                return Ok(Enlistment::member(identity_store.enlisted().await));
             }
             let cluster_id = new_cluster_id(entropy);
             identity_store
                 .enlist(&cluster_id, /* server_id */ 1)
                 .map_err(|error| StartRefusal::Identity(error.to_string()))?;
+            // This returns at once, because the server has just enlisted itself.
             let identity = identity_store.enlisted().await;
-            form(identity_store, config, dialer, identity).await
+            enlist_others(identity_store, config, dialer, identity).await
         }
     }
 }
@@ -189,6 +193,7 @@ pub(crate) async fn check_address(
     let is_same_server = answer.server_id == id && answer.cluster_id == identity.cluster_id;
     // An answer from this process itself does not indicate a copy: the address that the cluster
     // knows and the configured address may both point to this server.
+    // The mark is a random number that identifies one start of a server.
     if !is_same_server || answer.mark == peers.registry().mark() {
         return Ok(());
     }
@@ -222,12 +227,13 @@ async fn await_initial_servers(
     // Time since which all other initial servers have been ready without interruption.
     let mut all_ready_since = None;
     loop {
+        // The peer service sets this when a member of an existing cluster calls.
         if let Some(formed) = identity_store.formed() {
             return Ok(Some(formed.clone()));
         }
         let mut missing = Vec::new();
-        // A configuration mismatch is ignored if a later server turns out to be a member of an
-        // existing cluster.
+        // The first mismatch is returned only after the round, because it does not matter if a
+        // later server turns out to be a member of an existing cluster.
         let mut refusal = None;
         for other in config.others() {
             match hello(config, dialer, other).await {
@@ -308,6 +314,7 @@ pub(crate) fn check(
             former_id,
         }));
     }
+    // The other server is no member itself, but has learned that the cluster exists.
     if answer.found_formed {
         return Ok(PeerState::Pending(
             "it is waiting to be added to an existing cluster",
@@ -326,6 +333,7 @@ pub(crate) fn check(
             theirs,
         });
     }
+    // The cluster id is empty until a server is enlisted.
     if cluster_id.is_empty() {
         return Ok(PeerState::Empty);
     }
@@ -341,7 +349,7 @@ pub(crate) fn check(
 
 /// Tells all other initial servers their server ids, and returns them as the initial members of the
 /// cluster.
-async fn form(
+async fn enlist_others(
     identity_store: &IdentityStore,
     config: &ClusterNodeConfig,
     dialer: &PeerDialer,
@@ -352,42 +360,51 @@ async fn form(
         "the first server is enlisted itself"
     );
     let mut members = BTreeMap::new();
-    for (id, other) in (1_u64..).zip(&config.initial_servers) {
-        let mut reported_at = None::<Instant>;
-        // Repeat the request until the server is enlisted or refuses. Its answer is the highest
-        // feature level that it supports.
-        let level = loop {
-            if other.name == config.own.name {
-                break config.supports;
-            }
-            let status = match enlist(dialer, other, &identity.cluster_id, id).await {
-                Ok(level) => break level,
-                Err(status) => status,
-            };
-            if status.code() == tonic::Code::FailedPrecondition {
-                return Err(StartRefusal::NotEnlisted {
-                    other: other.name.clone(),
-                    cluster_id: identity.cluster_id.clone(),
-                    why: status.message().to_owned(),
-                });
-            }
-            if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
-                warn!(
-                    "failed to add {} to the cluster: {}; retrying",
-                    other.name,
-                    status_text(&status)
-                );
-                reported_at = Some(Instant::now());
-            }
-            sleep(ROUND_PAUSE).await;
+    for (id, server) in (1_u64..).zip(&config.initial_servers) {
+        let level = if server.name == config.own.name {
+            config.supports
+        } else {
+            enlist_with_retries(dialer, server, &identity.cluster_id, id).await?
         };
-        let server = other.clone();
+        let server = server.clone();
         members.insert(id, RaftMember { server, level });
     }
     Ok(Enlistment {
         identity,
         initial_members: Some(members),
     })
+}
+
+/// Repeats [`enlist`] until the other server accepts or refuses.
+async fn enlist_with_retries(
+    dialer: &PeerDialer,
+    other: &NamedServer,
+    cluster_id: &str,
+    server_id: u64,
+) -> Result<FeatureLevel, StartRefusal> {
+    let mut reported_at = None::<Instant>;
+    loop {
+        let status = match enlist(dialer, other, cluster_id, server_id).await {
+            Ok(level) => return Ok(level),
+            Err(status) => status,
+        };
+        if status.code() == tonic::Code::FailedPrecondition {
+            return Err(StartRefusal::NotEnlisted {
+                other: other.name.clone(),
+                cluster_id: cluster_id.to_owned(),
+                why: status.message().to_owned(),
+            });
+        }
+        if reported_at.is_none_or(|at| at.elapsed() >= REPORT_INTERVAL) {
+            warn!(
+                "failed to add {} to the cluster: {}; retrying",
+                other.name,
+                status_text(&status)
+            );
+            reported_at = Some(Instant::now());
+        }
+        sleep(ROUND_PAUSE).await;
+    }
 }
 
 /// Tells a server without data its cluster id and server id. Returns the highest feature level that

@@ -62,6 +62,7 @@ pub(crate) async fn complete(
 ) -> Result<(), ServerStartError> {
     match store.durable().log_coverage(log.last, log.purged) {
         LogCoverage::StateBehind => {}
+        // With `LogBehind`, `StartRefusal::check_log` has already stopped the startup.
         LogCoverage::Whole | LogCoverage::LogBehind => return Ok(()),
     }
     let purged = log.purged.map_or(0, |at| at.index);
@@ -104,9 +105,9 @@ pub(crate) async fn complete(
     }
 }
 
-/// After a snapshot was fetched, removes log entries beyond it if their term is older than the
-/// snapshot's. Such entries were never committed, and the Raft engine would report the log as
-/// corrupted.
+/// After a snapshot was fetched, removes the log entries from its index on if the log ends in an
+/// older term than the snapshot. Such entries were never committed, and the Raft engine would
+/// report the log as corrupted.
 pub(crate) async fn truncate_superseded(
     log: &dyn DurableRaftLog,
     store: &DirectoryStore,
@@ -114,19 +115,19 @@ pub(crate) async fn truncate_superseded(
     let Some((last, applied)) = log.state().last.zip(store.durable().applied) else {
         return Ok(());
     };
-    // Positions are ordered by term first. So the log is truncated only if it ends in an older term
-    // than the state, but at the same or a higher index.
-    if last >= applied || last.index < applied.index {
-        return Ok(());
+    let ends_in_older_term = last.term < applied.term;
+    let reaches_snapshot = last.index >= applied.index;
+    if ends_in_older_term && reaches_snapshot {
+        write_durably(|done| log.truncate(applied.index, done)).await?;
     }
-    write_durably(|done| log.truncate(applied.index, done)).await
+    Ok(())
 }
 
 /// Raises this server's vote to the term of a fetched snapshot. The Raft engine moves the log up to
 /// the snapshot, and a server whose vote is older than its log could follow a deposed leader.
 ///
 /// The server votes for itself, like a candidate that has crashed: it supports nobody else in this
-/// term, and follows the term's leader.
+/// term, and follows the term's leader. A log that has no vote yet is left as it is.
 pub(crate) async fn raise_vote(
     log: &dyn DurableRaftLog,
     store: &DirectoryStore,
@@ -144,7 +145,8 @@ pub(crate) async fn raise_vote(
     write_durably(|done| log.save_vote(vote, done)).await
 }
 
-/// The members that may have a complete state of the directory, without this server.
+/// The members that may have a complete state of the directory, without this server: first those
+/// in its identity file, then the configured initial servers.
 fn others(config: &ClusterNodeConfig, identity: &ServerIdentity) -> Vec<NamedServer> {
     let known = identity.members.iter().map(NamedServer::from);
     let mut others: Vec<NamedServer> = known
@@ -171,6 +173,7 @@ async fn fetch(
     if hello.cluster_id != identity.cluster_id {
         return Err(Status::failed_precondition("it is in another cluster"));
     }
+    // `roll` is the other server's list of members, with their progress.
     if let Some(members) = hello.roll {
         peers.registry().update_from_peer(members);
     }

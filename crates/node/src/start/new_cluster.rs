@@ -33,6 +33,9 @@ const NUMBER_MAX: u64 = 1 << 60;
 /// Number of log entries that are applied to the state in one transaction.
 const BATCH_ENTRIES: usize = 1024;
 
+/// The activity that a fault of [`begin_new_cluster`] names.
+const BEGINNING: &str = "beginning a new cluster";
+
 /// Applies consecutive log entries to the directory's state.
 pub fn apply_entries(
     state: &DirectoryStore,
@@ -82,32 +85,22 @@ pub fn begin_new_cluster(
     server: NamedServer,
     entropy: &dyn RandomByteSource,
 ) -> Result<ServerIdentity, Fault> {
-    const BEGINNING: &str = "beginning a new cluster";
     let view = state.read()?;
     let log_state = log.state();
-    let last = view.position()?.applied.unwrap_or_default();
+    let applied = view.position()?.applied.unwrap_or_default();
     let terms = [
-        last.term,
+        applied.term,
         log_state.last.map_or(0, |at| at.term),
         log_state.vote.map_or(0, |vote| vote.term),
     ];
-    // The log position and the server ids may come from a damaged or forged backup, so they are
-    // checked against a limit.
-    let increment = |number: u64, by| {
-        let next = number.checked_add(by).filter(|next| *next < NUMBER_MAX);
-        next.ok_or_else(|| {
-            let why = format!(
-                "a revision, term or server id is {number}, which is too large to increment"
-            );
-            Fault::new(BEGINNING, why)
-        })
-    };
     // The position of the new cluster's first membership, after everything in the old cluster.
     let at = RaftLogPosition {
         term: increment(terms.into_iter().max().unwrap_or(0), 1)?,
-        index: increment(last.index, SKIPPED_REVISIONS)?,
+        index: increment(applied.index, SKIPPED_REVISIONS)?,
     };
     let id = increment(view.server_id_max()?, 1)?;
+
+    // The state gets a membership in which this server is the only voter.
     let level = FeatureLevel::SUPPORTED;
     let member = RaftMember {
         server: server.clone(),
@@ -119,12 +112,13 @@ pub fn begin_new_cluster(
     let stored = wire::encode_stored_membership(&stored);
     drop(view);
     state.write(|changes| {
-        changes.skip_revisions(Revision(last.index), Revision(at.index))?;
+        changes.skip_revisions(Revision(applied.index), Revision(at.index))?;
         changes.membership(at, &stored, id, level)
     })?;
     state.checkpoint()?;
-    // Saves a vote in the new cluster's first term, so that the server never votes or appends log
-    // entries in an earlier term.
+
+    // The log gets a vote in the new cluster's first term, so that the server never votes or
+    // appends entries in an earlier term. Purging then removes the old cluster's entries.
     let vote = StoredRaftVote {
         term: at.term,
         candidate: id,
@@ -132,6 +126,7 @@ pub fn begin_new_cluster(
     };
     write_durably(|done| log.save_vote(vote, done)).or_fault(BEGINNING)?;
     write_durably(|done| log.purge(at, done)).or_fault(BEGINNING)?;
+
     let identity = ServerIdentity {
         format_version: DIRECTORY_FORMATS.newest,
         cluster_id: new_cluster_id(entropy),
@@ -150,6 +145,17 @@ pub fn begin_new_cluster(
     };
     disk.save_identity(&identity).or_fault(BEGINNING)?;
     Ok(identity)
+}
+
+/// Adds to a term, revision or server id. These may come from a damaged or forged backup, so the
+/// sum is checked against a limit.
+fn increment(number: u64, by: u64) -> Result<u64, Fault> {
+    let next = number.checked_add(by).filter(|next| *next < NUMBER_MAX);
+    next.ok_or_else(|| {
+        let why =
+            format!("a revision, term or server id is {number}, which is too large to increment");
+        Fault::new(BEGINNING, why)
+    })
 }
 
 /// Writes to the Raft log and waits until the data is on disk.

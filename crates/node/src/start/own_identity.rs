@@ -79,6 +79,7 @@ impl IdentityStore {
         self.formed.get_or_init(|| cluster);
     }
 
+    /// The existing cluster that this server has found while it had no identity.
     pub(crate) fn formed(&self) -> Option<&FormedCluster> {
         self.formed.get()
     }
@@ -92,7 +93,8 @@ impl IdentityStore {
         first_value(self.known.subscribe()).await
     }
 
-    /// Makes this server a permanent member of a cluster.
+    /// Makes this server a permanent member of a cluster. Repeating the call with the same ids
+    /// succeeds, so that a request can be retried.
     pub(crate) fn enlist(&self, cluster_id: &str, server_id: u64) -> Result<(), EnlistError> {
         let _guard = self.write_lock.lock();
         if let Some(known) = self.known.borrow().as_ref() {
@@ -105,6 +107,7 @@ impl IdentityStore {
                 server_id: known.server_id,
             });
         }
+        // Under its former id, an empty server could undo votes and changes that it acknowledged.
         if let Some(formed) = self.formed.get()
             && formed.cluster_id == cluster_id
             && formed.former_id == Some(server_id)
@@ -140,6 +143,7 @@ impl IdentityStore {
         self.change(|identity| {
             identity.starts += 1;
             starts = identity.starts;
+            // The oldest mark moves to the front, and is overwritten there.
             identity.marks.rotate_right(1);
             identity.marks[0] = mark;
         })?;
@@ -175,6 +179,8 @@ impl IdentityStore {
     }
 
     /// Stores why this server stops being a member, so that it does not start again.
+    /// [`StartRefusal::check_identity`] reads it back. Reasons other than these three are not
+    /// stored.
     pub(crate) fn note_end(&self, why: &StartRefusal) -> Result<(), Fault> {
         self.change(|identity| {
             if let StartRefusal::DataLost { what, .. } = why {

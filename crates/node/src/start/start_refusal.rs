@@ -227,7 +227,9 @@ impl StartRefusal {
             formed,
             ..
         } = identity.clone();
-        if formed && log.last.is_none() && log.vote.is_none() {
+        // `formed` records that this server has had a log. Until then, an empty log is normal.
+        let is_log_empty = log.last.is_none() && log.vote.is_none();
+        if formed && is_log_empty {
             return Err(Self::LogGone {
                 cluster_id,
                 name,
@@ -273,6 +275,7 @@ impl StartRefusal {
                 damage_advice(/* is_alone */ true).to_owned()
             }
             Self::LogGone { name, .. } | Self::LogBehind { name, .. } => {
+                // This advice ends with a command, which takes the server's name.
                 format!("{} {name}", damage_advice(/* is_alone */ false))
             }
             Self::IdentityGone => damage_advice(/* is_alone */ false).to_owned(),
