@@ -43,8 +43,8 @@ impl ProofKey {
         &self.0
     }
 
-    /// Verifies the values of the header `DPoP` (RFC 9449, section 4.3). Returns `None` if there
-    /// are none.
+    /// Verifies the values of the header `DPoP` (RFC 9449, section 4.3). Returns the thumbprint of
+    /// the key that signed the proof, or `None` if the request has no such header.
     pub fn verify(
         headers: &[&[u8]],
         issuer: &OidcIssuerUrl,
@@ -59,6 +59,8 @@ impl ProofKey {
         };
         let jwt = Jwt::split(&text).filter(|jwt| jwt.typ() == Some("dpop+jwt"));
         let jwt = jwt.ok_or_else(|| invalid_proof("must be a JWT of type dpop+jwt"))?;
+        // The proof must have an id, be made for this request, and be recent. Unreadable claims
+        // count as empty, and so fail the first of these checks.
         let claims = Value::from(jwt.claims().unwrap_or_default());
         require(
             claims["jti"].as_str().is_some_and(|id| !id.is_empty()),
@@ -85,7 +87,8 @@ impl ProofKey {
             let digest = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(token));
             require(claims["ath"] == digest, "is for another access token (ath)")?;
         }
-        // A JWK with the member `d` is a private key, which a proof must not contain.
+        // The proof must be signed by the public key in its own header. A JWK with the member `d`
+        // is a private key, which a proof must not contain.
         let key = jwt
             .header_key()
             .filter(|key| !key.contains_key("d"))

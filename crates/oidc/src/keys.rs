@@ -24,6 +24,10 @@ const RSA_BITS: usize = 2048;
 /// Sizes of an RSA modulus for which `ring` verifies signatures, in bytes.
 const RSA_MODULUS_BYTES: std::ops::RangeInclusive<usize> = 256..=1024;
 const P256_COORDINATE_BYTES: usize = 32;
+/// First byte of a stored RSA public key.
+const RSA_TAG: u8 = 1;
+/// First byte of a stored P-256 public key.
+const P256_TAG: u8 = 2;
 
 /// Algorithm of a signature (RFC 7518).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
@@ -150,16 +154,16 @@ impl JwtSigningKey {
                 (PrivateKey::Rsa(Box::new(pair)), key)
             }
             JwtSigningAlgorithm::Es256 => {
-                let pair = p256::ecdsa::SigningKey::from_pkcs8_der(bytes);
-                let pair = pair.map_err(|_| invalid)?;
-                let point = pair.verifying_key().to_sec1_point(/* compress */ false);
+                // `p256` always parses the key. `nonces` decides whether it or `ring` signs.
+                let parsed = p256::ecdsa::SigningKey::from_pkcs8_der(bytes).map_err(|_| invalid)?;
+                let point = parsed.verifying_key().to_sec1_point(/* compress */ false);
                 let key = PublicKey::from_point(point.as_bytes());
                 let private = match nonces {
-                    SignatureNonces::Repeatable => PrivateKey::RepeatableP256(pair),
+                    SignatureNonces::Repeatable => PrivateKey::RepeatableP256(parsed),
                     SignatureNonces::Random => {
                         let pair = signature::EcdsaKeyPair::from_private_key_and_public_key(
                             &signature::ECDSA_P256_SHA256_FIXED_SIGNING,
-                            &Zeroizing::new(pair.to_bytes()),
+                            &Zeroizing::new(parsed.to_bytes()),
                             point.as_bytes(),
                             &SystemRandom::new(),
                         );
@@ -302,27 +306,24 @@ impl JwtVerificationKey {
         jwk
     }
 
-    /// Compact form for storage: a byte for the algorithm, and then the point of a P-256 key; or
-    /// the length of the exponent, the exponent and the modulus of an RSA key.
+    /// Compact form for storage:
+    ///
+    /// - RSA: the tag 1, a byte with the length of the exponent, the exponent, the modulus.
+    /// - P-256: the tag 2, the uncompressed point.
     pub fn to_bytes(&self) -> Vec<u8> {
         match &self.key {
             PublicKey::Rsa { modulus, exponent } => {
                 let length = u8::try_from(exponent.len()).expect("the exponent has up to 5 bytes");
-                [&[Self::RSA, length], &exponent[..], modulus].concat()
+                [&[RSA_TAG, length], &exponent[..], modulus].concat()
             }
-            PublicKey::P256 { x, y } => [&[Self::P256], &PublicKey::to_point(x, y)[..]].concat(),
+            PublicKey::P256 { x, y } => [&[P256_TAG], &PublicKey::to_point(x, y)[..]].concat(),
         }
     }
-
-    /// First byte of a stored RSA key.
-    const RSA: u8 = 1;
-    /// First byte of a stored P-256 key.
-    const P256: u8 = 2;
 
     /// Reads the bytes of [`Self::to_bytes`]. Returns `None` if they are not a public key.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let key = match bytes.split_first()? {
-            (&Self::RSA, rest) => {
+            (&RSA_TAG, rest) => {
                 let (length, rest) = rest.split_first()?;
                 let (exponent, modulus) = rest.split_at_checked(usize::from(*length))?;
                 // Both numbers are big-endian, and must have no leading zero byte.
@@ -335,7 +336,7 @@ impl JwtVerificationKey {
                     exponent: exponent.to_vec(),
                 })?
             }
-            (&Self::P256, point) => PublicKey::from_point(point)?,
+            (&P256_TAG, point) => PublicKey::from_point(point)?,
             _ => return None,
         };
         Some(Self::new(key))

@@ -34,12 +34,12 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
     };
     let (path, parameters) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
     let path = path.to_ascii_lowercase();
-    // Separators; encoded dots, separators, percent signs and control characters; and overlong
-    // UTF-8, `%u` escapes and full-width characters, which some servers decode to those.
     let forbidden_sequences = [
+        // Separators.
         "\\",
         ";",
         "//",
+        // Encoded dots, separators, percent signs and control characters.
         "%2e",
         "%2f",
         "%5c",
@@ -47,6 +47,8 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
         "%25",
         "%0",
         "%1",
+        // Overlong UTF-8, `%u` escapes and full-width characters, which some servers decode to the
+        // above.
         "%c0",
         "%c1",
         "%u",
@@ -55,6 +57,7 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
         "%ef%bc%8e",
         "%ef%bc%8f",
     ];
+    // Broader than `.` and `..`: ignores encoded spaces, and whatever follows two dots.
     let is_dot_segment = |segment: &str| {
         let segment = segment.replace("%20", "");
         segment == "." || segment.starts_with("..")
@@ -102,6 +105,7 @@ fn loopback_without_port(uri: &str) -> Option<(&str, &str, &str)> {
 /// Returns the registered redirect URI that is most similar to the one in a request.
 pub fn closest_redirect_uri<'a>(registered: &'a [String], sent: &str) -> Option<&'a str> {
     let similarity = |uri: &str| {
+        // The length of the common prefix plus that of the common suffix, ignoring case.
         let same = |(one, other): &(u8, u8)| one.eq_ignore_ascii_case(other);
         let prefix_len = uri.bytes().zip(sent.bytes()).take_while(same).count();
         let suffix_len = uri

@@ -25,7 +25,7 @@ use tracing::{info, warn};
 
 use self::{failure::Failure, transport::Transport};
 
-/// The default directory.
+/// URL of the default CA's ACME directory.
 pub const LETS_ENCRYPT: &str = instant_acme::LetsEncrypt::Production.url();
 
 /// Time limit of an attempt. The next one continues its order.
@@ -83,16 +83,18 @@ struct Attempt<'a> {
     settings: AcmeSettings,
     /// The state after the last stored step.
     acme: Acme,
-    /// The port of the challenge, while the CA is validating it.
+    /// The port of the challenge, while the CA is validating it. If the attempt times out
+    /// meanwhile, the failure names this port.
     validating_port: Option<u16>,
 }
 
 impl Attempt<'_> {
     async fn run(&mut self) -> Result<(), Failure> {
         let host = self.keys.host().to_owned();
-        let secret = self.keys.secret();
+        let fingerprint = self.keys.secret();
         let now = self.service.time();
-        self.store(|acme| acme.begin(&host, &secret, now)).await?;
+        self.store(|acme| acme.begin(&host, &fingerprint, now))
+            .await?;
         let account = self.account().await?;
         let (mut order, stored) = self.order(&account).await?;
         let key = self.keys.open(&stored.key).ok_or(Failure::KeyLost)?;
@@ -107,7 +109,7 @@ impl Attempt<'_> {
             host: host.clone(),
             chain,
             key: stored.key,
-            secret,
+            secret: fingerprint,
             received: now,
             expires: parsed.expires,
             is_outdated: false,
@@ -122,62 +124,72 @@ impl Attempt<'_> {
 
     /// Returns the account at the CA. Creates it, or brings it up to date, if necessary.
     async fn account(&mut self) -> Result<Account, Failure> {
-        let builder = Account::builder_with_http(Box::new(self.transport.clone()));
-        let settings = self.settings.clone();
-        let contact = format!("mailto:{}", settings.email);
+        let contact = format!("mailto:{}", self.settings.email);
         let mut contacts = Vec::new();
-        if !settings.email.is_empty() {
+        if !self.settings.email.is_empty() {
             contacts.push(contact.as_str());
         }
-        let stored = self.acme.account.clone();
         // An account whose key can no longer be decrypted is replaced with a new one.
-        let stored = stored.and_then(|stored| Some((self.keys.open(&stored.key)?, stored)));
-        // Either branch yields the account and its private key in encrypted form.
-        let (account, key) = if let Some((key, stored)) = stored {
-            let pkcs8 = PrivatePkcs8KeyDer::from(key.as_slice());
-            let mut account = builder
-                .from_parts(stored.url, pkcs8, settings.directory)
-                .await?;
-            if stored.email != settings.email {
-                account.update_contacts(&contacts).await?;
-            }
-            if stored.secret == self.keys.secret() {
-                (account, stored.key)
-            } else {
-                // The cluster secret was rotated, so rotate the account's key too: with a stolen
-                // old key, an attacker could use the account's cached authorizations.
-                let credentials = account
-                    .update_key()
-                    .await
-                    .map_err(Failure::from_key_change)?;
-                let key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
-                (account, key)
-            }
+        let (account, encrypted_key) = if let Some(stored) = self.acme.account.clone()
+            && let Some(key) = self.keys.open(&stored.key)
+        {
+            self.restore_account(stored, &key, &contacts).await?
         } else {
-            let request = NewAccount {
-                contact: &contacts,
-                terms_of_service_agreed: true,
-                only_return_existing: false,
-            };
-            // Some CAs require an external account binding (EAB): a key that the admin got from
-            // them.
-            let binding = self.keys.open(&settings.eab_key);
-            let binding = binding.map(|key| ExternalAccountKey::new(settings.eab_id, &key));
-            let (account, credentials) = builder
-                .create(&request, settings.directory, binding.as_ref())
-                .await?;
-            let key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
-            (account, key)
+            self.create_account(&contacts).await?
         };
         let stored = AcmeAccount {
             url: account.id().to_owned(),
-            key,
-            email: settings.email,
+            key: encrypted_key,
+            email: self.settings.email.clone(),
             secret: self.keys.secret(),
         };
         self.store(|acme| acme.account = Some(stored.clone()))
             .await?;
         Ok(account)
+    }
+
+    /// Resumes the stored account with its decrypted `key`, and updates its contacts and key at the
+    /// CA if they are outdated. Returns the account and its current key, encrypted.
+    async fn restore_account(
+        &self,
+        stored: AcmeAccount,
+        key: &[u8],
+        contacts: &[&str],
+    ) -> Result<(Account, Vec<u8>), Failure> {
+        let directory = self.settings.directory.clone();
+        let mut account = Account::builder_with_http(Box::new(self.transport.clone()))
+            .from_parts(stored.url, PrivatePkcs8KeyDer::from(key), directory)
+            .await?;
+        if stored.email != self.settings.email {
+            account.update_contacts(contacts).await?;
+        }
+        if stored.secret == self.keys.secret() {
+            return Ok((account, stored.key));
+        }
+        // The cluster secret was rotated, so rotate the account's key too: with a stolen old key,
+        // an attacker could use the account's cached authorizations.
+        let rotated = account.update_key().await;
+        let credentials = rotated.map_err(Failure::from_key_change)?;
+        let encrypted_key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
+        Ok((account, encrypted_key))
+    }
+
+    /// Registers a new account. Returns it and its key, encrypted.
+    async fn create_account(&self, contacts: &[&str]) -> Result<(Account, Vec<u8>), Failure> {
+        let settings = self.settings.clone();
+        let request = NewAccount {
+            contact: contacts,
+            terms_of_service_agreed: true,
+            only_return_existing: false,
+        };
+        // Some CAs require an external account binding (EAB): a key that the admin got from them.
+        let binding = self.keys.open(&settings.eab_key);
+        let binding = binding.map(|key| ExternalAccountKey::new(settings.eab_id, &key));
+        let (account, credentials) = Account::builder_with_http(Box::new(self.transport.clone()))
+            .create(&request, settings.directory, binding.as_ref())
+            .await?;
+        let encrypted_key = self.keys.wrap(credentials.private_key().secret_pkcs8_der());
+        Ok((account, encrypted_key))
     }
 
     /// Returns the stored order, or else a new one.
@@ -233,6 +245,7 @@ impl Attempt<'_> {
 
     /// Publishes the answer to a challenge for all servers, and then asks the CA to validate it.
     async fn answer_challenge(&mut self, order: &mut Order) -> Result<(), Failure> {
+        // The order is for one host, so it has at most one authorization.
         let mut authorizations = order.authorizations();
         let Some(mut authorization) = authorizations.next().await.transpose()? else {
             return Ok(());
@@ -293,6 +306,7 @@ impl Attempt<'_> {
                 step(acme);
             }
         });
+        // If the settings differ, the update succeeded without the step, so check them again.
         let stored = stored.await.ok().and_then(|all| all.acme);
         self.acme = stored
             .filter(has_same_settings)

@@ -167,7 +167,7 @@ impl Client {
         Self { session, ..self }
     }
 
-    /// Writes, reads and lists a small object. Also deletes it, if the access key is allowed to.
+    /// Tests the bucket: writes, reads and lists a small object, and deletes it if that is allowed.
     pub async fn test(&self) -> Result<(), Error> {
         const CONTENT: &[u8] = b"Quorid has tried this bucket.\n";
         // Each test uses a new name: at some providers, an access key that cannot delete cannot
@@ -185,7 +185,7 @@ impl Client {
     }
 
     /// Returns name and size of the objects whose names start with `name_prefix` and sort after
-    /// `after`.
+    /// `after`. An empty `after` lists them from the start.
     pub async fn list(&self, name_prefix: &str, after: &str) -> Result<Vec<(String, u64)>, Error> {
         let prefix = self.key(name_prefix);
         let start = self.key(after);
@@ -265,6 +265,7 @@ impl Client {
         match self.send_with_retries(&call, Some(&checksum)).await {
             // AWS requires `Content-MD5` to be signed, so a gateway that drops the header breaks
             // the signature. Retry without it, and if that works, send no more checksums.
+            // If it fails too, the first error is reported.
             Err(error) if error.is_denied() => {
                 let response = self
                     .send_with_retries(&call, None)
@@ -302,6 +303,7 @@ impl Client {
         }
     }
 
+    /// Signs and sends a request once. On success, the body of the response is complete.
     async fn attempt(&self, call: &Call<'_>, checksum: Option<&str>) -> Result<Answer, Error> {
         let credentials = self.credentials().await?;
         let checksum = checksum.map(|checksum| ("content-md5", checksum));
@@ -335,9 +337,11 @@ impl Client {
         let response = error_for_status(self.session.lock().await.send(head, body).await?)?;
         let body = response.body?;
         // The completion of an upload can fail with status 200.
-        let reply = (call.method == Method::Post).then(|| String::from_utf8_lossy(&body));
-        if let Some(reply) = reply.filter(|reply| reply.contains("<Error")) {
-            return Err(error_from_response(response.status, &reply));
+        if call.method == Method::Post {
+            let reply = String::from_utf8_lossy(&body);
+            if reply.contains("<Error") {
+                return Err(error_from_response(response.status, &reply));
+            }
         }
         Ok(Answer {
             body: Ok(body),
@@ -352,15 +356,14 @@ impl Client {
         };
         let mut cached = self.temporary.lock().await;
         let now = self.clock.now();
-        let valid_at = |time| cached.clone().filter(|(_, expires)| *expires > time);
-        if let Some((credentials, _)) = valid_at(now.after(RENEW_BEFORE_MS)) {
-            return Ok(credentials);
+        let valid_at = |time| cached.clone().filter(|temporary| temporary.expires > time);
+        if let Some(temporary) = valid_at(now.after(RENEW_BEFORE_MS)) {
+            return Ok(temporary.credentials);
         }
         let renewed = role::assume(role, self.bucket.region(), &self.http).await;
         // If the renewal fails, keep using the cached credentials until they expire.
         let current = renewed.or_else(|error| valid_at(now).ok_or(error))?;
-        let (credentials, _) = cached.insert(current);
-        Ok(credentials.clone())
+        Ok(cached.insert(current).credentials.clone())
     }
 }
 
@@ -489,7 +492,7 @@ fn parse_listing(text: &str) -> Option<Page> {
     let token = child_text(page, "NextContinuationToken").map(str::to_owned);
     let next = match child_text(page, "IsTruncated") {
         Some("false") => None,
-        // Without a token, the listing would silently end early.
+        // A truncated page without a token is invalid: the listing would silently end early.
         Some(_) => Some(token?),
         None => token,
     };

@@ -77,7 +77,7 @@ pub enum EmailError {
     /// The trusted CAs or the name of the SMTP server are unusable.
     #[error("cannot set up TLS: {0}")]
     Tls(lettre::transport::smtp::Error),
-    /// There is no token for the login.
+    /// No OAuth access token could be obtained for logging in to the SMTP server.
     #[error("{0}")]
     Token(oauth::Error),
     /// The SMTP server does not support an extension that the settings need.
@@ -150,6 +150,7 @@ pub struct EmailClient {
     pub settings: EmailSettings,
     transport: Transport,
     from: Mailbox,
+    /// Limits the concurrent emails of callers that use [`Self::try_reserve`].
     slots: Semaphore,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
@@ -220,6 +221,7 @@ impl EmailClient {
 /// Formats a time for an email, in UTC and without seconds: `January 11, 2027 at 22:13 UTC`.
 fn time(language: Language, time: Time) -> String {
     let time = utc(time);
+    // The plural mechanism selects the name of the month by its number.
     let month = language.plural("email-month", time.month().unsigned_abs().into(), &[]);
     let values = [
         ("year", &*time.year().to_string()),

@@ -48,26 +48,19 @@ impl Identity {
         for (name, value) in claims {
             flatten(name, value, &mut flat);
         }
-        // Entra ID reports a verified address in `xms_edov` (email domain owner verified).
-        let verification = if is_entra {
-            flat.get("xms_edov")
-        } else {
-            flat.get("email_verified")
-        };
-        // `None` if the provider does not say whether it has verified the address.
-        let is_verified =
-            verification.map(|values| *values == ["true"] || (is_entra && *values == ["1"]));
+        let is_verified = is_email_verified(settings, &flat);
         let address = Some(text(claims, "email")).filter(|email| !email.is_empty());
         let mail = if is_verified == Some(true) {
-            address
+            address.map(str::to_owned)
         } else {
             None
         };
         let domain = mail
+            .as_deref()
             .and_then(|email| email.split_once('@'))
             .map(|(_, domain)| domain.to_ascii_lowercase());
-        // Only a verified address counts for admission, whatever claims the provider has sent.
-        let mail = mail.map(str::to_owned);
+        // Only a verified address counts for admission, so these two claims replace whatever the
+        // provider has sent. Without such an address, both exist but have no values.
         flat.insert("email_domain".to_owned(), domain.into_iter().collect());
         flat.insert("email".to_owned(), mail.iter().cloned().collect());
         Ok(Self {
@@ -153,38 +146,50 @@ impl Identity {
     fn unmet_claims<'a>(&self, settings: &'a Settings) -> impl Iterator<Item = &'a str> {
         let rules = settings.admits.iter();
         let rules = rules.map(|rule| rule.split_once('=').unwrap_or((rule, "")));
-        let claims = rules.clone().map(|(claim, _)| claim);
-        claims.filter(move |claim| {
-            let mut rules = rules.clone();
-            !rules.any(|(name, value)| name == *claim && self.has(name, value))
+        let restricted_claims = rules.clone().map(|(claim, _)| claim);
+        // Rules for the same claim are alternatives: one match is enough.
+        restricted_claims.filter(move |claim| {
+            let mut alternatives = rules.clone().filter(|(name, _)| name == claim);
+            !alternatives.any(|(name, value)| self.has(name, value))
         })
     }
 
-    /// Whether the user is a guest in a tenant of Entra ID. Guests have the tenant's `tid`. The
-    /// optional claim `acct` states their status; without it, `idp` shows that somebody else has
-    /// authenticated them.
+    /// Whether the user is a guest in a tenant of Entra ID. `tid` cannot tell, because guests get
+    /// the same one as members.
     pub fn is_guest(&self, settings: &Settings) -> bool {
         let tenant = self.text("tid");
         if !settings.is_entra() || tenant == CONSUMER_TENANT {
             return false;
         }
         if self.values("acct").is_some() {
-            // `acct` is 0 for a member of the tenant.
+            // This optional claim is 0 for a member of the tenant.
             return self.text("acct") != "0";
         }
+        // `idp` names who authenticated the user. For a member it is missing, or is the tenant's
+        // own issuer in one of its two forms.
         let home_issuer = self.text("idp");
         self.values("idp").is_some()
             && home_issuer != settings.issuer
             && home_issuer != format!("https://sts.windows.net/{tenant}/")
     }
 
-    /// Whether the provider reports a second factor that an admin trusts.
+    /// Whether the provider reports an authentication method (`amr`) that an admin trusts as MFA.
     pub fn is_trusted(&self, settings: &Settings) -> bool {
         settings
             .trusted_amr
             .iter()
             .any(|method| self.has("amr", method))
     }
+}
+
+/// Whether the provider has verified the user's email address; `None` if it does not say.
+fn is_email_verified(settings: &Settings, claims: &BTreeMap<String, Vec<String>>) -> Option<bool> {
+    if settings.preset == Preset::Entra {
+        // The name stands for *email domain owner verified*.
+        let values = claims.get("xms_edov")?;
+        return Some(*values == ["true"] || *values == ["1"]);
+    }
+    Some(*claims.get("email_verified")? == ["true"])
 }
 
 /// Adds the strings, numbers and booleans within a value. `null` adds no claim, while an empty list

@@ -28,10 +28,10 @@ pub struct KeySet(Vec<Key>);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Key {
-    /// Empty if the key has none.
-    id: String,
-    /// The only algorithm of the key; empty if it names none.
-    algorithm: String,
+    /// The member `kid`. A key without one is tried for every token.
+    id: Option<String>,
+    /// The member `alg`, which restricts the key to one algorithm.
+    algorithm: Option<String>,
     material: Material,
 }
 
@@ -83,10 +83,10 @@ impl KeySet {
                 quoted(algorithm)
             ));
         }
-        let mut candidates = self
-            .0
-            .iter()
-            .filter(|key| key.id.is_empty() || jwt.key_id().is_none_or(|id| id == key.id));
+        let mut candidates = self.0.iter().filter(|key| match (&key.id, jwt.key_id()) {
+            (Some(id), Some(named)) => id == named,
+            (None, _) | (_, None) => true,
+        });
         if candidates.clone().count() > KEYS_MAX {
             return invalid(format!(
                 "the token matches more than {KEYS_MAX} keys; it needs a kid that tells them apart"
@@ -106,6 +106,11 @@ impl KeySet {
 impl Key {
     /// Reads a JSON Web Key. Returns `None` unless it is a signing key of a supported type.
     pub(crate) fn parse(key: &Claims) -> Option<Self> {
+        // SPIFFE bundles have the use `jwt-svid`.
+        if !["", "sig", "jwt-svid"].contains(&text(key, "use")) {
+            return None;
+        }
+        let member = |name| Some(text(key, name)).filter(|value| !value.is_empty());
         let bytes = |name| {
             BASE64_URL_SAFE_NO_PAD
                 .decode(text(key, name).trim_end_matches('='))
@@ -114,12 +119,8 @@ impl Key {
         };
         // Some libraries prepend a zero byte for the sign.
         let number = |name| {
-            Some(
-                bytes(name)?
-                    .into_iter()
-                    .skip_while(|byte| *byte == 0)
-                    .collect(),
-            )
+            let big_endian = bytes(name)?.into_iter();
+            Some(big_endian.skip_while(|byte| *byte == 0).collect())
         };
         // Builds an uncompressed point. Some libraries leave out the leading zeros of a coordinate,
         // so each is padded to `width` bytes.
@@ -130,8 +131,6 @@ impl Key {
             Some([vec![4], zeros(&x)?, x, zeros(&y)?, y].concat())
         };
         let material = match (text(key, "kty"), text(key, "crv")) {
-            // SPIFFE bundles have the use `jwt-svid`.
-            _ if !["", "sig", "jwt-svid"].contains(&text(key, "use")) => return None,
             ("RSA", _) => Material::Rsa(RsaPublicKeyComponents {
                 n: number("n")?,
                 e: number("e")?,
@@ -142,8 +141,8 @@ impl Key {
             _ => return None,
         };
         Some(Self {
-            id: text(key, "kid").to_owned(),
-            algorithm: text(key, "alg").to_owned(),
+            id: member("kid").map(str::to_owned),
+            algorithm: member("alg").map(str::to_owned),
             material,
         })
     }
@@ -151,7 +150,8 @@ impl Key {
     /// The thumbprint by RFC 7638.
     pub(crate) fn thumbprint(&self) -> String {
         let point_thumbprint = |curve: &str, point: &[u8]| {
-            let (x, y) = point[1..].split_at(point.len() / 2);
+            let coordinates = &point[1..];
+            let (x, y) = coordinates.split_at(coordinates.len() / 2);
             ec_thumbprint(curve, x, y)
         };
         match &self.material {
@@ -165,6 +165,7 @@ impl Key {
         }
     }
 
+    /// The `SubjectPublicKeyInfo` in DER; `None` unless the key is for RS256 or ES256.
     fn to_spki(&self) -> Option<Vec<u8>> {
         // DER tags.
         const INTEGER: u8 = 0x02;
@@ -183,20 +184,24 @@ impl Key {
             };
             der(INTEGER, &[sign, number])
         };
-        let (algorithm, key) = match (&self.material, self.algorithm.as_str()) {
-            (Material::Rsa(key), "" | "RS256") => {
+        let (algorithm, key) = match (&self.material, self.algorithm.as_deref()) {
+            (Material::Rsa(key), None | Some("RS256")) => {
                 (RSA, der(SEQUENCE, &[&integer(&key.n)?, &integer(&key.e)?])?)
             }
-            (Material::P256(point), "" | "ES256") => (P256, point.clone()),
+            (Material::P256(point), None | Some("ES256")) => (P256, point.clone()),
             _ => return None,
         };
         let algorithm = der(SEQUENCE, &[algorithm])?;
+        // The first byte of a bit string counts its unused bits.
         let key = der(BIT_STRING, &[&[0], &key])?;
         der(SEQUENCE, &[&algorithm, &key])
     }
 
     /// Verifies a signature. The token names the algorithm, which must match the key.
     pub(crate) fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
+        if self.algorithm.as_ref().is_some_and(|own| own != algorithm) {
+            return false;
+        }
         let by_rsa = |key: &RsaPublicKeyComponents<Vec<u8>>, padding| {
             key.verify(padding, message, signed).is_ok()
         };
@@ -206,7 +211,6 @@ impl Key {
                 .is_ok()
         };
         match (&self.material, algorithm) {
-            _ if !self.algorithm.is_empty() && self.algorithm != algorithm => false,
             (Material::Rsa(key), "RS256") => by_rsa(key, &signature::RSA_PKCS1_2048_8192_SHA256),
             (Material::Rsa(key), "RS384") => by_rsa(key, &signature::RSA_PKCS1_2048_8192_SHA384),
             (Material::Rsa(key), "RS512") => by_rsa(key, &signature::RSA_PKCS1_2048_8192_SHA512),
@@ -225,6 +229,7 @@ impl Key {
 /// KiB or more.
 fn der(tag: u8, parts: &[&[u8]]) -> Option<Vec<u8>> {
     let content = parts.concat();
+    // A length from 128 is preceded by 0x80 plus the number of its bytes.
     let head = match u16::try_from(content.len()).ok()?.to_be_bytes() {
         [0, low @ ..0x80] => vec![tag, low],
         [0, low] => vec![tag, 0x81, low],

@@ -83,19 +83,7 @@ impl Login {
             ("code_challenge", &challenge),
             ("code_challenge_method", "S256"),
         ]);
-        // Other providers ignore `select_account`, or refuse it.
-        let has_chooser = matches!(
-            settings.preset,
-            Preset::Google | Preset::Entra | Preset::Github
-        );
-        if self.is_fresh && supports_reauthentication(settings) {
-            // With `max_age`, the provider must send `auth_time`. Vault refuses 0.
-            query.extend_pairs([("prompt", "login"), ("max_age", "60")]);
-        } else if self.is_fresh || (self.chooses_account && has_chooser) {
-            query.append_pair("prompt", "select_account");
-        } else if self.chooses_account {
-            query.append_pair("prompt", "login");
-        }
+        query.extend_pairs(self.prompt_parameters(settings));
         if settings.has(Quirk::FormPost) {
             query.append_pair("response_mode", "form_post");
         }
@@ -105,6 +93,29 @@ impl Login {
             '?'
         };
         format!("{}{separator}{}", metadata.authorization, query.finish())
+    }
+
+    /// The parameters that keep the provider from silently reusing its session, if this attempt
+    /// needs any.
+    fn prompt_parameters(&self, settings: &Settings) -> &'static [(&'static str, &'static str)] {
+        if self.is_fresh && supports_reauthentication(settings) {
+            // With `max_age`, the provider must send `auth_time`. Vault refuses 0.
+            return &[("prompt", "login"), ("max_age", "60")];
+        }
+        if !self.is_fresh && !self.chooses_account {
+            return &[];
+        }
+        // The user wants another account, or the provider cannot re-authenticate, and its account
+        // chooser is the closest substitute.
+        if matches!(
+            settings.preset,
+            Preset::Google | Preset::Entra | Preset::Github
+        ) {
+            &[("prompt", "select_account")]
+        } else {
+            // Other providers ignore `select_account`, or refuse it.
+            &[("prompt", "login")]
+        }
     }
 
     /// Reads the code in the query of the callback. The caller has found this attempt by the
@@ -192,8 +203,8 @@ impl Login {
                  scope and turn off ID token encryption",
             );
         };
-        let types = ["JWT", "JOSE", "id_token+jwt"];
-        let claims = token::verify(&jwt, &types, settings, keys, now_ms)?;
+        let accepted_types = ["JWT", "JOSE", "id_token+jwt"];
+        let claims = token::verify(&jwt, &accepted_types, settings, keys, now_ms)?;
         let audiences = audiences(&claims);
         let client = settings.client_id.as_str();
         // A token may have several audiences only if its authorized party (`azp`) is this client.
@@ -210,7 +221,8 @@ impl Login {
         Ok(claims)
     }
 
-    /// Whether the user has authenticated since this attempt began.
+    /// Whether the user has authenticated since this attempt began, or is assumed to have because
+    /// the provider reports no time.
     pub fn was_fresh(&self, settings: &Settings, identity: &Identity) -> bool {
         let auth_time = identity.text("auth_time");
         let is_recent =
@@ -271,7 +283,8 @@ impl Tokens {
         if userinfo.get("sub") != claims.get("sub") {
             return invalid("the subject of the userinfo response does not match the ID token");
         }
-        // An address and its verification must come from the same source.
+        // `email_verified` must describe the address that is kept: that of the ID token if it has
+        // one, and otherwise that of userinfo.
         if !claims.contains_key("email") {
             claims.remove("email_verified");
         } else if userinfo.get("email") != claims.get("email") {
@@ -294,6 +307,7 @@ impl Tokens {
         Ok(())
     }
 
+    /// A GET request that presents the access token.
     pub(super) fn request(&self, url: String) -> Request {
         Request {
             authorization: Some(Zeroizing::new(format!("Bearer {}", *self.access))),

@@ -3,9 +3,10 @@
 //! A provider logs in users, or issues tokens to *workloads*, such as CI jobs and pods, which
 //! present them instead of a client secret.
 //!
-//! A *plain* preset only fills in settings, and is then stored as `Preset::Oidc`. A *quirk* is a
-//! single deviation that an admin can set for any provider. `provider_admits` is the name by which
-//! admins know [`Settings::admits`].
+//! A *plain* preset (AD FS, Okta, Keycloak) only fills in settings, and is then stored as
+//! `Preset::Oidc`. The others are stored, and change how a login works. A *quirk* is a single
+//! deviation that an admin can set for any provider. `provider_admits` is the name by which admins
+//! know [`Settings::admits`].
 
 use core::net::IpAddr;
 
@@ -71,7 +72,8 @@ impl Preset {
         Self::ALL.into_iter().find(|preset| preset.as_str() == name)
     }
 
-    /// The preset that a provider gets by its name alone.
+    /// The preset that a provider's name implies, such as `google`. A plain preset is never
+    /// implied.
     pub fn for_name(name: &str) -> Option<Self> {
         Self::parse(name).filter(|preset| !preset.is_plain())
     }
@@ -256,10 +258,11 @@ impl Settings {
             | Preset::Github
             | Preset::Keycloak => None,
         };
-        let scope = scope
-            .map(str::to_owned)
-            .filter(|scope| !self.scopes.contains(scope));
-        self.scopes.extend(scope);
+        if let Some(scope) = scope.map(str::to_owned)
+            && !self.scopes.contains(&scope)
+        {
+            self.scopes.push(scope);
+        }
         self.quirks.extend(self.preset.quirk());
         // Remove duplicates, and put the quirks in a fixed order.
         self.quirks = Quirk::ALL
@@ -276,8 +279,11 @@ impl Settings {
         self.quirks.contains(&quirk)
     }
 
-    /// Replaces a preset that contradicts the issuer. An Entra ID issuer keeps a plain preset,
-    /// because the Entra preset uses a different subject claim, which would break existing links.
+    /// Replaces a preset that contradicts the issuer, in two cases: Google's issuer with another
+    /// preset, and the GitHub preset where it does not fit.
+    ///
+    /// An Entra ID issuer with a plain preset is left alone: the Entra preset uses a different
+    /// subject claim, which would break the links between its users and local accounts.
     pub fn correct_preset(&mut self) {
         let known = Preset::for_issuer(&self.issuer);
         if known == Some(Preset::Google) && self.preset != Preset::Google {
@@ -293,7 +299,7 @@ impl Settings {
             // The GitHub preset fits neither another well-known issuer, nor a provider for
             // workloads (no client id): their tokens need signing keys, which GitHub's login does
             // not have.
-            self.preset = known.unwrap_or_default();
+            self.preset = known.unwrap_or(Preset::Oidc);
         }
     }
 
@@ -353,7 +359,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The tenant in the issuer of Entra ID.
+    /// The tenant id in the issuer; `None` unless the preset is Entra, even if [`Self::is_entra`].
     pub(super) fn tenant(&self) -> Option<&str> {
         if self.preset != Preset::Entra {
             return None;
@@ -387,13 +393,15 @@ impl Settings {
 
     /// All scopes that a login asks for.
     pub(super) fn all_scopes(&self) -> Vec<&str> {
-        let mut scopes = vec!["openid"];
-        scopes.extend((!self.has(Quirk::NoProfileScope)).then_some("profile"));
-        scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
+        let mut scopes = Vec::new();
         if self.preset == Preset::Github {
-            // GitHub has scopes of its own, which replace those of OpenID Connect.
-            scopes = vec!["user:email"];
+            // GitHub has scopes of its own instead of those of OpenID Connect.
+            scopes.push("user:email");
             scopes.extend(self.restricts("organisation").then_some("read:org"));
+        } else {
+            scopes.push("openid");
+            scopes.extend((!self.has(Quirk::NoProfileScope)).then_some("profile"));
+            scopes.extend((!self.has(Quirk::NoEmailScope)).then_some("email"));
         }
         for scope in &self.scopes {
             if !scopes.contains(&scope.as_str()) {
@@ -404,6 +412,7 @@ impl Settings {
     }
 }
 
+/// The host, with any port, in `scheme://host/path`; empty if there is none.
 fn host(issuer: &str) -> &str {
     issuer.split('/').nth(2).unwrap_or_default()
 }

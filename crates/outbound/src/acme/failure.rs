@@ -29,8 +29,11 @@ pub(super) enum Failure {
     Unvalidated {
         port: u16,
     },
+    /// The order is invalid, and no challenge says why. Has the order's own error, if any.
     InvalidOrder(Option<Problem>),
+    /// The CA offers no supported challenge type.
     NoChallenge,
+    /// The CA does not offer the certificate profile with this name.
     NoProfile(String),
     TimedOut,
     /// The new certificate has expired, or is about to.
@@ -120,8 +123,11 @@ impl Failure {
         }
     }
 
-    /// Discards the order, unless a retry can continue it, and the account if the CA no longer
-    /// accepts it. Also counts failed validations.
+    /// Prepares the stored state for the next attempt:
+    ///
+    /// - After a transient failure, nothing changes, so that attempt continues the order.
+    /// - Any other failure discards the order, and also the account if the CA no longer accepts it.
+    /// - A failed validation is counted, so that attempt prefers the other challenge type.
     pub(super) fn discard_from(&self, acme: &mut Acme) {
         match self {
             Self::Superseded | Self::Transport(_) | Self::TimedOut => return,
@@ -152,7 +158,8 @@ impl Failure {
     }
 }
 
-/// Returns the CA's problem, unless a retry may succeed.
+/// Returns the problem that the CA reported if it is permanent. Hands any other error back
+/// unchanged.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the enum is not exhaustive")]
 fn permanent_problem(error: Error) -> Result<Problem, Error> {
     match error {
@@ -168,6 +175,7 @@ fn is_transient(problem: &Problem) -> bool {
     )
 }
 
+/// The problem's type without its URN prefix, such as `rateLimited`; empty if it has none.
 fn kind(problem: &Problem) -> &str {
     let kind = problem.r#type.as_deref().unwrap_or_default();
     kind.trim_start_matches("urn:ietf:params:acme:error:")

@@ -3,7 +3,9 @@
 use rusty_s3::UrlStyle;
 use url::Url;
 
-/// Returns the bucket, and the folder, which is empty or ends with a slash.
+/// Returns the bucket, and the folder, which is empty or ends with a slash. The URL has the form
+/// `https://ENDPOINT/BUCKET/FOLDER` (path style) or `https://BUCKET.ENDPOINT/FOLDER`
+/// (virtual-hosted style); the folder is optional.
 pub(super) fn parse(settings: &quorid_directory::Bucket) -> Option<(rusty_s3::Bucket, String)> {
     let mut endpoint = Url::parse(&settings.url).ok()?;
     let path = endpoint.path().trim_matches('/').to_owned();

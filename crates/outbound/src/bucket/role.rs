@@ -14,9 +14,13 @@ use super::{Error, child_text, error_for_status, text};
 const METADATA_SERVICE: &str = "http://169.254.169.254";
 const METADATA_TOKEN: &str = "x-aws-ec2-metadata-token";
 
-/// Credentials, and the time at which they expire.
-pub(super) type TemporaryCredentials = (Credentials, Time);
+#[derive(Clone)]
+pub(super) struct TemporaryCredentials {
+    pub(super) credentials: Credentials,
+    pub(super) expires: Time,
+}
 
+/// Credentials as AWS sends them.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct RoleCredentials {
@@ -26,6 +30,7 @@ struct RoleCredentials {
     expiration: String,
 }
 
+/// Fetches new credentials for a role.
 pub(super) async fn assume(
     role: BucketRole,
     region: &str,
@@ -46,7 +51,10 @@ pub(super) async fn assume(
             issued.token,
         );
         let expires = Time(expires.as_millisecond().max(0).cast_unsigned());
-        Ok((credentials, expires))
+        Ok(TemporaryCredentials {
+            credentials,
+            expires,
+        })
     });
     parsed.map_err(|error| Error::Role(role.as_str(), Box::new(error)))
 }
@@ -97,18 +105,7 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<RoleCredential
         .append_pair("RoleSessionName", session_name)
         .append_pair("WebIdentityToken", token.trim())
         .finish();
-    let endpoint = match variable("AWS_ENDPOINT_URL_STS") {
-        Some(endpoint) => endpoint,
-        // The region comes from the API, and must not be able to send the token to another host.
-        None if region
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') =>
-        {
-            let china = if region.starts_with("cn-") { ".cn" } else { "" };
-            format!("https://sts.{region}.amazonaws.com{china}/")
-        }
-        None => return Err(Error::Environment("the region is not valid".to_owned())),
-    };
+    let endpoint = sts_endpoint(region)?;
     let request =
         Request::post(endpoint).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
     let response = fetch_text(&mut http.session(), request, form.into()).await?;
@@ -124,6 +121,20 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<RoleCredential
         token: field("SessionToken")?,
         expiration: field("Expiration")?,
     })
+}
+
+/// The URL of the Security Token Service.
+fn sts_endpoint(region: &str) -> Result<String, Error> {
+    if let Some(endpoint) = variable("AWS_ENDPOINT_URL_STS") {
+        return Ok(endpoint);
+    }
+    // The region comes from the API, and must not be able to send the token to another host.
+    let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if !region.bytes().all(is_safe) {
+        return Err(Error::Environment("the region is not valid".to_owned()));
+    }
+    let china = if region.starts_with("cn-") { ".cn" } else { "" };
+    Ok(format!("https://sts.{region}.amazonaws.com{china}/"))
 }
 
 async fn fetch_text(session: &mut Session, head: Builder, body: Bytes) -> Result<String, Error> {

@@ -22,7 +22,7 @@ use quorid_service::{
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 
-use super::{Email, Mailer, invitations::LinkFormat};
+use super::{Brand, Email, EmailClient, Mailer, invitations::LinkFormat};
 
 /// Interval at which the leader looks at the queue.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -41,6 +41,17 @@ pub struct GroupEmailSender {
     pub url: LinkFormat,
 }
 
+/// The result of emailing a notice to its recipients.
+enum Outcome {
+    /// Each email was sent, or has failed permanently.
+    Finished,
+    /// Some emails have failed temporarily.
+    Deferred,
+    /// The SMTP login failed, so the remaining recipients were not tried.
+    LoginRefused,
+}
+
+/// What the leader remembers about the queue. It is not replicated.
 #[derive(Default)]
 struct Progress {
     /// The last notice that was tried. One that fails does not block those behind it.
@@ -94,8 +105,9 @@ impl GroupEmailSender {
         };
         let after = progress.cursor.take();
         let Some(notice) = service.delegation().next_group_notice(after.as_ref())? else {
-            // The queue is empty, or this server does not lead, so the progress is obsolete. If
-            // only the end of the queue was reached, the next call starts from its beginning.
+            // The cursor is now cleared, so the next call starts from the beginning of the queue.
+            // If this call already did, the queue is empty or this server does not lead, and the
+            // progress is obsolete.
             if after.is_none() {
                 *progress = Progress::default();
             }
@@ -108,45 +120,20 @@ impl GroupEmailSender {
         let queued = service.delegation().group_email(notice)?;
         let brand = client.brand(&service);
         drop(service);
-        let mut is_deferred = false;
+        // A notice with nothing to send is only removed.
         if let Some(queued) = queued {
             let Some(link) = (self.url)(&console_path(&queued)) else {
                 return Ok(POLL_INTERVAL);
             };
-            for recipient in &queued.recipients {
-                let delivery = (notice, recipient.address.clone());
-                if progress.finished.contains(&delivery) {
-                    continue;
+            match send_all(&client, &brand, notice, &queued, &link, progress).await {
+                Outcome::Finished => {}
+                Outcome::Deferred => {
+                    progress.defer(notice);
+                    return Ok(Duration::ZERO);
                 }
-                let account = &recipient.login_name;
-                let group = &queued.group_name;
-                let language = client.language(&recipient.locale);
-                let email = compose(language, &queued, &brand.name, &link).greet(&recipient.name);
-                sleep(PACE).await;
-                if let Err(why) = client.send(&recipient.address, &brand, &email).await {
-                    warn!(event = "mail_failed", account, %why, "failed to send an email about \
-                        group {group:?} to {account:?}: {why}");
-                    // Further attempts could lock the mailbox.
-                    if why.is_login_refused() {
-                        return Ok(LONGEST_PAUSE);
-                    }
-                    if why.is_transient() {
-                        is_deferred = true;
-                        continue;
-                    }
-                } else {
-                    info!(
-                        event = "notice_mailed",
-                        account, "sent an email about group {group:?} to {account:?}"
-                    );
-                }
-                // The email was sent, or has failed permanently.
-                progress.finished.insert(delivery);
+                // Further attempts could lock the mailbox, so all notices wait.
+                Outcome::LoginRefused => return Ok(LONGEST_PAUSE),
             }
-        }
-        if is_deferred {
-            progress.defer(notice);
-            return Ok(Duration::ZERO);
         }
         if let Some(service) = self.service.upgrade() {
             service.delegation().finish_group_notice(notice).await?;
@@ -157,6 +144,49 @@ impl GroupEmailSender {
             .retain(|(finished, _)| *finished != notice);
         Ok(Duration::ZERO)
     }
+}
+
+/// Emails a notice to each recipient who still needs it, and notes in `progress` who no longer
+/// does.
+async fn send_all(
+    client: &EmailClient,
+    brand: &Brand,
+    notice: Notice,
+    queued: &GroupEmail,
+    link: &str,
+    progress: &mut Progress,
+) -> Outcome {
+    let mut outcome = Outcome::Finished;
+    for recipient in &queued.recipients {
+        let delivery = (notice, recipient.address.clone());
+        if progress.finished.contains(&delivery) {
+            continue;
+        }
+        let account = &recipient.login_name;
+        let group = &queued.group_name;
+        let language = client.language(&recipient.locale);
+        let email = compose(language, queued, &brand.name, link).greet(&recipient.name);
+        sleep(PACE).await;
+        if let Err(why) = client.send(&recipient.address, brand, &email).await {
+            warn!(event = "mail_failed", account, %why, "failed to send an email about \
+                group {group:?} to {account:?}: {why}");
+            if why.is_login_refused() {
+                return Outcome::LoginRefused;
+            }
+            if why.is_transient() {
+                outcome = Outcome::Deferred;
+                continue;
+            }
+        } else {
+            info!(
+                event = "notice_mailed",
+                account, "sent an email about group {group:?} to {account:?}"
+            );
+        }
+        // The email was sent, or has failed permanently.
+        progress.finished.insert(delivery);
+    }
+    outcome
 }
 
 fn console_path(queued: &GroupEmail) -> String {
@@ -210,8 +240,8 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
     }
 }
 
-/// The full name, or else the username. Users may choose their own name, and email clients would
-/// make a link of a domain in it.
+/// The full name, or else the username. A full name that looks like a URL or a domain is not used:
+/// users may choose their own name, and email clients would make a link of it.
 fn requester(shown: &ShownRequest) -> &str {
     let name = &shown.real_name;
     let is_domain_label = |part: &str| part.chars().take_while(|c| c.is_alphanumeric()).count() > 1;
@@ -231,7 +261,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::email::{Brand, layout};
+    use crate::email::layout;
 
     #[tokio::test(start_paused = true)]
     async fn a_deferred_notice_waits_longer_each_time_and_holds_up_no_other() {

@@ -67,6 +67,7 @@ pub struct InvitationSender {
 struct Retries {
     /// Earliest time for the next retry of deferred emails.
     due: Instant,
+    /// Basis for the length of the next pause. It grows with each pause.
     pause: Duration,
     /// Last deferred account that was tried. The next round continues after it.
     cursor: Option<ObjectId>,
@@ -76,15 +77,15 @@ struct Retries {
 /// How emails are sent, depending on the last round.
 #[derive(Clone, Copy)]
 enum Mode {
-    /// Each round is full.
+    /// Normal operation: a round has as many emails as the configured rate allows.
     Sending,
     /// The SMTP server accepted nothing, so each round has a single email.
     Probing {
         /// Queue from which the next probe is taken. The two alternate, because a deferred email
         /// may fail for a reason of its own, which says nothing about the server.
         next: Queue,
-        /// Whether the pause also applies to waiting emails. It does not apply to a new email in an
-        /// empty queue.
+        /// Whether the pause also applies to waiting emails. Set by each failed round, and cleared
+        /// once none is waiting, so that a new invitation is tried at once.
         holds_waiting: bool,
     },
 }
@@ -148,33 +149,30 @@ impl Retries {
             });
         }
         // Deferred accounts are tried in a circle: after the cursor, and then from the start.
-        let mut accounts = queued(InvitationStage::Deferred, self.cursor)?;
-        if accounts.is_empty() && self.cursor.is_some() {
-            accounts = queued(InvitationStage::Deferred, None)?;
+        let mut deferred = queued(InvitationStage::Deferred, self.cursor)?;
+        if deferred.is_empty() && self.cursor.is_some() {
+            deferred = queued(InvitationStage::Deferred, None)?;
         }
-        if accounts.is_empty() {
+        if deferred.is_empty() {
             self.pause = FIRST_PAUSE;
         }
-        // Reserve places in the round for waiting accounts. They also get the places that deferred
-        // ones leave free.
-        let waiting_share = match &mut self.mode {
+        // Some places are reserved for waiting accounts: half of them, or every second probe.
+        // Either queue also gets the places that the other leaves free.
+        let reserved = match &mut self.mode {
             Mode::Sending => size / 2,
-            Mode::Probing {
-                next: next @ Queue::Waiting,
-                ..
-            } => {
-                *next = Queue::Deferred;
-                1
-            }
             Mode::Probing { next, .. } => {
-                *next = Queue::Waiting;
-                0
+                let (reserved, other_queue) = match next {
+                    Queue::Waiting => (1, Queue::Deferred),
+                    Queue::Deferred => (0, Queue::Waiting),
+                };
+                *next = other_queue;
+                reserved
             }
         };
-        accounts.truncate(size - waiting.len().min(waiting_share));
-        self.cursor = accounts.last().copied().or(self.cursor);
-        accounts.extend(waiting.into_iter().take(size - accounts.len()));
-        Ok(accounts)
+        deferred.truncate(size - waiting.len().min(reserved));
+        waiting.truncate(size - deferred.len());
+        self.cursor = deferred.last().copied().or(self.cursor);
+        Ok([deferred, waiting].concat())
     }
 
     /// Sets the mode and the time of the next retry from the results of a round.
@@ -201,6 +199,8 @@ impl Retries {
         if !tally.has_deferred || now < self.due {
             return;
         }
+        // After a refused login the pause grows before it is used; otherwise afterwards. The second
+        // case also caps what it uses, because refused logins may have left a longer pause.
         if tally.is_login_refused {
             self.pause = LONGEST_LOGIN_PAUSE.min(self.pause * 4);
             self.due = now + self.pause;
@@ -219,7 +219,8 @@ impl InvitationSender {
         let mut outcomes = Outcomes::default();
         let mut client = None;
         while let Some(service) = self.service.upgrade() {
-            // Corrected settings end the pause after a failure.
+            // The mailer returns another client when the settings change. They may have been
+            // corrected, so any pause ends.
             let previous = std::mem::replace(&mut client, self.mailer.client(&service));
             if previous.as_ref().map(Arc::as_ptr) != client.as_ref().map(Arc::as_ptr) {
                 retries = Retries::new();
@@ -231,12 +232,12 @@ impl InvitationSender {
             let size = (per_minute / 60).clamp(2, ROUND_MAX) as usize;
             let pace = Duration::from_secs(60) / per_minute;
             let invitations = service.account_invitations();
-            // The result says whether the round had any accounts.
+            // Returns the number of accounts in the round.
             let round = async {
                 let queued = |stage, after| invitations.queued(stage, after, size);
                 let accounts = retries.next_round(size, queued)?;
                 if accounts.is_empty() {
-                    return Ok(false);
+                    return Ok(0);
                 }
                 let emails = invitations.issue(&accounts).await?;
                 let (deliveries, tally) = self
@@ -244,13 +245,14 @@ impl InvitationSender {
                     .await;
                 retries.end_round(tally);
                 invitations.report(deliveries).await?;
-                Ok::<_, ServiceError>(true)
+                Ok::<_, ServiceError>(accounts.len())
             };
-            let has_accounts = round.await;
+            let account_count = round.await;
             drop(service);
-            match has_accounts {
-                Ok(true) => continue,
-                Ok(false) => {}
+            match account_count {
+                Ok(0) => {}
+                // More may be queued, so the next round starts at once.
+                Ok(_) => continue,
                 // This server does not lead.
                 Err(ServiceError::Unavailable(_)) => retries = Retries::new(),
                 Err(error) => debug!("invitations are sent later: {error}"),

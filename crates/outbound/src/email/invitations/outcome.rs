@@ -29,8 +29,8 @@ struct Series {
     /// Status and enhanced status. The texts differ by addresses and session ids.
     codes: (u16, Option<String>),
     count: u32,
-    /// Time at which `count` reached [`SERIES_MIN`]; until then, the time of the last rejection.
-    suspicious_since: Instant,
+    /// Time at which `count` reached [`SERIES_MIN`].
+    suspicious_since: Option<Instant>,
     last_rejection: Instant,
 }
 
@@ -84,21 +84,23 @@ impl Outcomes {
     fn is_suspicious_series(&mut self, status: u16, text: &str) -> bool {
         let now = Instant::now();
         let codes = (status, enhanced_status(text).map(str::to_owned));
+        // Other codes, or a long gap, start a new series.
         self.series.take_if(|series| {
             series.codes != codes || now - series.last_rejection > SERIES_TIMEOUT
         });
         let series = self.series.get_or_insert(Series {
             codes,
             count: 0,
-            suspicious_since: now,
+            suspicious_since: None,
             last_rejection: now,
         });
         series.count += 1;
         series.last_rejection = now;
-        if series.count <= SERIES_MIN {
-            series.suspicious_since = now;
+        if series.count < SERIES_MIN {
+            return false;
         }
-        series.count >= SERIES_MIN && now - series.suspicious_since < SERIES_TIMEOUT
+        let since = *series.suspicious_since.get_or_insert(now);
+        now - since < SERIES_TIMEOUT
     }
 }
 
@@ -107,6 +109,7 @@ impl Outcomes {
 /// the whole queue.
 fn blames_recipient(status: u16, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
+    // Skips email addresses, which may begin with any of these words.
     let has_word = |prefixes: &[&str]| {
         let mut words = text.split_whitespace().filter(|word| !word.contains('@'));
         words.any(|word| prefixes.iter().any(|prefix| word.starts_with(prefix)))
@@ -123,11 +126,12 @@ fn blames_recipient(status: u16, text: &str) -> bool {
         // 5.3.x is about the mail system. 5.4.5 means congestion, which is how providers report the
         // limits of the sending account.
         Some(("3", _) | ("4", "5")) => false,
+        // Any other code is ambiguous, so the text decides.
         Some(_) | None => !has_word(&["relay", "auth", "client", "helo"]),
     }
 }
 
-/// The `subject.detail` of a permanent enhanced status code (RFC 3463).
+/// The `subject.detail` of a permanent enhanced status code (RFC 3463): `1.1` for `5.1.1`.
 fn enhanced_status(text: &str) -> Option<&str> {
     let mut words = text.split([' ', '#', '(', ')', ':']);
     words.find_map(|word| word.strip_prefix("5.").filter(|rest| rest.contains('.')))
