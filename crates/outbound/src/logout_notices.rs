@@ -4,8 +4,9 @@
 //! The Raft leader sends them, and the next leader continues after a failover, so an app may get a
 //! notice twice but a failover loses none.
 //!
-//! Each app has its own task and its own position among its notices. So an app that is down delays
-//! no other, and a notice that it always refuses delays its others by one pause.
+//! An app gets its notices in *rounds* of at most `BATCH`. Each round runs in its own task, so an
+//! app that is down delays no other. A round starts after the last notice that was tried, so a
+//! notice that the app always rejects delays the app's other notices by only one pause.
 
 use std::{
     collections::BTreeMap,
@@ -78,6 +79,7 @@ struct Round {
 
 impl Round {
     fn offer(&mut self, notice: BackchannelLogout, cursor: Option<TokenId>) {
+        // Without a cursor, every notice is ahead: `None` sorts before any `Some`.
         let is_ahead = Some(notice.session) > cursor;
         let part = if is_ahead {
             &mut self.ahead
@@ -132,15 +134,15 @@ impl BackchannelLogoutSender {
         }
     }
 
-    /// Sends notices to one app, as long as it accepts some. After a failure, it returns only after
-    /// a pause.
+    /// Runs one round: sends `notices` to their app in concurrent chunks, as long as it accepts
+    /// some. After a failure it pauses before it returns, which delays the app's next round.
     async fn deliver(
         self: Arc<Self>,
         notices: Vec<BackchannelLogout>,
         mut progress: Progress,
     ) -> Progress {
         let mut has_failed = false;
-        for (number, chunk) in notices.chunks(CONCURRENCY).enumerate() {
+        for (chunk_index, chunk) in notices.chunks(CONCURRENCY).enumerate() {
             let Some(service) = self.service.upgrade() else {
                 break;
             };
@@ -154,12 +156,12 @@ impl BackchannelLogoutSender {
             if let Some((notice, error)) = failure {
                 // Give up on old notices that have failed. If the app is down, that includes those
                 // of the later chunks, which are not tried.
-                let failed = if is_down {
-                    &notices[number * CONCURRENCY..]
+                let candidates = if is_down {
+                    &notices[chunk_index * CONCURRENCY..]
                 } else {
                     chunk
                 };
-                let expired = failed
+                let expired = candidates
                     .iter()
                     .filter(|notice| notice.ended_at.after(GIVEN_UP_AFTER_MS) < service.time());
                 let given_up: Vec<_> = expired
@@ -174,16 +176,18 @@ impl BackchannelLogoutSender {
                 done.extend(given_up);
             }
             // If removing the finished notices fails, they are sent again.
-            let is_stored =
+            let is_dequeued =
                 done.is_empty() || service.sso().forget_backchannel_logouts(done).await.is_ok();
-            if is_down || !is_stored {
+            if is_down || !is_dequeued {
                 break;
             }
         }
         if has_failed {
-            sleep(backoff(FIRST_PAUSE, progress.failures + 1, LONGEST_PAUSE)).await;
+            progress.failures += 1;
+            sleep(backoff(FIRST_PAUSE, progress.failures, LONGEST_PAUSE)).await;
+        } else {
+            progress.failures = 0;
         }
-        progress.failures = if has_failed { progress.failures + 1 } else { 0 };
         progress
     }
 

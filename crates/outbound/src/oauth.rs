@@ -14,7 +14,7 @@ use crate::reason;
 
 /// Time before its expiry at which a token is replaced. A short-lived one is used for half of its
 /// lifetime.
-const MARGIN: Duration = Duration::from_secs(60);
+const RENEWAL_MARGIN: Duration = Duration::from_secs(60);
 /// Assumed lifetime of a token that comes without `expires_in`.
 const LIFETIME_DEFAULT: Duration = Duration::from_secs(5 * 60);
 const LIFETIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -113,7 +113,6 @@ impl TokenSource {
     /// Fetches a new token. While it is unknown where the endpoint expects the client secret, tries
     /// the `Authorization` header first, and then the form.
     async fn fetch(&mut self) -> Result<Token, Error> {
-        let is_unauthenticated = |result: &Result<Token, Error>| matches!(result, Err(error) if error.kind == ErrorKind::Unauthenticated);
         let mut method = self.method.unwrap_or(AuthMethod::Basic);
         let mut result = self.request(method).await;
         if self.method.is_none() && is_unauthenticated(&result) {
@@ -123,6 +122,7 @@ impl TokenSource {
         if result.is_ok() {
             self.method = Some(method);
         } else if is_unauthenticated(&result) {
+            // The endpoint may expect the other method by now, so the next fetch tries both.
             self.method = None;
         }
         result
@@ -210,9 +210,13 @@ impl Token {
             .map_or(LIFETIME_DEFAULT, |lifetime| lifetime.min(LIFETIME_MAX));
         Ok(Self {
             text: Zeroizing::new(text.to_owned()),
-            renewal: requested_at + lifetime - MARGIN.min(lifetime / 2),
+            renewal: requested_at + lifetime - RENEWAL_MARGIN.min(lifetime / 2),
         })
     }
+}
+
+fn is_unauthenticated(result: &Result<Token, Error>) -> bool {
+    matches!(result, Err(error) if error.kind == ErrorKind::Unauthenticated)
 }
 
 fn unavailable(error: quorid_runtime::http_client::Error) -> Error {
@@ -226,6 +230,8 @@ fn error_from_response(status: StatusCode, body: &Value) -> Error {
     let code = body["error"].as_str().unwrap_or_default();
     let kind = match status.as_u16() {
         408 | 429 | 500.. => ErrorKind::Unavailable,
+        // Any of these may mean a failed client authentication, unless the error code rules that
+        // out. A 200 gets here only if its body has an `error`.
         200 | 400 | 401 | 403 if !ERRORS_AFTER_LOGIN.contains(&code) => ErrorKind::Unauthenticated,
         _ => ErrorKind::Invalid,
     };

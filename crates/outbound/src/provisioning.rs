@@ -123,15 +123,17 @@ impl Load {
         }
     }
 
-    /// Counts changes, and returns whether deliveries should wait.
+    /// Counts changes, and returns whether deliveries should wait. A burst starts as soon as an
+    /// interval has [`BURST_CHANGES`], and ends when a whole interval has fewer. Deliveries wait
+    /// only during its first [`BURST_MAX`].
     fn add(&mut self, changes: usize) -> bool {
         self.changes += changes;
-        let is_burst = self.changes >= BURST_CHANGES;
-        if is_burst {
+        let is_busy_interval = self.changes >= BURST_CHANGES;
+        if is_busy_interval {
             self.burst_started_at.get_or_insert_with(Instant::now);
         }
         if self.started_at.elapsed() >= POLL_INTERVAL {
-            if !is_burst {
+            if !is_busy_interval {
                 self.burst_started_at = None;
             }
             self.started_at = Instant::now();
@@ -148,6 +150,7 @@ impl Dispatcher {
         let mut term = None;
         while let Some(service) = self.service.upgrade() {
             let pause = self.poll(&service, &mut term).await.unwrap_or_else(|_| {
+                // Usually this server is not the leader. Dropping the term stops all its tasks.
                 term = None;
                 POLL_INTERVAL
             });
@@ -207,13 +210,16 @@ impl Dispatcher {
         }
         term.news
             .send_if_modified(|known| std::mem::replace(known, news) != news);
-        Ok(match (term.tasks.is_empty(), news.is_burst) {
-            (true, _) => POLL_INTERVAL,
-            (_, true) => BURST_POLL_PAUSE,
-            (_, false) => POLL_PAUSE,
-        })
+        if term.tasks.is_empty() {
+            Ok(POLL_INTERVAL)
+        } else if news.is_burst {
+            Ok(BURST_POLL_PAUSE)
+        } else {
+            Ok(POLL_PAUSE)
+        }
     }
 
+    /// Spawns the task of one target. Whenever its worker stops, the task starts a new one.
     fn start(
         &self,
         service: &Arc<DirectoryService>,
@@ -228,6 +234,7 @@ impl Dispatcher {
         let mut running = JoinSet::new();
         running.spawn(async move {
             if id.protocol == Protocol::Webhook {
+                // Nothing reads a webhook's queue, so it must not hold on to changes.
                 urgent_changes.close();
             }
             loop {
@@ -242,6 +249,7 @@ impl Dispatcher {
                         Protocol::Webhook => webhook::run(worker, &client, target).await,
                     }
                 };
+                // The work never ends with success, only with a reason to stop.
                 let Err::<std::convert::Infallible, Stop>(why) = work.await;
                 debug!(app = %id.app, "deliveries begin anew: {why}");
                 sleep(POLL_INTERVAL).await;

@@ -32,18 +32,20 @@ const SENDING_MAX: usize = 8;
 const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 
-/// Emails the notices for all changes after the revision `seen`, until the server stops. `url`
-/// makes the URL of a page from its path below the console.
+/// Emails the notices for all changes after the revision `seen`, until the server stops.
+/// `page_url` makes the URL of a page from its path below the console.
 pub async fn run(
     service: Weak<DirectoryService>,
     mailer: Arc<Mailer>,
-    url: LinkFormat,
+    page_url: LinkFormat,
     mut seen: Revision,
 ) {
     let mut sending = JoinSet::new();
     // Number of notices in the current window, for each address and kind of change.
-    let mut counts = HashMap::new();
+    let mut repeats = HashMap::new();
     let mut window_start = Instant::now();
+    // The strong reference is dropped before each wait, so that this task does not keep the
+    // service alive.
     while let Some(strong_service) = service.upgrade() {
         let Some(email_client) = mailer.client(&strong_service) else {
             // Without an SMTP server, changes are skipped: they are not emailed later.
@@ -54,31 +56,32 @@ pub async fn run(
         };
         let result = strong_service.accounts().owner_notices(seen);
         drop(strong_service);
-        let (notices, next) = result.unwrap_or_else(|why| {
+        let (notices, read_until) = result.unwrap_or_else(|why| {
             warn!(event = "mail_failed", %why, "cannot determine which changes need an email \
                 notification: {why}");
             (Vec::new(), seen)
         });
-        seen = next;
+        seen = read_until;
         for notice in notices {
             if window_start.elapsed() >= WINDOW {
-                counts = HashMap::new();
+                repeats = HashMap::new();
                 window_start = Instant::now();
             }
-            let count = counts
+            let count = repeats
                 .entry((notice.recipient.address.clone(), notice.change))
                 .or_insert(0);
             if *count == REPEATS_MAX {
                 continue;
             }
             *count += 1;
+            // Finished tasks count too until they are joined. If there is one, this does not wait.
             if sending.len() == SENDING_MAX {
                 sending.join_next().await;
             }
             let brand = service
                 .upgrade()
                 .map(|service| email_client.brand(&service));
-            let Some((brand, login_url)) = brand.zip(url("login")) else {
+            let Some((brand, login_url)) = brand.zip(page_url("login")) else {
                 return;
             };
             let language = email_client.language(&notice.recipient.locale);
@@ -90,6 +93,8 @@ pub async fn run(
     }
 }
 
+/// Sends one notice. A transient failure is retried after each of the [`PAUSES`]; any other failure
+/// drops the notice.
 async fn send(email_client: Arc<EmailClient>, notice: OwnerNotice, brand: Brand, email: Email) {
     let account = &notice.recipient.login_name;
     let subject = Language::ENGLISH.text(subject_id(notice.change));
@@ -111,6 +116,7 @@ async fn send(email_client: Arc<EmailClient>, notice: OwnerNotice, brand: Brand,
     );
 }
 
+/// The id of the translated text that describes a change and is the email's subject.
 fn subject_id(change: CredentialChange) -> &'static str {
     match change {
         CredentialChange::PasswordSet => "notice-password-set",

@@ -103,7 +103,8 @@ fn invalid(key: &'static str, why: impl ToString) -> InvalidEmailSetting {
 }
 
 impl EmailSettings {
-    /// Validates the settings of the site, or those of a configuration file without its paths.
+    /// Validates email settings, whether they are stored for the site or come from a configuration
+    /// file. `secret_file` and `authorities` are left unset: only a configuration file has them.
     pub fn parse(email: &SiteEmail, language: Language) -> Result<Self, InvalidEmailSetting> {
         let SiteEmail { server, from, .. } = email;
         check_reachable(server).map_err(|why| invalid("mail.server", why))?;
@@ -125,18 +126,7 @@ impl EmailSettings {
             secret_file: None,
             oauth: OauthSettings::parse(email)?,
             authorities: None,
-            invitations_per_minute: match email.invitations_per_minute {
-                // Exchange Online accepts no more from one mailbox.
-                0 if host.eq_ignore_ascii_case("smtp.office365.com") => 30,
-                0 => 600,
-                rate @ ..=INVITATIONS_PER_MINUTE_MAX => rate,
-                _ => {
-                    return Err(invalid(
-                        "mail.invitations_per_minute",
-                        format!("it exceeds {INVITATIONS_PER_MINUTE_MAX}"),
-                    ));
-                }
-            },
+            invitations_per_minute: invitation_rate(email.invitations_per_minute, host)?,
             language,
         };
         if settings.tls == MailTlsMode::None && !settings.is_local() {
@@ -196,7 +186,22 @@ impl EmailSettings {
     }
 }
 
+/// The number of invitations per minute. A `configured` rate of 0 selects the default for `host`.
+fn invitation_rate(configured: u32, host: &str) -> Result<u32, InvalidEmailSetting> {
+    match configured {
+        // Exchange Online accepts no more from one mailbox.
+        0 if host.eq_ignore_ascii_case("smtp.office365.com") => Ok(30),
+        0 => Ok(600),
+        rate @ ..=INVITATIONS_PER_MINUTE_MAX => Ok(rate),
+        _ => Err(invalid(
+            "mail.invitations_per_minute",
+            format!("it exceeds {INVITATIONS_PER_MINUTE_MAX}"),
+        )),
+    }
+}
+
 impl OauthSettings {
+    /// Returns `None` if no token endpoint is configured.
     fn parse(email: &SiteEmail) -> Result<Option<Self>, InvalidEmailSetting> {
         const ADDRESS: &str = "mail.token_address";
         if email.token_address.is_empty() {

@@ -1,5 +1,5 @@
-//! The conversation with the SMTP server. The transport of the email library does not tell which
-//! command has failed.
+//! The conversation with the SMTP server. It does not use the transport of the email library,
+//! `lettre`, which does not tell which command has failed.
 
 use std::{
     collections::VecDeque,
@@ -30,7 +30,8 @@ use zeroize::Zeroizing;
 use super::{EmailError, EmailSettings, MailTlsMode};
 use crate::oauth::{self, TokenSource};
 
-/// Usual timeout for a whole email. The email library would wait forever for a reply.
+/// Base of the [`AdaptiveTimeout`] for a whole email. The email library would wait forever for a
+/// reply.
 const EMAIL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time-out for connecting, and for finding out whether a kept connection still works.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -107,7 +108,7 @@ impl Transport {
         domain: &str,
         http: Client,
     ) -> Result<Self, EmailError> {
-        let tls = |mode| {
+        let tls_if_mode_is = |mode| {
             (settings.tls == mode)
                 .then(|| settings.tls_parameters())
                 .transpose()
@@ -116,8 +117,8 @@ impl Transport {
             host: settings.bare_host().to_owned(),
             port: settings.port,
             hello: ClientId::Domain(domain.to_owned()),
-            implicit_tls: tls(MailTlsMode::Implicit)?,
-            starttls: tls(MailTlsMode::Starttls)?,
+            implicit_tls: tls_if_mode_is(MailTlsMode::Implicit)?,
+            starttls: tls_if_mode_is(MailTlsMode::Starttls)?,
             login: Login::new(settings, secret, http.clone()),
             http,
             timeout: parking_lot::Mutex::default(),
@@ -146,13 +147,13 @@ impl Transport {
             let reply = connection
                 .command(Rcpt::new(email.to.clone(), Vec::new()))
                 .await;
-            check(step, reply, Severity::PositiveCompletion)?;
+            check_reply(step, reply, Severity::PositiveCompletion)?;
             step = Step::Data;
             let reply = connection.command(Data).await;
-            check(step, reply, Severity::PositiveIntermediate)?;
+            check_reply(step, reply, Severity::PositiveIntermediate)?;
             step = Step::Text;
             let reply = connection.message(email.text).await;
-            check(step, reply, Severity::PositiveCompletion)
+            check_reply(step, reply, Severity::PositiveCompletion)
         };
         let limit = self.timeout.lock().limit(EMAIL_TIMEOUT);
         let started = Instant::now();
@@ -198,13 +199,13 @@ impl Transport {
     /// emails, or whose token has expired.
     async fn begin_on_idle(&self, email: &OutgoingEmail<'_>) -> Option<Connection> {
         let mut idle = self.idle.lock().await.pop_back()?;
-        let result = async {
+        let attempt = async {
             if idle.needs_reset {
                 idle.connection.command(Rset).await.ok()?;
             }
             begin(&mut idle.connection, email).await.ok()
         };
-        timeout(CONNECT_TIMEOUT, result).await.ok()??;
+        timeout(CONNECT_TIMEOUT, attempt).await.ok().flatten()?;
         Some(idle.connection)
     }
 
@@ -215,7 +216,7 @@ impl Transport {
             text: error.to_string(),
         };
         self.http.network().check_egress().map_err(unreachable)?;
-        let failed = |error| failure(Step::Connection, &error);
+        let failed = |error| server_error(Step::Connection, &error);
         let connect = |address| {
             let tls = self.implicit_tls.clone();
             Connection::connect_tokio1(address, Some(CONNECT_TIMEOUT), &self.hello, tls, None)
@@ -236,7 +237,7 @@ impl Transport {
             None => Ok(()),
             Some(Login::Password(credentials)) => {
                 let reply = connection.auth(DEFAULT_MECHANISMS, credentials).await;
-                check(Step::Login, reply, Severity::PositiveCompletion)
+                check_reply(Step::Login, reply, Severity::PositiveCompletion)
             }
             Some(Login::Oauth { user, tokens }) => {
                 if !connection
@@ -292,7 +293,7 @@ impl Login {
     }
 }
 
-/// Sends `MAIL FROM`, with the extensions that the email needs (RFC 6531, RFC 6152).
+/// Begins an email: sends `MAIL FROM`, with the extensions that it needs (RFC 6531, RFC 6152).
 async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result<(), EmailError> {
     let supports = |extension| connection.server_info().supports_feature(extension);
     let is_international = |address: &Address| !address.user().is_ascii();
@@ -316,7 +317,7 @@ async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result
     let reply = connection
         .command(MailFrom::new(Some(email.from.clone()), parameters))
         .await;
-    check(Step::Sender, reply, Severity::PositiveCompletion)
+    check_reply(Step::Sender, reply, Severity::PositiveCompletion)
 }
 
 /// Authenticates with XOAUTH2. The email library would mistake the challenge that explains a
@@ -339,19 +340,22 @@ async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result
         }
         Ok(reply)
     };
-    let mut result = check(Step::Login, exchange.await, Severity::PositiveCompletion);
+    let mut result = check_reply(Step::Login, exchange.await, Severity::PositiveCompletion);
     if let Err(EmailError::Server { text, .. }) = &mut result {
+        // The server may quote the token, encoded or not.
         *text = text.replace(response.as_str(), "...").replace(token, "...");
     }
     result
 }
 
-fn check(
+/// Fails unless the reply is of the `expected` class. The error has a status only if the server has
+/// rejected the command. A positive reply of the wrong class has none, like a broken connection.
+fn check_reply(
     step: Step,
     reply: Result<Response, smtp::Error>,
     expected: Severity,
 ) -> Result<(), EmailError> {
-    let code = reply.map_err(|error| failure(step, &error))?.code();
+    let code = reply.map_err(|error| server_error(step, &error))?.code();
     if code.severity == expected {
         return Ok(());
     }
@@ -362,7 +366,7 @@ fn check(
     })
 }
 
-fn failure(step: Step, error: &smtp::Error) -> EmailError {
+fn server_error(step: Step, error: &smtp::Error) -> EmailError {
     EmailError::Server {
         step,
         status: error.status().map(u16::from),
@@ -370,6 +374,7 @@ fn failure(step: Step, error: &smtp::Error) -> EmailError {
     }
 }
 
+/// Waits for [`IDLE_TIMEOUT`], then closes the connections that have been idle for that long.
 async fn close_when_idle(idle: Weak<Mutex<VecDeque<IdleConnection>>>) {
     sleep(IDLE_TIMEOUT).await;
     let Some(idle) = idle.upgrade() else {

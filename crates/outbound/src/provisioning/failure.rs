@@ -65,6 +65,7 @@ impl Failure {
     pub(super) fn check(sent: Result<Answer, Error>, secrets: &[&str]) -> Result<Answer, Self> {
         let answer = sent.map_err(|error| {
             let blame = match error {
+                // The request may have arrived, and its content may have caused the failure.
                 Error::Http(_) | Error::TimedOut(_) => Blame::Unclear,
                 Error::Address | Error::Connect(_) | Error::Refused(_) | Error::TooLarge => {
                     Blame::Target
@@ -76,25 +77,26 @@ impl Failure {
         if status.is_success() {
             return Ok(answer);
         }
-        let header = |name| Some(answer.headers.get(name)?.to_str().ok()?.to_owned());
+        let header_text = |name| Some(answer.headers.get(name)?.to_str().ok()?.to_owned());
         let body = answer.body.as_deref().unwrap_or_default();
-        let error = serde_json::from_slice::<Value>(body).ok();
+        let json = serde_json::from_slice::<Value>(body).ok();
         let detail = match status.as_u16() {
             300..=399 => {
-                let to = header(header::LOCATION).unwrap_or_default();
+                let to = header_text(header::LOCATION).unwrap_or_default();
                 format!("redirects are not followed; check whether the URL should be {to}")
             }
             401 => "it rejected the secret; set a new one".to_owned(),
-            _ => detail(body, error.as_ref()),
+            _ => detail(body, json.as_ref()),
         };
         let text = format!("it returned {status}: {detail}");
-        let retry_after = header(header::RETRY_AFTER).filter(|value| !value.is_empty());
+        let retry_after = header_text(header::RETRY_AFTER).filter(|value| !value.is_empty());
         let blame = match status.as_u16() {
+            // These statuses reject what this request asks for; other requests may still work.
             400 | 409 | 412 | 413 | 422 | 501 => Blame::Object,
             _ if retry_after.is_some() => Blame::Target,
             _ => Blame::Unclear,
         };
-        let scim_type = error.as_ref().and_then(|error| error["scimType"].as_str());
+        let scim_type = json.as_ref().and_then(|json| json["scimType"].as_str());
         Err(Self {
             text: redact(text.trim_end_matches([':', ' ']), secrets),
             status: Some(status),
@@ -136,18 +138,21 @@ fn redact(text: &str, secrets: &[&str]) -> String {
     for secret in secrets.iter().filter(|secret| !secret.is_empty()) {
         text = text.replace(*secret, "...");
     }
+    // The secrets are gone, so `reason` gets none and only shortens the text.
     reason(&text, "")
 }
 
-/// The message of a SCIM error (RFC 7644, section 3.12), or a body that is plain text.
-fn detail(body: &[u8], error: Option<&Value>) -> String {
-    match error {
-        Some(error) => ["detail", "message", "error"]
+/// The message of a SCIM error (RFC 7644, section 3.12), or a body that is plain text. `json` is
+/// the parsed `body`, if it is JSON.
+fn detail(body: &[u8], json: Option<&Value>) -> String {
+    match json {
+        Some(json) => ["detail", "message", "error"]
             .iter()
-            .find_map(|key| error[key].as_str().map(str::to_owned))
+            .find_map(|key| json[key].as_str().map(str::to_owned))
             // FastAPI lists the invalid fields.
-            .or_else(|| error["detail"].is_array().then(|| error["detail"].to_string()))
+            .or_else(|| json["detail"].is_array().then(|| json["detail"].to_string()))
             .unwrap_or_default(),
+        // An HTML page is of no use in a one-line message.
         None if body.trim_ascii_start().starts_with(b"<") => String::new(),
         None => String::from_utf8_lossy(body).trim().to_owned(),
     }

@@ -6,8 +6,8 @@
 //!
 //! `round` sends some objects and decides whose failure it is. `identity` finds an object's
 //! resources, `creation` adds them, `offboarding` deactivates them, `forms` and `members` try the
-//! forms of a request, and `search` reads. Presets only set attributes of the app; servers know
-//! none.
+//! forms of a request, and `search` reads. None of them knows the app catalog's presets, which only
+//! set attributes of the app.
 //!
 //! A *copy* ([`RemoteCopy`]) is the stored record of what the target has for an object. A
 //! *comparison* checks all objects against their copies. The *threshold* holds back a large number
@@ -73,6 +73,7 @@ enum Priority {
 }
 
 impl Task {
+    /// A task that is subject to the threshold.
     fn changed(id: ObjectId) -> Self {
         Self {
             id,
@@ -163,15 +164,16 @@ impl Schedule<'_> {
             return Ok(());
         }
         let view = self.sender.worker.view()?;
-        let mut tasks = self.tasks(&view, records.iter().map(Arc::as_ref), None)?;
+        let mut tasks = self.tasks_for_changes(&view, records.iter().map(Arc::as_ref), None)?;
         tasks.append(&mut self.urgent);
         self.urgent = tasks;
         Ok(())
     }
 
     /// Returns a task for each object that `records` affect. For changes from the history, `after`
-    /// is the revision before them; for urgent changes it is `None`.
-    fn tasks<'r>(
+    /// is the revision before them; for urgent changes it is `None`. Also requests a comparison if
+    /// a change needs one, and updates `has_member_changes`.
+    fn tasks_for_changes<'r>(
         &mut self,
         view: &TargetView,
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
@@ -209,7 +211,8 @@ impl Schedule<'_> {
             let progress = &mut self.sender.worker.progress;
             // The cursor advances only after the whole page is sent, so a failover skips no change.
             progress.cursor = self.read_until;
-            // Only a comparison can count the users that the threshold holds back again.
+            // Changed members may alter how many users the threshold holds back, and only a
+            // comparison counts them.
             if std::mem::take(&mut self.has_member_changes)
                 && progress.pending_deactivations + progress.pending_creations > 0
             {
@@ -236,13 +239,14 @@ impl Schedule<'_> {
                 };
                 let after = std::mem::replace(&mut self.read_until, *last);
                 let records = changes.iter().filter_map(|(_, record)| record.object());
-                self.changes = self.tasks(&view, records, Some(after))?;
+                self.changes = self.tasks_for_changes(&view, records, Some(after))?;
             }
         }
         Ok(true)
     }
 
-    /// Sends items whose time has come. Returns the time until the next one.
+    /// Sends items whose retry is due. Returns how long the task may sleep: zero if any were due,
+    /// because more may be, and otherwise until the next retry, at most [`IDLE_MAX`].
     async fn send_retries(&mut self) -> Result<Duration, Stop> {
         if self.retries.is_empty() {
             let view = self.sender.worker.view()?;

@@ -2,13 +2,11 @@
 //! *copy* is the stored record of what the target has for an object.
 //!
 //! The `leavers` pass finds the users who lose access. The `others` pass finds everything else, and
-//! waits for the first. Once a day, the target's own lists of users and groups are read too, which
-//! also waits for the `leavers` pass.
+//! waits for the first. Once a day, a [`Scan`] reads the target's own lists of users and groups. It
+//! runs after the `leavers` pass and before the `others` pass.
 //!
 //! If a pass finds more deactivations or creations than the *threshold* allows, it holds all of
 //! them back until an admin approves their number.
-
-use std::time::Duration;
 
 use quorid_directory::{
     ObjectId, Time,
@@ -16,12 +14,12 @@ use quorid_directory::{
 };
 use tracing::{info, warn};
 
-use super::{PAGE, Priority, Queue, Task, is_unknown, lists::Lists, round::Sender};
+use super::{PAGE, Priority, Queue, Task, is_unknown, lists::Scan, round::Sender};
 use crate::provisioning::worker::Stop;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// Pause after lists that could not be read.
-const LISTS_PAUSE: Duration = Duration::from_secs(10 * 60);
+/// Pause before a failed scan is tried again.
+const SCAN_PAUSE_MS: u64 = 10 * 60 * 1_000;
 
 /// The running and the requested comparisons of one target.
 #[derive(Default)]
@@ -34,20 +32,22 @@ pub(super) struct Comparison {
     /// New users that the `others` pass has found. If the threshold applies to creations, they wait
     /// until the pass ends.
     arrivals: Vec<ObjectId>,
-    /// The daily reading of the target's lists, while it runs.
-    lists: Option<Lists>,
-    /// Earliest time for the next reading of the lists. It delays the retry of one that failed.
-    no_lists_before: Time,
+    /// The daily scan of the target's lists, while it runs.
+    scan: Option<Scan>,
+    /// Earliest time for the next scan. It delays the retry of one that failed.
+    no_scan_before: Time,
 }
 
 /// A walk through objects in the order of their ids.
 #[derive(Default)]
 struct Pass {
-    /// Whether the walk begins again when it has ended.
+    /// Whether a new walk must start, after the running one if there is one.
     is_requested: bool,
+    /// Whether a walk has started and has not reached its end.
     is_running: bool,
     /// Last id of the previous page.
     after: Option<ObjectId>,
+    /// Objects that the walk has found and that are not sent yet.
     queue: Queue,
 }
 
@@ -94,10 +94,10 @@ impl Comparison {
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         self.others.is_requested |= std::mem::take(&mut sender.needs_comparison);
         let now = sender.worker.now();
-        let last_read = sender.worker.progress.last_listing;
-        let is_listing_due = last_read.is_none_or(|time| time.after(DAY_MS) <= now);
-        if self.lists.is_none() && self.no_lists_before <= now && is_listing_due {
-            self.lists = Some(Lists::new());
+        let last_scan = sender.worker.progress.last_listing;
+        let is_scan_due = last_scan.is_none_or(|time| time.after(DAY_MS) <= now);
+        if self.scan.is_none() && self.no_scan_before <= now && is_scan_due {
+            self.scan = Some(Scan::new());
             sender.worker.progress.is_comparing = true;
         }
         if self.leavers.has_work() {
@@ -107,11 +107,12 @@ impl Comparison {
             sender
                 .send(&mut self.leavers.queue, Priority::Normal)
                 .await?;
-        } else if let Some(lists) = &mut self.lists {
-            // The scan only marks copies as different, so both passes must follow it.
-            if lists.step(sender).await? {
-                self.lists = None;
-                self.no_lists_before = now.after(LISTS_PAUSE.as_secs() * 1_000);
+        } else if let Some(scan) = &mut self.scan {
+            let has_ended = scan.step(sender).await?;
+            if has_ended {
+                self.scan = None;
+                self.no_scan_before = now.after(SCAN_PAUSE_MS);
+                // The scan only marks copies as different, so both passes must follow it.
                 self.request(&mut sender.worker.progress);
             }
         } else if self.others.has_work() {
@@ -122,38 +123,32 @@ impl Comparison {
                 .send(&mut self.others.queue, Priority::Normal)
                 .await?;
         } else {
-            let progress = &mut sender.worker.progress;
-            let app = &sender.worker.app;
-            if std::mem::take(&mut progress.is_comparing) {
-                // The comparison is complete. Approvals must not carry over to the next one.
-                progress.approved_deactivations = 0;
-                progress.approved_creations = 0;
-                progress.is_synchronized = true;
-                info!(
-                    event = "receiver_compared",
-                    app, "compared all users and groups with {app}"
-                );
-            }
+            finish(sender);
             return Ok(false);
         }
         Ok(true)
     }
 
-    /// Examines the next page of the `leavers` pass. At the end of the pass, queues the collected
-    /// deactivations, or holds them back if they exceed the threshold.
+    /// Examines the next page of the `leavers` pass. Deactivations that the threshold applies to
+    /// are collected until the pass ends; other revocations are queued at once.
     fn find_leavers(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
-        for (id, plan) in self.leavers.next(sender, false)? {
+        for (id, plan) in self.leavers.next(sender, /* includes_unsent */ false)? {
             if plan.lacks_access && plan.steps.iter().any(Step::deactivates) {
                 self.leaver_ids.push(id);
             } else if plan.steps.iter().any(Step::revokes) {
                 self.leavers.queue.push_back(Task::exempt(id));
             }
         }
-        if self.leavers.is_running {
-            return Ok(());
+        if !self.leavers.is_running {
+            self.decide_on_leavers(sender)?;
         }
+        Ok(())
+    }
+
+    /// Queues the collected deactivations, or holds them back if they exceed the threshold.
+    fn decide_on_leavers(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
         let view = sender.worker.view()?;
-        // Urgent changes have deactivated some of them meanwhile.
+        // Urgent changes may have deactivated some of them meanwhile.
         let mut leaver_ids = Vec::new();
         for id in std::mem::take(&mut self.leaver_ids) {
             if let Some(copy) = view.copy(&id)?
@@ -192,7 +187,7 @@ impl Comparison {
     /// Examines the next page of the `others` pass, and queues the objects that differ from their
     /// copies. At the end of the pass, decides on the `arrivals`.
     fn find_others(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
-        // Send groups first, because memberships refer to them.
+        // At the start of the pass, queue the groups first, because memberships refer to them.
         if !self.others.is_running {
             let groups = sender.worker.view()?.groups()?.into_iter();
             self.others.queue.extend(groups.map(Task::changed));
@@ -200,7 +195,9 @@ impl Comparison {
         let now = sender.worker.now();
         // Skip failed items: they have their own retry schedule.
         let differs = |step: &Step| step.is_needed(now) && !is_unknown(step.copy.as_ref());
-        for (id, plan) in self.others.next(sender, true)? {
+        for (id, plan) in self.others.next(sender, /* includes_unsent */ true)? {
+            // A plan that `is_for_checklist` is about a former user who was never sent to the
+            // target. Only the deprovisioning status needs it.
             if plan.activates() && sender.limits_creation() {
                 self.arrivals.push(id);
             } else if !plan.is_for_checklist && plan.steps.iter().any(differs) {
@@ -239,5 +236,21 @@ impl Comparison {
                 .extend(arrivals.into_iter().map(Task::exempt));
         }
         Ok(())
+    }
+}
+
+/// Records that the comparison is complete, if one was running.
+fn finish(sender: &mut Sender<'_>) {
+    let progress = &mut sender.worker.progress;
+    let app = &sender.worker.app;
+    if std::mem::take(&mut progress.is_comparing) {
+        // Approvals must not carry over to the next comparison.
+        progress.approved_deactivations = 0;
+        progress.approved_creations = 0;
+        progress.is_synchronized = true;
+        info!(
+            event = "receiver_compared",
+            app, "compared all users and groups with {app}"
+        );
     }
 }

@@ -13,14 +13,15 @@ use std::collections::{BTreeSet, HashSet};
 use http::StatusCode;
 use quorid_directory::{
     ObjectId,
-    provisioning::{CopyChange, CopyState, Feature, Observation, RemoteCopy, SentNames, Step},
+    provisioning::{CopyState, Feature, Observation, RemoteCopy, SentNames, Step},
 };
 use quorid_runtime::turns::{SEARCHES, turn};
 use tokio::time::Instant;
 
 use super::{
     PAGE,
-    identity::{Desired, Error, bits, take_over},
+    identity::{Desired, Error, bits, link_resource},
+    lists::copy_change,
     remote::{Kind, invalid_response},
     resource::{Attribute, Edit, Resource, compose, digest, digests},
     round::Sender,
@@ -101,9 +102,9 @@ impl Sender<'_> {
         let is_name_free = namesakes.is_empty();
         // Use one of them if possible. Otherwise a user is not created while the `POST` could
         // overwrite a holder or a predecessor.
-        if let Some(resource) = self.choose(desired, namesakes, copy)? {
-            let id = resource.id.clone();
-            return Ok(self.change(desired, &id, Some(resource), copy).await?);
+        if let Some(own) = self.own_or_adoptable(desired, namesakes, copy)? {
+            let id = own.id.clone();
+            return Ok(self.update_resource(desired, &id, Some(own), copy).await?);
         }
         if let Some(names) = &names {
             self.check_holders(desired.object, &holders, copy)?;
@@ -112,7 +113,7 @@ impl Sender<'_> {
         // Store the claim before the `POST`, so that it survives a lost response or a failover.
         let had_claim = copy.claimed_name == name;
         self.claim(desired, is_name_free, step, copy).await?;
-        let mut failure = match self.create(desired).await {
+        let failure = match self.create(desired).await {
             // The target has returned an existing account instead of creating one.
             Ok((created, _))
                 if predecessors.iter().any(|account| account.id == created.id)
@@ -138,14 +139,27 @@ impl Sender<'_> {
         if !failure.is(StatusCode::CONFLICT) {
             return Err(failure.into());
         }
+        self.resolve_conflict(desired, names, failure, copy).await
+    }
+
+    /// Handles a 409 to a `POST`. For a user, whose `names` were sent, it searches again and
+    /// updates an account that is the user's own or may be adopted. Otherwise returns `failure`.
+    async fn resolve_conflict(
+        &mut self,
+        desired: Desired<'_>,
+        names: Option<SentNames>,
+        mut failure: Failure,
+        copy: &mut RemoteCopy,
+    ) -> Result<(), Error> {
         if let Some(names) = &names {
             copy.record(Observation::Conflict(names));
-            // The account may be newer than the searches above.
             let names: Vec<_> = names.iter().map(str::to_owned).collect();
+            // The account may be newer than the searches before the `POST`. The last two arguments
+            // say that no username is skipped, and that no match was seen before.
             let found = self.find_by_names(&names, "", false).await?;
-            if let Some(user) = self.choose(desired, found.clone(), copy)? {
+            if let Some(user) = self.own_or_adoptable(desired, found.clone(), copy)? {
                 let id = user.id.clone();
-                return Ok(self.change(desired, &id, Some(user), copy).await?);
+                return Ok(self.update_resource(desired, &id, Some(user), copy).await?);
             }
             self.record_holders(desired.object, &found, copy)?;
         }
@@ -153,8 +167,8 @@ impl Sender<'_> {
         Err(failure.into())
     }
 
-    /// Stores the name before the create request is sent, unless `externalId` will identify the
-    /// resource.
+    /// Stores the claim in the replicated state, unless the name is in use or `externalId` will
+    /// identify the resource.
     async fn claim(
         &mut self,
         desired: Desired<'_>,
@@ -176,10 +190,7 @@ impl Sender<'_> {
                 retry_at: Some(self.worker.now()),
                 ..copy.clone()
             };
-            let change = CopyChange {
-                item: step.item,
-                copy: Some(unknown),
-            };
+            let change = copy_change(step.item, unknown);
             self.worker.report(vec![change]).await?;
         }
         Ok(())
@@ -208,7 +219,7 @@ impl Sender<'_> {
         values: &[Edit],
         copy: &mut RemoteCopy,
     ) -> Result<(), Failure> {
-        take_over(copy, &created.id, true);
+        link_resource(copy, &created.id, /* is_created */ true);
         let is_ignored = |edit: &&Edit| edit.value.is_empty() || created.contradicts(edit);
         copy.unmanaged_bits = bits(values.iter().filter(is_ignored));
         if desired.kind == Kind::Group {
@@ -230,7 +241,7 @@ impl Sender<'_> {
         }
         // Some targets return a user that they had deactivated earlier.
         if !created.is_active() {
-            self.change(desired, &created.id.clone(), Some(created), copy)
+            self.update_resource(desired, &created.id.clone(), Some(created), copy)
                 .await?;
         }
         Ok(())
@@ -245,6 +256,7 @@ impl Sender<'_> {
             if let Some(found) = self.remote.search(Kind::User, filter).await? {
                 return Ok(found);
             }
+            // The target cannot search by address, so build the index from its list of users.
             let started = Instant::now();
             let mut listing = Listing::new(Kind::User);
             let mut addresses = HashSet::new();
@@ -262,8 +274,8 @@ impl Sender<'_> {
             });
         }
         // The index has only digests, so on a match the list is read again to get the users.
-        let mut listed = self.creations.listed.iter();
-        if listed.any(|index| index.digests.contains(&digest(address))) {
+        let index = self.creations.listed.as_ref();
+        if index.is_some_and(|index| index.digests.contains(&digest(address))) {
             self.remote.filter_list(&[filter]).await
         } else {
             Ok(Vec::new())
@@ -324,12 +336,12 @@ impl Sender<'_> {
         for name in names.iter().map(digest) {
             // `sent` is ordered by digest, and still has names that a user no longer uses. So each
             // match is checked against the user's copy.
-            let later = sent.range((name, ObjectId::from_bytes([0; 16]))..);
-            for (_, other) in later.take_while(|(sent, _)| *sent == name) {
+            let from_name = sent.range((name, ObjectId::from_bytes([0; 16]))..);
+            for (_, other) in from_name.take_while(|(other_name, _)| *other_name == name) {
                 let copy = view.copy(other)?.filter(|copy| {
                     *other != user
                         && !copy.id.is_empty()
-                        && sent_names(copy).any(|sent| sent == name)
+                        && sent_names(copy).any(|last_sent| last_sent == name)
                 });
                 accounts.extend(copy.map(|copy| Predecessor {
                     is_inactive: copy.state == CopyState::Inactive,
@@ -347,7 +359,7 @@ impl Sender<'_> {
         loop {
             turn(&SEARCHES, None).await;
             let view = self.worker.view()?;
-            let users = view.objects(false, after, PAGE)?;
+            let users = view.objects(/* includes_uncopied */ false, after, PAGE)?;
             for user in &users {
                 let copy = view.copy(user)?.unwrap_or_default();
                 sent.extend(sent_names(&copy).map(|name| (name, *user)));
@@ -373,6 +385,7 @@ impl Sender<'_> {
                     .any(|name| Filter::Name(name).matches(Kind::User, &user)),
                 // An earlier create request has reactivated this account.
                 Lookup::Absent => copy.other_ids.contains(id),
+                // Without proof, assume that it still has the name.
                 Lookup::Unreadable => true,
             };
             if has_names {

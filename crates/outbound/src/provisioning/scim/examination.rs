@@ -42,6 +42,7 @@ pub(in crate::provisioning) async fn examine(
     while !listing.is_done && users.len() < USERS_MAX {
         match listing.next(&mut remote).await {
             Ok(page) => users.extend(page),
+            // A target that refuses to list its users can still be tested.
             Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => break,
             Err(failure) => return Err(failure),
         }
@@ -50,20 +51,12 @@ pub(in crate::provisioning) async fn examine(
     if !remote.is_lacking(Feature::Groups) && remote.has_no_groups().await.unwrap_or(false) {
         remote.lacks.insert(Feature::Groups);
     }
-    // Test `PATCH` on the id `NOBODY`, which no user has. `PUT` cannot be tested this way, because
-    // some servers would create the user.
-    let deactivation = Attribute::Active.to(false).operation(&Value::Null);
-    if !remote.is_lacking(Feature::Patch)
-        && let Err(failure) = remote
-            .patch(&Kind::User.location(NOBODY), vec![deactivation])
-            .await
-        && failure.is(StatusCode::METHOD_NOT_ALLOWED)
-    {
+    if refuses_user_patch(&mut remote).await {
         remote.lacks.insert(Feature::Patch);
     }
 
     // Turn what was learned into findings: missing features, options to set, and namesakes.
-    let unreadable = |fault: quorid_service::Fault| Failure::new(Blame::Target, fault.to_string());
+    let local_fault = |fault: quorid_service::Fault| Failure::new(Blame::Target, fault.to_string());
     let mut findings = Findings {
         lacks: remote.lacks.union(remote.options.missing_features),
         namesakes: Vec::new(),
@@ -71,7 +64,7 @@ pub(in crate::provisioning) async fn examine(
         advice: Vec::new(),
     };
     let refuses_group_patch = refuses_group_patch(&mut remote).await;
-    if let Some(view) = service.deliveries().view(id).map_err(unreadable)? {
+    if let Some(view) = service.deliveries().view(id).map_err(local_fault)? {
         let configured = &remote.options;
         let is_named_by_address =
             !users.is_empty() && users.iter().all(Resource::is_named_by_address);
@@ -100,7 +93,7 @@ pub(in crate::provisioning) async fn examine(
             }
         }
         for user in &users {
-            if let Some(local_user) = namesake_of(&view, user).map_err(unreadable)? {
+            if let Some(local_user) = namesake_of(&view, user).map_err(local_fault)? {
                 findings.namesakes.push(local_user.username().to_owned());
             }
         }
@@ -110,8 +103,20 @@ pub(in crate::provisioning) async fn examine(
     Ok(findings)
 }
 
-/// Whether the target answers 404 to a `PATCH` that gives an existing group its own name. A sender
-/// cannot tell that from a missing member.
+/// Whether the target answers 405 to a `PATCH` of the id [`NOBODY`], which no user has. `PUT`
+/// cannot be tested this way, because some servers would create the user.
+async fn refuses_user_patch(remote: &mut Remote) -> bool {
+    if remote.is_lacking(Feature::Patch) {
+        return false;
+    }
+    let deactivation = Attribute::Active.to(false).operation(&Value::Null);
+    let path = Kind::User.location(NOBODY);
+    let patched = remote.patch(&path, vec![deactivation]).await;
+    patched.is_err_and(|failure| failure.is(StatusCode::METHOD_NOT_ALLOWED))
+}
+
+/// Whether the target answers 404 to a `PATCH` that gives an existing group its own name. During
+/// provisioning, such a 404 looks like a missing member, so an admin has to set `scim_lacks`.
 async fn refuses_group_patch(remote: &mut Remote) -> bool {
     if remote.is_lacking(Feature::Groups) || remote.is_lacking(Feature::Patch) {
         return false;
@@ -139,6 +144,7 @@ async fn try_searches(remote: &mut Remote, users: &[Resource]) -> Result<(), Fai
     let object = users
         .iter()
         .find_map(|user| user.get(Attribute::ExternalId).parse().ok());
+    // Where no listed user has a value, search for one that nobody has.
     let nobody = format!("{NOBODY}@example.org");
     let by_name = Filter::Name(name.as_deref().unwrap_or(NOBODY));
     let by_address = Filter::Address(address.as_deref().unwrap_or(&nobody));

@@ -40,11 +40,54 @@ pub(super) struct Update<'a> {
     pub(super) current: Option<Resource>,
     /// All values that it should have.
     pub(super) values: &'a [Edit],
-    /// The attributes whose values at the target Quorid does not manage
-    /// (`RemoteCopy::unmanaged_bits`).
-    pub(super) unowned: u32,
+    /// The attributes whose values at the target Quorid does not manage.
+    pub(super) unmanaged_bits: u32,
     /// Searches that find it after the change.
     pub(super) filters: &'a [Filter<'a>],
+}
+
+/// What the forms tried so far have achieved for one [`Update`].
+#[derive(Default)]
+struct Attempts {
+    /// The edits that the target does not show yet.
+    remaining: Vec<Edit>,
+    /// The features of the forms that the target has rejected, or accepted but ignored.
+    refused_features: Vec<Feature>,
+    /// The rejection to report: the first one that is not a 405, if there is one.
+    failure: Option<Failure>,
+    was_any_accepted: bool,
+}
+
+impl Attempts {
+    /// Whether the earlier attempts show that `form` cannot help.
+    fn rules_out(&self, form: Form, update: &Update<'_>) -> bool {
+        // Separate requests per attribute only help if the combined request was rejected.
+        if form == Form::Singly && self.failure.is_none() {
+            return true;
+        }
+        // After an accepted request, only a `PUT` is worth trying for attributes for which the
+        // target shows no value at all.
+        let needs_change = |edit: &Edit| update.is_contradicted(edit) || sets_active(edit);
+        let has_only_unshown_edits = self.was_any_accepted
+            && update.current.is_some()
+            && !self.remaining.iter().any(needs_change);
+        let is_patch_refused = self.refused_features.contains(&Feature::Patch);
+        form != Form::Put && (has_only_unshown_edits || is_patch_refused)
+    }
+
+    /// Records that the target has rejected `form`, which needs `feature`.
+    fn note_rejection(&mut self, form: Form, feature: Feature, failure: Failure) {
+        let is_405 = |failure: &Failure| failure.is(StatusCode::METHOD_NOT_ALLOWED);
+        if is_405(&failure) && form != Form::Put {
+            self.refused_features.push(Feature::Patch);
+        } else {
+            self.refused_features.push(feature);
+        }
+        // A rejection of the content is more informative than an unsupported method.
+        if self.failure.as_ref().is_none_or(is_405) {
+            self.failure = Some(failure);
+        }
+    }
 }
 
 impl Update<'_> {
@@ -59,15 +102,8 @@ impl Update<'_> {
             .is_some_and(|current| current.contradicts(edit))
     }
 
-    /// Decides the result of [`Remote::update`] after the last form was tried. `remaining` has
-    /// those of `all_edits` that the target still does not show.
-    fn conclude(
-        &self,
-        all_edits: &[Edit],
-        remaining: &[Edit],
-        first_failure: Option<Failure>,
-        was_any_accepted: bool,
-    ) -> Result<u32, Failure> {
+    /// Decides the result of [`Remote::update`] after the last form was tried.
+    fn conclude(&self, all_edits: &[Edit], attempts: Attempts) -> Result<u32, Failure> {
         // Many targets do not store `externalId`, so that alone is not a failure.
         if all_edits
             .iter()
@@ -75,10 +111,11 @@ impl Update<'_> {
         {
             return Ok(0);
         }
+        let remaining = &attempts.remaining;
         let has_wrong_state = remaining.iter().any(sets_active);
         let unchanged = bits(remaining.iter().filter(|edit| self.is_contradicted(edit)));
-        match first_failure {
-            Some(failure) if !was_any_accepted || has_wrong_state => Err(failure),
+        match attempts.failure {
+            Some(failure) if !attempts.was_any_accepted || has_wrong_state => Err(failure),
             // The server may have failed temporarily on the only form that works, so retry.
             Some(failure) if !failure.is_refusal() && unchanged != 0 => Err(failure),
             _ if has_wrong_state && self.deactivates() => Err(Failure::object(
@@ -89,6 +126,24 @@ impl Update<'_> {
             )),
             _ => Ok(unchanged),
         }
+    }
+
+    /// The whole resource with the edits. If it could not be read, it is built from `values`.
+    fn full_resource(&self, edits: &[Edit]) -> Value {
+        if let Some(current) = &self.current {
+            return current.edited(self.kind, edits);
+        }
+        let mut resource = compose(self.kind, self.values);
+        resource["id"] = self.id.into();
+        // The values of a deactivation have only `active`, so the required `userName` is taken from
+        // the filters.
+        let is_by_name = |filter: &&Filter<'_>| matches!(filter, Filter::Name(_));
+        if self.deactivates()
+            && let Some(Filter::Name(name)) = self.filters.iter().find(is_by_name)
+        {
+            resource["userName"] = (*name).into();
+        }
+        resource
     }
 
     /// The feature that a form needs. If the target seems not to support it, the form is tried
@@ -109,54 +164,32 @@ impl Remote {
     /// Sends the values that differ from the resource. Returns the bits of the attributes that the
     /// target left unchanged, which is an error only for `active`.
     pub(super) async fn update(&mut self, mut update: Update<'_>) -> Result<u32, Failure> {
-        let all_edits = edits(update.values, update.current.as_ref(), update.unowned);
+        let current = update.current.as_ref();
+        let all_edits = edits(update.values, current, update.unmanaged_bits);
         if all_edits.is_empty() {
             return Ok(0);
         }
-        // `remaining` has the edits that the target does not show yet.
-        let mut remaining = all_edits.clone();
-        let mut refused_features = Vec::new();
-        let mut first_failure = None;
-        let mut was_any_accepted = false;
+        let mut attempts = Attempts {
+            remaining: all_edits.clone(),
+            ..Attempts::default()
+        };
         for form in self.forms(&update, &all_edits) {
+            if attempts.rules_out(form, &update) {
+                continue;
+            }
             let feature = update.feature(form, &all_edits);
-            // Separate requests per attribute only help if the combined request was rejected.
-            if form == Form::Singly && first_failure.is_none() {
-                continue;
-            }
-            // After an accepted request, only a `PUT` is worth trying for attributes that the
-            // target does not show.
-            let has_only_unshown_edits = was_any_accepted
-                && update.current.is_some()
-                && !remaining.iter().any(|edit| update.is_contradicted(edit))
-                && !remaining.iter().any(sets_active);
-            if (has_only_unshown_edits || refused_features.contains(&Feature::Patch))
-                && form != Form::Put
-            {
-                continue;
-            }
-            let answer = match self.send_form(form, &update, &remaining).await {
+            let answer = match self.send_form(form, &update, &attempts.remaining).await {
                 Ok(answer) => answer,
                 // A reverse proxy may return 404 for a method that it does not route.
                 Err(failure)
                     if self.may_lack(feature, &failure) || failure.is(StatusCode::NOT_FOUND) =>
                 {
-                    let lacks_method =
-                        failure.is(StatusCode::METHOD_NOT_ALLOWED) && form != Form::Put;
-                    refused_features.push(if lacks_method {
-                        Feature::Patch
-                    } else {
-                        feature
-                    });
-                    // A rejection of the content is more informative than an unsupported method.
-                    first_failure
-                        .take_if(|first: &mut Failure| first.is(StatusCode::METHOD_NOT_ALLOWED));
-                    first_failure.get_or_insert(failure);
+                    attempts.note_rejection(form, feature, failure);
                     continue;
                 }
                 Err(failure) => return Err(failure),
             };
-            was_any_accepted = true;
+            attempts.was_any_accepted = true;
             // The target has accepted the request. Check whether it has applied it.
             let resource = match self.resource_after(&update, answer).await? {
                 Lookup::Found(resource) => resource,
@@ -166,10 +199,11 @@ impl Remote {
                 }
                 // Some targets delete a user instead of deactivating it.
                 Lookup::Absent | Lookup::Unreadable => {
-                    self.learn(&refused_features, form, feature);
+                    self.learn(&attempts.refused_features, form, feature);
                     return Ok(0);
                 }
             };
+            let remaining = &mut attempts.remaining;
             let has_effect = remaining.iter().any(|edit| resource.shows(edit));
             remaining.retain(|edit| !resource.shows(edit));
             // An edit is pending if the target shows another value. The exception is an unmanaged
@@ -179,22 +213,22 @@ impl Remote {
                 resource.contradicts(edit)
                     && (edit.attribute == Attribute::Active
                         || !has_effect
-                        || update.unowned & edit.attribute.bit() == 0)
+                        || update.unmanaged_bits & edit.attribute.bit() == 0)
             };
+            let has_pending_edits = remaining.iter().any(is_pending);
             if has_effect {
-                self.learn(&refused_features, form, feature);
-            } else if remaining.iter().any(is_pending) {
-                refused_features.push(feature);
+                self.learn(&attempts.refused_features, form, feature);
+            } else if has_pending_edits {
+                attempts.refused_features.push(feature);
             }
             // Stop if nothing is pending and this form is known to work.
-            let is_done =
-                !remaining.iter().any(is_pending) && (has_effect || self.proven.contains(feature));
+            let is_done = !has_pending_edits && (has_effect || self.proven.contains(feature));
             update.current = Some(resource);
             if is_done {
                 break;
             }
         }
-        update.conclude(&all_edits, &remaining, first_failure, was_any_accepted)
+        update.conclude(&all_edits, attempts)
     }
 
     /// The forms that may be tried, the most promising first.
@@ -255,31 +289,13 @@ impl Remote {
             .current
             .as_ref()
             .map_or(&Value::Null, |current| &current.value);
-        // The whole resource with the edits. If it could not be read, it is built from
-        // `update.values`. For a deactivation those have only `active`, so the required `userName`
-        // is taken from the filters.
-        let full_resource = || match &update.current {
-            Some(current) => current.edited(update.kind, edits),
-            None => {
-                let mut full_resource = compose(update.kind, update.values);
-                full_resource["id"] = update.id.into();
-                let mut names = update.filters.iter();
-                if update.deactivates()
-                    && let Some(Filter::Name(name)) =
-                        names.find(|filter| matches!(filter, Filter::Name(_)))
-                {
-                    full_resource["userName"] = (*name).into();
-                }
-                full_resource
-            }
-        };
         match form {
             Form::Paths => {
                 let operations = edits.iter().map(|edit| edit.operation(current));
                 self.patch(&path, operations.collect()).await
             }
             Form::Pathless => {
-                let full_resource = full_resource();
+                let full_resource = update.full_resource(edits);
                 let names = edits.iter().map(Edit::outer_name);
                 let value: Map<_, _> = names
                     .map(|name| (name.to_owned(), full_resource[name].clone()))
@@ -291,14 +307,14 @@ impl Remote {
             // so that the `PUT` does not remove them.
             Form::Put if update.kind == Kind::Group => match self.group(update.id).await? {
                 Lookup::Found(group) => {
-                    self.check_put(&group, update.unowned & FOREIGN_MEMBERS != 0)?;
+                    self.check_put(&group, update.unmanaged_bits & FOREIGN_MEMBERS != 0)?;
                     self.request(Method::PUT, &path, Some(group.edited(Kind::Group, edits)))
                         .await
                 }
                 Lookup::Absent | Lookup::Unreadable => Err(unsafe_put_error()),
             },
             Form::Put => {
-                self.request(Method::PUT, &path, Some(full_resource()))
+                self.request(Method::PUT, &path, Some(update.full_resource(edits)))
                     .await
             }
             Form::Singly => {

@@ -36,7 +36,8 @@ pub(super) enum Error {
 }
 
 impl Error {
-    /// Separates a reason to stop the task, the outer error, from the result of a request.
+    /// Nests the two kinds of error, so that `?` passes on a [`Stop`] and leaves a [`Failure`] for
+    /// the caller to handle.
     pub(super) fn split<T>(result: Result<T, Self>) -> Result<Result<T, Failure>, Stop> {
         match result {
             Ok(value) => Ok(Ok(value)),
@@ -104,6 +105,8 @@ impl Desired<'_> {
     /// as `externalId`, or it has the claimed name and looks like what was sent.
     fn owns(&self, resource: &Resource, copy: &RemoteCopy) -> bool {
         let shown_name = resource.get(Attribute::DisplayName);
+        // A user looks as sent if it has the email address or, without any address, no other
+        // display name. A group has nothing but its name to compare.
         let is_as_sent =
             self.local_user
                 .is_none_or(|local_user| match resource.addresses().next() {
@@ -167,7 +170,7 @@ impl Sender<'_> {
             DesiredState::Purged if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
                 copy.forget_others();
                 return self
-                    .deprovision(object, &[], false, copy, is_repetition)
+                    .deprovision(object, &[], /* adopts */ false, copy, is_repetition)
                     .await;
             }
             DesiredState::Purged
@@ -198,13 +201,14 @@ impl Sender<'_> {
             let id = copy.id.clone();
             let filters = desired.filters();
             match self.remote.lookup(desired.kind, &id, &filters).await? {
+                // The stored id now belongs to another object, whose resource must not be changed.
                 Lookup::Found(resource)
                     if self.is_reassigned(desired.kind, object, &resource)? => {}
                 Lookup::Found(resource) => own.push(resource),
                 Lookup::Absent => {}
                 // Update the resource without reading it. A 404 means that it is missing, provided
                 // that the target itself still responds to `probe`.
-                Lookup::Unreadable => match self.change(desired, &id, None, copy).await {
+                Lookup::Unreadable => match self.update_resource(desired, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
                         self.remote.probe(desired.kind).await?;
                         vanished_id = (desired.kind == Kind::User).then_some(id);
@@ -214,9 +218,9 @@ impl Sender<'_> {
             }
         }
         if own.is_empty() || is_repetition {
-            let mut marked = self.find_by_external_id(desired.kind, object).await?;
-            marked.retain(|resource| own.iter().all(|known| known.id != resource.id));
-            own.extend(marked);
+            let mut by_external_id = self.find_by_external_id(desired.kind, object).await?;
+            by_external_id.retain(|resource| own.iter().all(|known| known.id != resource.id));
+            own.extend(by_external_id);
         }
         // Without an own resource, create or adopt one. Otherwise update the first, and deactivate
         // a user's duplicates.
@@ -229,7 +233,7 @@ impl Sender<'_> {
             }
             return result;
         };
-        self.change(desired, &first.id.clone(), Some(first), copy)
+        self.update_resource(desired, &first.id.clone(), Some(first), copy)
             .await?;
         if desired.kind == Kind::User {
             for duplicate in own {
@@ -247,14 +251,14 @@ impl Sender<'_> {
         object: ObjectId,
     ) -> Result<Vec<Resource>, Failure> {
         let found = self.remote.search(kind, Filter::ExternalId(object)).await?;
-        let mut marked = found.unwrap_or_default();
-        marked.truncate(DUPLICATES_MAX);
-        Ok(marked)
+        let mut by_external_id = found.unwrap_or_default();
+        by_external_id.truncate(DUPLICATES_MAX);
+        Ok(by_external_id)
     }
 
     /// Gives the resource `id` the object's attributes, and stores that id in `copy`. `current` is
     /// the resource as it was read; `None` if it cannot be read.
-    pub(super) async fn change(
+    pub(super) async fn update_resource(
         &mut self,
         desired: Desired<'_>,
         id: &str,
@@ -263,6 +267,8 @@ impl Sender<'_> {
     ) -> Result<(), Failure> {
         let mut values = desired.values(current.as_ref());
         let is_newly_linked = copy.id != id;
+        // Send `externalId` if the resource cannot be read, or is newly linked and does not have
+        // it yet.
         let needs_external_id = current
             .as_ref()
             .is_none_or(|current| is_newly_linked && !current.belongs_to(desired.object));
@@ -273,7 +279,7 @@ impl Sender<'_> {
             let is_created = current
                 .as_ref()
                 .is_some_and(|current| desired.owns(current, copy));
-            take_over(copy, id, is_created);
+            link_resource(copy, id, is_created);
             if let Some(current) = &current {
                 copy.record(Observation::Names(&current.names()));
             }
@@ -284,7 +290,7 @@ impl Sender<'_> {
         {
             values.retain(|edit| !is_targets_choice(edit, current, copy));
         }
-        let unowned = copy.unmanaged_bits;
+        let unmanaged_before = copy.unmanaged_bits;
         // Mark these attributes as managed before the request: even if it fails, the target may
         // have their values afterwards.
         copy.unmanaged_bits &= !bits(values.iter().filter(|edit| !edit.value.is_empty()));
@@ -294,25 +300,25 @@ impl Sender<'_> {
             id,
             current: current.clone(),
             values,
-            unowned,
+            unmanaged_bits: unmanaged_before,
             filters: &filters,
         };
         let mut updated = self.remote.update(update(&values)).await;
-        let completed = desired.with_family_name(&values, &updated);
-        if let Some(values) = &completed {
+        let retry_values = desired.with_family_name(&values, &updated);
+        if let Some(values) = &retry_values {
             copy.unmanaged_bits &= !Attribute::FamilyName.bit();
             updated = self.remote.update(update(values)).await;
         }
         let ignored = updated?;
         copy.sent_digests = sent_digests.unwrap_or_default();
-        let values = completed.as_ref().unwrap_or(&values);
+        let values = retry_values.as_ref().unwrap_or(&values);
         // Attributes that the target has ignored, or that are empty here, are left to it.
         copy.unmanaged_bits |= ignored | bits(values.iter().filter(|edit| edit.value.is_empty()));
         Ok(())
     }
 
     /// The resource among namesakes that is the object's own, or that may be adopted.
-    pub(super) fn choose(
+    pub(super) fn own_or_adoptable(
         &self,
         desired: Desired<'_>,
         namesakes: Vec<Resource>,
@@ -343,8 +349,8 @@ impl Sender<'_> {
     ) -> Result<bool, Stop> {
         // Check a group only if it has an `externalId`. Otherwise two groups with the same stored
         // id would each conclude that it belongs to the other.
-        let is_marked = !resource.get(Attribute::ExternalId).is_empty();
-        Ok((kind == Kind::User || is_marked) && self.belongs_to_other(object, resource)?)
+        let has_external_id = !resource.get(Attribute::ExternalId).is_empty();
+        Ok((kind == Kind::User || has_external_id) && self.belongs_to_other(object, resource)?)
     }
 
     /// Whether a resource belongs to another user or group of the directory.
@@ -408,9 +414,9 @@ pub(super) fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> 
         && resource.get(Attribute::ExternalId).is_empty()
 }
 
-/// Stores the id of a resource. Unless Quorid created it, all its attributes count as owned by the
-/// target.
-pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
+/// Makes `id` the resource that `copy` describes. Unless Quorid created it, all its attributes
+/// start as unmanaged.
+pub(super) fn link_resource(copy: &mut RemoteCopy, id: &str, is_created: bool) {
     if copy.namesake == id {
         copy.namesake.clear();
     }

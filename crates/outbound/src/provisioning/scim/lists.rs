@@ -33,7 +33,7 @@ use crate::provisioning::{failure::Blame, worker::Stop};
 const FAILURES_MAX: u32 = 3;
 
 /// A scan in progress.
-pub(super) struct Lists {
+pub(super) struct Scan {
     phase: Phase,
     failures: u32,
     users: Listing,
@@ -69,7 +69,7 @@ enum Phase {
 /// The copies to store after one step.
 type Outcome = Result<Vec<CopyChange>, Error>;
 
-impl Lists {
+impl Scan {
     pub(super) fn new() -> Self {
         Self {
             phase: Phase::Features,
@@ -82,7 +82,8 @@ impl Lists {
         }
     }
 
-    /// Sends one request, or checks one page of copies. Returns whether the scan has ended.
+    /// Sends one request, or checks one page of copies. Returns whether the scan has ended,
+    /// because it is complete or has failed [`FAILURES_MAX`] times in a row.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         if sender.must_yield(Priority::Normal) {
             return Ok(false);
@@ -95,21 +96,14 @@ impl Lists {
             Phase::Groups(remaining) => self.read_group(sender, remaining.clone()).await,
             Phase::Copies(after) => {
                 let view = sender.worker.view()?;
-                let ids = view.objects(false, *after, PAGE)?;
+                let ids = view.objects(/* includes_uncopied */ false, *after, PAGE)?;
                 if ids.is_empty() {
                     sender.worker.progress.last_listing = Some(sender.worker.now());
                     self.report_namesakes(sender);
                     return Ok(true);
                 }
                 self.phase = Phase::Copies(ids.last().copied());
-                let mut changes = Vec::new();
-                for (id, plan) in ids.iter().zip(view.plans(&ids)?) {
-                    if let Some(copy) = view.copy(id)?.filter(|copy| !copy.is_group) {
-                        changes.extend(self.check_copy(*id, copy.clone()));
-                        changes.extend(self.check_memberships(*id, &copy, &plan));
-                    }
-                }
-                Ok(changes)
+                Ok(self.check_copies(&view, &ids)?)
             }
         };
         let result = Error::split(result)?;
@@ -138,7 +132,7 @@ impl Lists {
     }
 
     fn collect_ids(&mut self, view: &TargetView, after: Option<ObjectId>) -> Outcome {
-        let ids = view.objects(false, after, PAGE)?;
+        let ids = view.objects(/* includes_uncopied */ false, after, PAGE)?;
         for id in &ids {
             if let Some(copy) = view.copy(id)?
                 && !copy.is_group
@@ -174,6 +168,7 @@ impl Lists {
                     None => continue,
                 },
             };
+            // A change from earlier on this page is not stored yet, and takes precedence.
             let copy = changed.get(&id).cloned().or(view.copy(&id)?);
             let checked = if owner.is_some() {
                 self.check_user(id, user, copy, &view.plans(&[id])?[0])
@@ -223,7 +218,8 @@ impl Lists {
         })
     }
 
-    /// Records a namesake. A new one invalidates the evidence for the deprovisioning status.
+    /// Records `user` as a namesake of the local user `id`. Returns the changed copy, or `None` if
+    /// the copy knows this namesake.
     fn note_namesake(
         &mut self,
         id: ObjectId,
@@ -231,6 +227,8 @@ impl Lists {
         copy: Option<RemoteCopy>,
     ) -> Option<RemoteCopy> {
         let before = copy.unwrap_or_else(RemoteCopy::absent);
+        // A copy has only one `namesake`. For the first one that this scan finds, only that field
+        // counts; further ones may also be among `other_ids`.
         let is_first = self.namesakes.insert(id);
         let is_known =
             before.namesake == user.id || (!is_first && before.other_ids.contains(&user.id));
@@ -238,6 +236,7 @@ impl Lists {
             return None;
         }
         let mut copy = RemoteCopy {
+            // Withdraws the confirmation that the user has no active account at the target.
             check_revision: Revision(0),
             ..before
         };
@@ -289,10 +288,12 @@ impl Lists {
                     copy.unmanaged_bits & name.bit() == 0
                         && step.desired_state != DesiredState::Group(group.get(name))
                 }
+                // The target has lost the group.
                 Ok(Lookup::Absent) => true,
                 Ok(Lookup::Unreadable) => false,
                 // A failure that concerns only this group must not stop the scan.
                 Err(failure) if failure.blame == Blame::Object => false,
+                // Nor must an unclear one, if a probe shows that groups otherwise work.
                 Err(failure)
                     if failure.blame == Blame::Unclear
                         && sender.remote.probe(Kind::Group).await.is_ok() =>
@@ -306,6 +307,18 @@ impl Lists {
             }
         }
         self.phase = Phase::Groups(remaining);
+        Ok(changes)
+    }
+
+    /// Checks the copies of the users among `ids`, and their memberships, against what was read.
+    fn check_copies(&self, view: &TargetView, ids: &[ObjectId]) -> Result<Vec<CopyChange>, Stop> {
+        let mut changes = Vec::new();
+        for (id, plan) in ids.iter().zip(view.plans(ids)?) {
+            if let Some(copy) = view.copy(id)?.filter(|copy| !copy.is_group) {
+                changes.extend(self.check_copy(*id, copy.clone()));
+                changes.extend(self.check_memberships(*id, &copy, &plan));
+            }
+        }
         Ok(changes)
     }
 
@@ -342,6 +355,7 @@ impl Lists {
             let copy = step.and_then(|step| step.copy.clone());
             let state = copy.as_ref().map_or(CopyState::Inactive, |copy| copy.state);
             let is_member = remote_group.members.contains(&user.id);
+            // The copy, not the directory, says what to expect: only changes at the target count.
             let should_be_member = state != CopyState::Inactive;
             if state != CopyState::Unknown && is_member != should_be_member {
                 let copy = RemoteCopy {
@@ -385,7 +399,8 @@ fn mark_different(copy: RemoteCopy) -> RemoteCopy {
     }
 }
 
-fn copy_change(item: Item, copy: RemoteCopy) -> CopyChange {
+/// The change that stores `copy` for `item`.
+pub(super) fn copy_change(item: Item, copy: RemoteCopy) -> CopyChange {
     CopyChange {
         item,
         copy: Some(copy),

@@ -18,6 +18,16 @@ use crate::provisioning::failure::{Blame, Failure};
 /// Maximum number of members in one request. AWS accepts no more.
 pub(super) const MEMBERS_MAX: usize = 100;
 
+/// The result of the first attempt to remove members, by a `PATCH` with a filter.
+enum FilterRemoval {
+    /// It was not sent, because an admin has declared the filter unsupported.
+    Skipped,
+    /// The target has accepted it or matched no member. The result is not confirmed yet.
+    Accepted,
+    /// The target has rejected it in a way that may mean that it does not support the filter.
+    Rejected(Failure),
+}
+
 impl Remote {
     /// Reads a group, and notes if it shows members.
     pub(super) async fn group(&mut self, id: &str) -> Result<Lookup, Failure> {
@@ -37,7 +47,7 @@ impl Remote {
         is_adopted: bool,
     ) -> Result<(), Failure> {
         let addition = vec![by_value("add", users)];
-        let failure = match self.patch_members(group, addition).await {
+        let mut failure = match self.patch_members(group, addition).await {
             Ok(_) => return self.note_shown_members(group).await,
             Err(failure) if failure.is(StatusCode::CONFLICT) && users.len() == 1 => return Ok(()),
             Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => failure,
@@ -49,13 +59,12 @@ impl Remote {
             Lookup::Found(resource) if count_members(&resource, users) == users.len() => Ok(()),
             Lookup::Found(resource) if self.lacks_patch(&failure) => {
                 self.check_put(&resource, is_adopted)?;
-                self.put_members(resource, users, true).await
+                self.put_members(resource, users, /* adds */ true).await
             }
             Lookup::Absent => Err(Failure::object(
                 "the group no longer exists in the app; the next comparison recreates it",
             )),
             Lookup::Found(_) if failure.is(StatusCode::NOT_FOUND) => {
-                let mut failure = failure;
                 failure.text +=
                     "; if the app does not support PATCH for groups, add patch to scim_lacks";
                 Err(failure)
@@ -71,37 +80,39 @@ impl Remote {
         group: &str,
         users: &[&str],
     ) -> Result<(), Failure> {
-        let mut failure = None;
-        let must_remove_by_value = self
-            .options
-            .missing_features
-            .contains(Feature::MemberFilter);
-        // First try the removal by filter, unless the admin has declared it unsupported.
-        if !must_remove_by_value {
+        let configured_missing = self.options.missing_features;
+        // First try the removal by filter.
+        let attempt = if configured_missing.contains(Feature::MemberFilter) {
+            FilterRemoval::Skipped
+        } else {
             match self.patch_members(group, by_filter(users)).await {
                 Ok(answer) => {
+                    // A response that shows other members, but none of the users, is a
+                    // confirmation.
                     let is_shown = |group: &Resource| !group.members().is_empty();
                     let group = Resource::new(answer).filter(is_shown);
                     if group.is_some_and(|group| count_members(&group, users) == 0) {
                         self.prove(Feature::MemberFilter);
                         return Ok(());
                     }
+                    FilterRemoval::Accepted
                 }
                 // `noTarget` means that the filter has matched no member (RFC 7644, section 3.12).
-                Err(rejection) if rejection.scim_type == "noTarget" && users.len() == 1 => {}
-                // One of several users may be the cause of a 400, and a server error may be
-                // transient.
+                Err(rejection) if rejection.scim_type == "noTarget" && users.len() == 1 => {
+                    FilterRemoval::Accepted
+                }
+                // Only these may mean that the filter is unsupported. With several users, one of
+                // them may be the cause of a 400, and other server errors may be transient.
                 Err(rejection)
                     if matches!(rejection.status.map(u16::from), Some(404 | 405 | 501))
                         || (rejection.is(StatusCode::BAD_REQUEST) && users.len() == 1) =>
                 {
-                    failure = Some(rejection);
+                    FilterRemoval::Rejected(rejection)
                 }
                 Err(other) => return Err(other),
             }
-        }
+        };
         // Then read the group to see whether the users are gone.
-        let is_accepted = failure.is_none() && !must_remove_by_value;
         let resource = match self.group(group).await? {
             Lookup::Absent => return Ok(()),
             Lookup::Found(resource) => Some(resource),
@@ -110,46 +121,53 @@ impl Remote {
         let shows_none_of_users = resource
             .as_ref()
             .is_none_or(|resource| count_members(resource, users) == 0);
-        if shows_none_of_users && is_accepted {
+        if shows_none_of_users && matches!(attempt, FilterRemoval::Accepted) {
             self.prove(Feature::MemberFilter);
             return Ok(());
         }
+        // The target is known to show members, so the users are not in the group.
         if shows_none_of_users && resource.is_some() && self.proven.contains(Feature::MemberList) {
             return Ok(());
         }
         // The removal is not confirmed: retry it, fall back to another form, or fail.
-        match (failure, resource) {
+        match (attempt, resource) {
             // The filter has worked before, so the target may only be slow to show the result. The
             // riskier removal by value waits for the next attempt.
-            (None, _) if is_accepted && self.proven.contains(Feature::MemberFilter) => {
+            (FilterRemoval::Accepted, _) if self.proven.contains(Feature::MemberFilter) => {
                 self.proven.remove(Feature::MemberFilter);
                 Err(still_member_error())
             }
-            (Some(failure), Some(resource)) if self.lacks_patch(&failure) => {
-                self.check_put(&resource, false)?;
+            (FilterRemoval::Rejected(failure), Some(resource)) if self.lacks_patch(&failure) => {
+                self.check_put(&resource, /* may_have_members */ false)?;
                 if shows_none_of_users {
                     return Ok(());
                 }
-                self.put_members(resource, users, false).await
+                self.put_members(resource, users, /* adds */ false).await
             }
-            (Some(failure), _) if failure.is(StatusCode::NOT_FOUND) => {
+            (FilterRemoval::Rejected(failure), _) if failure.is(StatusCode::NOT_FOUND) => {
                 self.repeat_removal(group, users, shows_none_of_users).await
             }
-            (_, resource) if must_remove_by_value => {
+            (FilterRemoval::Skipped, resource) => {
                 self.remove_by_value(group, resource.as_ref(), users).await
             }
-            (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),
+            // The filter has worked before, so another form would not help.
+            (FilterRemoval::Rejected(failure), _)
+                if self.proven.contains(Feature::MemberFilter) =>
+            {
+                Err(failure)
+            }
             // A removal by value may remove all members. It is tried only if the target shows them,
             // so that they can be added again.
             (_, Some(resource)) if !shows_none_of_users && !self.misreads_values => {
                 self.remove_by_value(group, Some(&resource), users).await
             }
-            (Some(mut failure), _) if shows_none_of_users => {
+            (FilterRemoval::Rejected(mut failure), _) if shows_none_of_users => {
                 failure.text += "; if the app expects removed members to be listed as values, add member_filter to \
                     scim_lacks";
                 Err(failure)
             }
-            (failure, _) => Err(failure.unwrap_or_else(still_member_error)),
+            (FilterRemoval::Rejected(failure), _) => Err(failure),
+            (FilterRemoval::Accepted, _) => Err(still_member_error()),
         }
     }
 
@@ -227,17 +245,17 @@ impl Remote {
         Ok(())
     }
 
-    /// Replaces the whole group with `PUT`. Adds `users` if `is_added`, and removes them otherwise.
+    /// Replaces the whole group with `PUT`. Adds `users` if `adds`, and removes them otherwise.
     async fn put_members(
         &mut self,
         group: Resource,
         users: &[&str],
-        is_added: bool,
+        adds: bool,
     ) -> Result<(), Failure> {
         let mut body = group.edited(Kind::Group, &[]);
         let mut members = entries(&body["members"]).to_vec();
         members.retain(|member| !users.contains(&text(&member["value"]).as_str()));
-        if is_added {
+        if adds {
             members.extend(users.iter().map(|id| json!({"value": id})));
         }
         body["members"] = members.into();
@@ -245,7 +263,7 @@ impl Remote {
             .await?;
         self.note_refused(Feature::Patch);
         match self.group(&group.id).await? {
-            Lookup::Found(after) if is_added && count_members(&after, users) < users.len() => {
+            Lookup::Found(after) if adds && count_members(&after, users) < users.len() => {
                 if after.members().is_empty() {
                     self.lacks.insert(Feature::MemberList);
                 }
@@ -253,7 +271,7 @@ impl Remote {
                     "it accepts the member, but does not show that member in the group",
                 ))
             }
-            Lookup::Found(after) if !is_added && count_members(&after, users) > 0 => {
+            Lookup::Found(after) if !adds && count_members(&after, users) > 0 => {
                 Err(still_member_error())
             }
             Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
@@ -271,6 +289,8 @@ impl Remote {
         Ok(())
     }
 
+    /// Sends a `PATCH` of a group. If an admin has declared `PATCH` unsupported, fails with a 405
+    /// without a request, so that callers take the same fallback as after a real one.
     async fn patch_members(
         &mut self,
         group: &str,

@@ -11,7 +11,7 @@ use quorid_directory::{
 
 use super::{
     forms::Update,
-    identity::{Error, is_claimed, take_over},
+    identity::{Error, is_claimed, link_resource},
     remote::Kind,
     resource::{Attribute, Resource},
     round::Sender,
@@ -43,10 +43,11 @@ impl Sender<'_> {
         filters.extend(search_names.iter().map(|name| Filter::Name(name)));
         // Deactivate the known account first, so that a failing search cannot delay that.
         let stored_user_name = self.deactivate_stored(object, copy, &filters).await?;
+        let is_stored_deactivated = stored_user_name.is_some();
         // Search for other accounts: by `externalId`, by the name in a creation whose outcome is
         // unknown (`claimed_name`), and by the user's names.
         let mut found = Vec::new();
-        if stored_user_name.is_none() || is_repetition {
+        if !is_stored_deactivated || is_repetition {
             found = self.find_by_external_id(Kind::User, object).await?;
         }
         if !copy.claimed_name.is_empty() {
@@ -56,7 +57,6 @@ impl Sender<'_> {
                     .await?,
             );
         }
-        let is_deactivated = stored_user_name.is_some();
         let known_ids = copy.other_accounts();
         let stored_user_name = stored_user_name.unwrap_or_default();
         let is_expected = !known_ids.is_empty();
@@ -80,7 +80,8 @@ impl Sender<'_> {
         }
         found.sort_by(|one, other| one.id.cmp(&other.id));
         found.dedup_by(|one, other| one.id == other.id);
-        found.retain(|user| user.id != copy.id || !is_deactivated);
+        // The account with the stored id needs no second deactivation.
+        found.retain(|user| user.id != copy.id || !is_stored_deactivated);
         // Deactivate the accounts that Quorid created or may adopt, and only record the others.
         let mut still_active = None;
         for user in found {
@@ -91,21 +92,20 @@ impl Sender<'_> {
             }
             let has_same_name = names.iter().any(|name| user.has_name(Kind::User, name));
             let is_adopted = adopts && user.is_active() && has_same_name;
-            let matches_claim = is_claimed(Kind::User, &user, copy)
-                && user
-                    .addresses()
-                    .all(|address| names.iter().any(|name| name.eq_ignore_ascii_case(&address)));
-            let is_created = user.id == copy.id || user.belongs_to(object) || matches_claim;
+            let is_created =
+                user.id == copy.id || user.belongs_to(object) || matches_claim(&user, names, copy);
             if is_created || is_adopted {
                 let id = user.id.clone();
                 if copy.id.is_empty() {
-                    take_over(copy, &id, is_created);
+                    link_resource(copy, &id, is_created);
                 }
                 self.deactivate(&id, Some(user), &filters).await?;
                 copy.record(Observation::Closed(&id));
             } else {
                 copy.record(user.observation());
-                still_active = Some(user).filter(Resource::is_active).or(still_active);
+                if user.is_active() {
+                    still_active = Some(user);
+                }
             }
         }
         match still_active {
@@ -163,7 +163,7 @@ impl Sender<'_> {
             id,
             current,
             values: &[Attribute::Active.to(false)],
-            unowned: 0,
+            unmanaged_bits: 0,
             filters,
         };
         self.remote.update(update).await.map(drop)
@@ -183,8 +183,8 @@ impl Sender<'_> {
         // Unless the copy is confirmed, the target may have a resource whose id was never stored.
         let mut ids = vec![copy.id.clone()];
         if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.retry_at.is_some() {
-            let marked = self.find_by_external_id(kind, object).await?;
-            ids.extend(marked.into_iter().map(|resource| resource.id));
+            let by_external_id = self.find_by_external_id(kind, object).await?;
+            ids.extend(by_external_id.into_iter().map(|resource| resource.id));
             ids.dedup();
         }
         for id in ids.iter().filter(|id| !id.is_empty()) {
@@ -197,19 +197,24 @@ impl Sender<'_> {
             let Err(failure) = self.remote.request(Method::DELETE, &path, None).await else {
                 continue;
             };
+            if !failure.is(StatusCode::NOT_FOUND) {
+                return Err(failure.into());
+            }
             // A 404 may be about the method, so it is success only if the resource is not found.
             let filters = [Filter::ExternalId(object)];
-            if !failure.is(StatusCode::NOT_FOUND)
-                || matches!(
-                    self.remote.lookup(kind, id, &filters).await?,
-                    Lookup::Found(_)
-                )
-            {
+            if let Lookup::Found(_) = self.remote.lookup(kind, id, &filters).await? {
                 return Err(failure.into());
             }
         }
         Ok(())
     }
+}
+
+/// Whether `user` looks like the result of a creation whose outcome is unknown: it has the claimed
+/// name, and no email address that is not among the local user's `names`.
+fn matches_claim(user: &Resource, names: &[String], copy: &RemoteCopy) -> bool {
+    let is_own = |address: String| names.iter().any(|name| name.eq_ignore_ascii_case(&address));
+    is_claimed(Kind::User, user, copy) && user.addresses().all(is_own)
 }
 
 fn still_active_error(user: &Resource, names: &[String]) -> Failure {
