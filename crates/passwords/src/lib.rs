@@ -166,7 +166,7 @@ impl HashPool {
             None,
         )
         .or_fault("reading the Argon2id settings")?;
-        if let Some((what, value, limit)) = over_bounds(&params, MEMORY_KIB_MAX) {
+        if let Some((what, value, limit)) = exceeded_limit(&params, MEMORY_KIB_MAX) {
             let why = format!("{what}: {value} is more than {limit}");
             return Err(Fault::new("reading the Argon2id parameters", why));
         }
@@ -216,15 +216,17 @@ impl HashPool {
         priority: PasswordHashPriority,
         scope: Scope<'_>,
     ) -> Result<StoredHash, PasswordHashingError> {
-        let key = self.key(scope, "", &password);
+        // A new password has no stored hash to be part of the key.
+        let key = self.job_key(scope, "", &password);
         let params = self.params.clone();
         let salt = salt(self.entropy.as_ref());
         let job =
             move |workspace: &mut _| hash(&params, password.expose().as_bytes(), &salt, workspace);
-        let hashed = self.on_pool(&self.hashes, key, priority, self.params.m_cost(), job);
+        let hashed = self.run_job(&self.hashes, key, priority, self.params.m_cost(), job);
         let hashed = part("password", hashed).await?;
-        // Drop the job so that its salt is not reused. Verification jobs, in contrast, are kept:
-        // each retry of a request repeats the verification before it reaches a later hash.
+        // `run_job` keeps a job whose result went to a retry. Drop it, so that its salt is not
+        // reused. `verify` leaves such a job in place: a request may verify one password and then
+        // hash another, and each retry repeats the verification first.
         self.hashes.remove(&key);
         Ok(hashed)
     }
@@ -242,13 +244,13 @@ impl HashPool {
         priority: PasswordHashPriority,
         scope: Scope<'_>,
     ) -> Result<bool, PasswordHashingError> {
-        let verifier = verifier.filter(|verifier| self.has_memory_for(verifier));
-        let has_verifier = verifier.is_some();
+        let usable = verifier.filter(|verifier| self.has_memory_for(verifier));
+        let has_verifier = usable.is_some();
         let dummy = self.dummy_hash.clone();
-        let verifier = verifier.unwrap_or_else(|| dummy.clone());
+        let verifier = usable.unwrap_or_else(|| dummy.clone());
         let is_outdated = !self.is_up_to_date(&verifier);
         let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
-        let key = self.key(scope, verifier.as_str(), &password);
+        let key = self.job_key(scope, verifier.as_str(), &password);
         let job = move |workspace: &mut Workspace| -> Result<bool, Fault> {
             // The hash may be of the normalized password, or of the password as it was typed.
             for text in password.spellings() {
@@ -264,7 +266,7 @@ impl HashPool {
             }
             Ok(false)
         };
-        let matches = self.on_pool(&self.checks, key, priority, memory_kib, job);
+        let matches = self.run_job(&self.checks, key, priority, memory_kib, job);
         Ok(part("password", matches).await? && has_verifier)
     }
 
@@ -295,8 +297,8 @@ impl HashPool {
     fn has_memory_for(&self, verifier: &StoredHash) -> bool {
         let available = self.server_memory_kib;
         let mut needed = memory_kib_of(verifier);
-        // Anyone can trigger this check, so the largest hashes must leave half of the memory to the
-        // server.
+        // Anyone can trigger this check, so a hash that is larger than any that a server creates
+        // counts twice: it must leave half of the memory to the server.
         if needed > MEMORY_KIB_MAX {
             needed *= 2;
         }
@@ -312,7 +314,7 @@ impl HashPool {
 
     /// Identifies a job. The key of the digest is the dummy hash, which is random and exists only
     /// in this process.
-    fn key(&self, scope: Scope<'_>, verifier: &str, password: &ClearTextPassword) -> jobs::Key {
+    fn job_key(&self, scope: Scope<'_>, verifier: &str, password: &ClearTextPassword) -> jobs::Key {
         let digest = Hmac::<Sha256>::new_from_slice(self.dummy_hash.as_str().as_bytes());
         let mut digest = digest.expect("HMAC accepts keys of any length");
         let fields = [
@@ -340,7 +342,7 @@ impl HashPool {
     /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it.
     /// A job that needs more than all concurrent hashes may use runs alone. If an earlier attempt
     /// has started the job, returns its result.
-    async fn on_pool<T: Clone + Send + Sync + 'static>(
+    async fn run_job<T: Clone + Send + Sync + 'static>(
         &self,
         jobs: &Jobs<T>,
         key: jobs::Key,
@@ -351,11 +353,12 @@ impl HashPool {
         if let Some(earlier) = jobs.get(&key) {
             return Ok(earlier.result().await?);
         }
+        // A turn is a slot in the thread pool, with the Argon2 memory that the last job left.
         let turn = self.queue.turn(priority).await;
         let mut turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
         })?;
-        let is_oversized = memory_kib > self.params.m_cost();
+        let is_larger_than_usual = memory_kib > self.params.m_cost();
         let memory_kib = memory_kib.min(self.concurrent_kib_max);
         if self.free_memory.available_permits() < memory_kib as usize {
             // A job that waits for memory must hold none.
@@ -370,7 +373,7 @@ impl HashPool {
             let result = job(&mut turn.workspace);
             // The next job inherits the workspace, but no permits cover that memory until the job
             // has its own. So a workspace that is larger than usual is freed now.
-            if is_oversized {
+            if is_larger_than_usual {
                 turn.workspace.free();
             }
             drop((memory, turn));
@@ -436,8 +439,8 @@ fn verify(
     Ok(scheme.verify(password, workspace))
 }
 
-/// Returns the first Argon2 parameter that exceeds its limit: name, value and limit.
-fn over_bounds(params: &Params, memory_kib_max: u32) -> Option<(&'static str, u32, u32)> {
+/// Returns the first Argon2 parameter that exceeds its limit, as `(name, value, limit)`.
+fn exceeded_limit(params: &Params, memory_kib_max: u32) -> Option<(&'static str, u32, u32)> {
     // A hash with more than `MEMORY_KIB_MAX` gets proportionally fewer iterations.
     let iterations_max = ITERATIONS_MAX / params.m_cost().div_ceil(MEMORY_KIB_MAX);
     let bounds = [

@@ -9,6 +9,8 @@ mod django;
 mod phpass;
 mod recognize;
 
+use std::ops::RangeInclusive;
+
 use argon2::{Algorithm, Params, PasswordHash, Version};
 use base64::{
     Engine as _, alphabet,
@@ -27,7 +29,7 @@ use zeroize::Zeroizing;
 
 pub use self::recognize::{is_bare_digest, is_hash};
 use self::{apr1::Apr1Hash, phpass::PhpassHash};
-use super::{IMPORTED_MEMORY_KIB_MAX, over_bounds, workspace::Workspace};
+use super::{IMPORTED_MEMORY_KIB_MAX, exceeded_limit, workspace::Workspace};
 
 /// Maximum cost parameter of an accepted bcrypt hash. The number of rounds is 2 to the power of the
 /// cost.
@@ -148,8 +150,9 @@ pub fn has_hash_scheme(text: &str) -> bool {
         let rest = without_prefix(scheme, known);
         rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_ascii_alphabetic()))
     };
-    let is_capital = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || "-_.".contains(c);
-    KNOWN.iter().any(is_known) || (!scheme.is_empty() && scheme.chars().all(is_capital))
+    let is_scheme_char =
+        |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || "-_.".contains(c);
+    KNOWN.iter().any(is_known) || (!scheme.is_empty() && scheme.chars().all(is_scheme_char))
 }
 
 /// Password hash, parsed into the parameters that are needed to check a password.
@@ -229,8 +232,7 @@ pub(super) enum ShaVariant {
 }
 
 impl ShaVariant {
-    /// Length of the function's digest.
-    fn bytes(self) -> usize {
+    fn digest_bytes(self) -> usize {
         match self {
             Self::Sha1 => 20,
             Self::Sha256 => 32,
@@ -273,7 +275,7 @@ const PLAIN: SchemeSyntax = SchemeSyntax {
     example: "{SSHA} followed by the base64-encoded hash and salt",
 };
 
-/// Name and example of a password hash scheme, for error messages.
+/// Parses the fields of a scheme. Its name and an example go into the errors.
 struct SchemeSyntax {
     scheme: &'static str,
     example: &'static str,
@@ -296,27 +298,30 @@ impl SchemeSyntax {
 
     /// Rejects a hash whose cost parameter `what` has a `value` above `most`.
     fn bounded(&self, what: &'static str, value: u64, most: u64) -> Result<(), UnsupportedHash> {
-        if value <= most {
-            Ok(())
-        } else {
-            Err(UnsupportedHash::TooCostly {
-                scheme: self.scheme,
-                what,
-                value,
-                most,
-            })
+        if value > most {
+            return Err(self.too_costly(what, value, most));
+        }
+        Ok(())
+    }
+
+    fn too_costly(&self, what: &'static str, value: u64, most: u64) -> UnsupportedHash {
+        UnsupportedHash::TooCostly {
+            scheme: self.scheme,
+            what,
+            value,
+            most,
         }
     }
 
     /// Decodes base64 with or without padding. Accepts `.` in place of `+`, because some programs
     /// write PBKDF2 hashes in this way.
-    fn bytes(&self, text: &str) -> Result<Vec<u8>, UnsupportedHash> {
+    fn decode_base64(&self, text: &str) -> Result<Vec<u8>, UnsupportedHash> {
         let text = text.replace('.', "+");
         ANY_BASE64.decode(text).map_err(|_| self.malformed())
     }
 
     fn salt(&self, text: &str) -> Result<Vec<u8>, UnsupportedHash> {
-        let salt = self.bytes(text)?;
+        let salt = self.decode_base64(text)?;
         if salt.len() <= SALT_BYTES_MAX {
             Ok(salt)
         } else {
@@ -325,7 +330,7 @@ impl SchemeSyntax {
     }
 
     fn hash(&self, text: &str, bytes_max: usize) -> Result<Vec<u8>, UnsupportedHash> {
-        let hash = self.bytes(text)?;
+        let hash = self.decode_base64(text)?;
         if (HASH_BYTES_MIN..=bytes_max).contains(&hash.len()) {
             Ok(hash)
         } else {
@@ -358,16 +363,17 @@ impl<'t> ParsedPasswordHash<'t> {
                 return pbkdf2(rest, function);
             }
         }
-        for (prefix, function, salted) in [
-            ("{SSHA}", ShaVariant::Sha1, true),
-            ("{SSHA256}", ShaVariant::Sha256, true),
-            ("{SSHA512}", ShaVariant::Sha512, true),
-            ("{SHA512}", ShaVariant::Sha512, false),
+        for (prefix, function, salt_bytes) in [
+            ("{SSHA}", ShaVariant::Sha1, 1..=SALT_BYTES_MAX),
+            ("{SSHA256}", ShaVariant::Sha256, 1..=SALT_BYTES_MAX),
+            ("{SSHA512}", ShaVariant::Sha512, 1..=SALT_BYTES_MAX),
+            ("{SHA512}", ShaVariant::Sha512, 0..=0),
         ] {
             if let Some(rest) = without_prefix(text, prefix) {
-                return plain(rest, function, salted);
+                return plain(rest, function, salt_bytes);
             }
         }
+        // The rest have the form `$ID$...`. `bcrypt` parses its own id, so it gets that too.
         let scheme = text.strip_prefix('$').and_then(|rest| rest.split_once('$'));
         match scheme.unwrap_or_default() {
             ("2a" | "2b" | "2y", _) => bcrypt(&text[1..], BcryptKeyDerivation::Password),
@@ -422,13 +428,14 @@ impl<'t> ParsedPasswordHash<'t> {
         }
         match self {
             Self::Argon2(phc, params) => {
+                // `None` if the hash cannot be computed, which counts as a mismatch.
                 let mut matches = || {
                     let algorithm = Algorithm::try_from(phc.algorithm.as_str()).ok()?;
                     let version = Version::try_from(phc.version?).ok()?;
                     let hash = workspace.hash((algorithm, version, params), password, &phc.salt?);
                     Some(hash.ok()? == phc.hash?)
                 };
-                matches() == Some(true)
+                matches().unwrap_or(false)
             }
             Self::Bcrypt {
                 key,
@@ -533,9 +540,8 @@ fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
         return Err(malformed());
     }
     let params = Params::try_from(&phc).map_err(|_| malformed())?;
-    // `bounded` always fails here. It only builds the error for the exceeded limit.
-    if let Some((what, value, most)) = over_bounds(&params, IMPORTED_MEMORY_KIB_MAX) {
-        ARGON2.bounded(what, value.into(), most.into())?;
+    if let Some((what, value, most)) = exceeded_limit(&params, IMPORTED_MEMORY_KIB_MAX) {
+        return Err(ARGON2.too_costly(what, value.into(), most.into()));
     }
     Ok(ParsedPasswordHash::Argon2(Box::new(phc), params))
 }
@@ -566,6 +572,7 @@ fn bcrypt(text: &str, key: BcryptKeyDerivation) -> Result<ParsedPasswordHash<'_>
     })
 }
 
+/// Parses `rounds=N$SALT$HASH`, where `rounds=N$` is optional.
 fn sha_crypt(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let (scheme, hash_chars) = if function == ShaVariant::Sha256 {
         (SHA256_CRYPT, 43)
@@ -618,6 +625,7 @@ fn is_crypt_base64(text: &str) -> bool {
     bytes.all(|byte| byte.is_ascii_alphanumeric() || b"./".contains(&byte))
 }
 
+/// Parses `COST$SALT$HASH`.
 fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || YESCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
@@ -642,18 +650,19 @@ fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     }
 }
 
+/// Parses `COST$SALT$HASH`.
 fn pbkdf2(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || PBKDF2.malformed();
     let parts: Vec<_> = rest.split('$').collect();
     let [cost, salt, hash] = parts.as_slice() else {
         return Err(malformed());
     };
-    let hash = PBKDF2.hash(hash, function.bytes())?;
+    let hash = PBKDF2.hash(hash, function.digest_bytes())?;
     // `cost` is `i=ITERATIONS,l=LENGTH`, where `i=` and the length are optional.
     let params = cost.strip_prefix("i=").unwrap_or(cost);
     let (iterations, length) = match params.split_once(",l=") {
         Some((iterations, length)) => (iterations, PBKDF2.number(length)?),
-        None => (params, function.bytes()),
+        None => (params, function.digest_bytes()),
     };
     if length != hash.len() {
         return Err(malformed());
@@ -673,6 +682,7 @@ fn pbkdf2(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, Un
     })
 }
 
+/// Parses `ln=LOG2_N,r=R,p=P$SALT$HASH`.
 fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || SCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
@@ -700,20 +710,18 @@ fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     })
 }
 
-/// Parses the base64 of a digest, which is followed by a salt if `salted`.
+/// Parses the base64 of a digest, followed by a salt with one of the lengths in `salt_bytes`.
 fn plain(
     rest: &str,
     function: ShaVariant,
-    salted: bool,
+    salt_bytes: RangeInclusive<usize>,
 ) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
-    let mut hash = PLAIN.bytes(rest)?;
-    let salt_bytes_max = if salted { SALT_BYTES_MAX } else { 0 };
-    let salt_bytes_min = usize::from(salted);
-    let salt_bytes = hash.len().checked_sub(function.bytes());
-    if !salt_bytes.is_some_and(|bytes| (salt_bytes_min..=salt_bytes_max).contains(&bytes)) {
+    let mut hash = PLAIN.decode_base64(rest)?;
+    let extra_bytes = hash.len().checked_sub(function.digest_bytes());
+    if !extra_bytes.is_some_and(|bytes| salt_bytes.contains(&bytes)) {
         return Err(PLAIN.malformed());
     }
-    let salt = hash.split_off(function.bytes());
+    let salt = hash.split_off(function.digest_bytes());
     Ok(ParsedPasswordHash::Plain {
         function,
         salt,

@@ -74,7 +74,7 @@ pub enum Query {
 pub struct Table {
     columns: &'static Columns,
     rows: Vec<Vec<String>>,
-    /// The first page's details: time and revision of the report, and what is missing from it.
+    /// The first page's details: the report's time and revision, purged accounts and lost periods.
     pub state: AccessPage,
     /// Whether the table has the rows of all accounts.
     pub is_complete: bool,
@@ -119,6 +119,7 @@ impl Table {
                 (CHANGE_COLUMNS, rows)
             }
         };
+        // The last page of a report has an empty token. `None` means that no page was read.
         let last_token = pages.last().map(|page| page.next_page_token.clone());
         Ok(Self {
             columns,
@@ -196,13 +197,13 @@ fn lost_period_text(period: &LostPeriod) -> String {
 fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
     let account = entry.account.unwrap_or_default();
     let resource = entry.resource.unwrap_or_default();
-    // No paths normally means "open to everybody", but not for denied access or for a role.
-    let access_paths =
-        if entry.paths.is_empty() && (!entry.refusal.is_empty() || resource.kind == "role") {
-            String::new()
-        } else {
-            paths(&entry.paths)
-        };
+    // No paths normally means open to everybody, but not for denied access or for a role.
+    let is_denied = !entry.refusal.is_empty();
+    let access_paths = if entry.paths.is_empty() && (is_denied || resource.kind == "role") {
+        String::new()
+    } else {
+        paths_text(&entry.paths)
+    };
     let factor = match (entry.needs_second_factor, account.has_second_factor) {
         _ if account.kind != quorid_formats::USER => "",
         (true, true) => "required",
@@ -210,6 +211,7 @@ fn entry_cells(entry: AccessEntry, page: &AccessPage) -> Vec<String> {
         (false, true) => "yes",
         (false, false) => "no",
     };
+    // Keep only the date of the timestamp.
     let mut last_opened = text(entry.last_opened_day);
     last_opened.truncate("2026-01-01".len());
     vec![
@@ -244,7 +246,7 @@ fn change_cells(change: AccessChange) -> Vec<String> {
         change.change,
         resource.kind,
         resource.name,
-        paths(&change.paths),
+        paths_text(&change.paths),
         change.gained.join(", "),
         change.lost.join(", "),
         author(&change.actor, &change.actor_login_name),
@@ -256,7 +258,7 @@ fn change_cells(change: AccessChange) -> Vec<String> {
     ]
 }
 
-fn paths(paths: &[AccessPath]) -> String {
+fn paths_text(paths: &[AccessPath]) -> String {
     if paths.is_empty() {
         return "(open to everybody)".to_owned();
     }
@@ -267,6 +269,7 @@ fn paths(paths: &[AccessPath]) -> String {
         .join("; ")
 }
 
+/// The cell for an optional value; empty for `None`.
 fn text(value: Option<impl ToString>) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
@@ -282,6 +285,8 @@ pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
     Ok(sentences(client.preview_access(draft).await?))
 }
 
+/// One sentence for each account that loses something, then the same for gains. A total follows
+/// where not all accounts are listed.
 fn sentences(effects: AccessEffects) -> Vec<String> {
     // What each account loses and gains, by username.
     let mut losses = BTreeMap::<String, Vec<String>>::new();
@@ -294,37 +299,39 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
             "api" => format!("the API {}", resource.name),
             _ => resource.name,
         };
-        for (list, direction, permissions) in [
+        for (by_account, change_kind, permissions) in [
             (&mut losses, "lost", change.lost),
             (&mut gains, "gained", change.gained),
         ] {
             // Either the whole resource is gained or lost, or only some permissions in it.
-            let is_whole_resource = change.change == direction;
+            let is_whole_resource = change.change == change_kind;
             let item = match (is_whole_resource, permissions.join(" and ").as_str()) {
                 (false, "") => continue,
                 (false, permissions) => format!("{permissions} in {name}"),
                 (true, "") => name.clone(),
                 (true, permissions) => format!("{name} ({permissions})"),
             };
-            list.entry(account.clone()).or_default().push(item);
+            by_account.entry(account.clone()).or_default().push(item);
         }
     }
     let mut sentences = Vec::new();
-    for (verb, list, count) in [
+    for (verb, by_account, count) in [
         ("lose", losses, effects.losing),
         ("gain", gains, effects.gaining),
     ] {
-        let shown = list.iter().take(ACCOUNTS_MAX);
+        let shown = by_account.iter().take(ACCOUNTS_MAX);
         let has_more = (shown.len() as u64) < count;
         sentences.extend(
             shown.map(|(account, items)| format!("{account} would {verb} {}", items.join(", "))),
         );
-        let total = if effects.partial {
-            format!("at least {}", accounts(count))
-        } else {
-            format!("{} in total", accounts(count))
-        };
-        sentences.extend(has_more.then(|| format!("{total} would {verb} access")));
+        if has_more {
+            let total = if effects.partial {
+                format!("at least {}", accounts(count))
+            } else {
+                format!("{} in total", accounts(count))
+            };
+            sentences.push(format!("{total} would {verb} access"));
+        }
     }
     if effects.partial {
         sentences.push("there may be more: the server has not examined all accounts".to_owned());

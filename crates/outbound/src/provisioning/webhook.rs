@@ -56,19 +56,23 @@ pub(super) async fn run(
                 worker.yield_to_burst().await;
             }
             worker.service.deliveries().check_leader()?;
-            match send(&mut session, &target, &message, worker.now()).await {
-                Err(failure) if !is_planted(PlantedBug::WebhookLost) => {
-                    worker.fail(&failure);
-                    worker.is_gone = failure.is(StatusCode::GONE);
-                    break;
-                }
-                // An error gets here only in the simulation, with the planted bug switched on.
-                Ok(()) | Err(_) => advance_cursor(&mut worker, &message).await?,
+            let sent = send(&mut session, &target, &message, worker.now()).await;
+            // A planted bug is a deliberate one that only the simulation switches on.
+            if let Err(failure) = sent
+                && !is_planted(PlantedBug::WebhookLost)
+            {
+                worker.fail(&failure);
+                worker.is_gone = failure.is(StatusCode::GONE);
+                // After the pause, the outer loop starts again with this message.
+                break;
             }
+            advance_cursor(&mut worker, &message).await?;
         }
     }
 }
 
+/// The messages for the next changes after the cursor, or a single gap message if the history no
+/// longer has them.
 fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
     let view = worker.view()?;
     let mut previous = worker.progress.cursor;
@@ -113,6 +117,7 @@ async fn advance_cursor(worker: &mut Worker, message: &Message) -> Result<(), St
     worker.report_if_due().await
 }
 
+/// Sends a test message once. It does not affect the cursor.
 pub(super) async fn test(
     service: &DirectoryService,
     client: &Client,
@@ -141,6 +146,7 @@ async fn send(
         .header("webhook-id", id)
         .header("webhook-timestamp", seconds)
         .header("webhook-signature", signatures.join(" "));
+    // The optional custom header is stored as `name: value`, and is empty if there is none.
     if let Some((name, value)) = target.header.split_once(": ") {
         head = head.header(name, value.as_bytes());
     }
@@ -158,11 +164,13 @@ fn secrets_to_redact<'a>(
     let mut secrets: Vec<_> = signing.iter().map(|(secret, _)| secret.as_str()).collect();
     // The header's credential comes last, because a short one could be part of a signing secret.
     if let Some((_, value)) = header.split_once(": ") {
+        // The credential is the last word, as in `Bearer TOKEN`.
         secrets.push(value.rsplit(' ').next().unwrap_or(value));
     }
     secrets
 }
 
+/// One entry of the header `webhook-signature`; `None` if the secret is not a valid key.
 fn sign(secret: &str, id: &str, seconds: u64, body: &str) -> Option<String> {
     let mac = Hmac::<Sha256>::new_from_slice(&webhook_key(secret)?).ok()?;
     let mac = mac

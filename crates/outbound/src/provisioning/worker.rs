@@ -65,7 +65,9 @@ pub(super) struct Worker {
     /// Earliest time for the next report that only moves the cursor.
     next_report_at: Instant,
     news: watch::Receiver<News>,
+    /// Number of consecutive failures of the whole target.
     failures: u32,
+    /// End of the pause after the last failure: the later of the backoff and `retry_after_until`.
     paused_until: Instant,
     /// End of the pause that the target requested with `Retry-After`.
     retry_after_until: Instant,
@@ -102,11 +104,12 @@ impl Worker {
             }
         };
         loop {
-            let target = worker
+            // `?` handles a failure to read. The inner result is that of the decryption.
+            let decrypted = worker
                 .service
                 .deliveries()
                 .decrypt_target(&worker.view()?)?;
-            match target {
+            match decrypted {
                 Ok(target) => return Ok((worker, target)),
                 Err(why) => worker.fail(&Failure::new(Blame::Target, why)),
             }
@@ -114,7 +117,8 @@ impl Worker {
         }
     }
 
-    /// Reads the current state. Fails if an admin has changed the target since the last report.
+    /// Reads the current state. Fails if the target was changed or removed since the last report,
+    /// or if its stored `pause` is set. That pause is not the backoff of [`Self::is_paused`].
     pub(super) fn view(&self) -> Result<TargetView, Stop> {
         let view = self.service.deliveries().view(self.id)?;
         view.filter(|view| {
@@ -147,9 +151,13 @@ impl Worker {
         Ok(())
     }
 
+    fn has_unreported_progress(&self) -> bool {
+        self.progress != self.stored_progress
+    }
+
     /// Stores the progress if it has changed, and the last report is old enough.
     pub(super) async fn report_if_due(&mut self) -> Result<(), Stop> {
-        if self.progress != self.stored_progress && self.next_report_at <= Instant::now() {
+        if self.has_unreported_progress() && self.next_report_at <= Instant::now() {
             self.report(Vec::new()).await?;
         }
         Ok(())
@@ -195,26 +203,25 @@ impl Worker {
         let mut news = self.news.clone();
         let seen = self.seen_urgent_revisions;
         async move {
-            if news
-                .wait_for(|news| news.urgent_revisions() != seen)
-                .await
-                .is_err()
-            {
+            let arrival = news.wait_for(|news| news.urgent_revisions() != seen);
+            if arrival.await.is_err() {
                 // The dispatcher has ended the term, and is about to stop this task.
                 std::future::pending().await
             }
         }
     }
 
+    /// Whether the pause after the last failure still lasts.
     pub(super) fn is_paused(&self) -> bool {
         Instant::now() < self.paused_until
     }
 
     /// Stores the last failure, and waits for the end of its pause. An urgent change cuts the
-    /// backoff short, but not a pause that the target requested.
+    /// backoff short, but not a pause that the target requested. Called before each piece of work,
+    /// because it also sets the point from which [`Self::next_urgent`] counts changes as new.
     pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
         if self.is_paused() {
-            if self.progress != self.stored_progress {
+            if self.has_unreported_progress() {
                 self.report(Vec::new()).await?;
             }
             sleep_until(self.retry_after_until).await;
@@ -237,13 +244,13 @@ impl Worker {
         }
     }
 
-    /// Waits for a change, at most for `longest`, and until the progress is due to be stored.
+    /// Waits until there is a change, `longest` has passed, or a report is due.
     pub(super) async fn idle(&mut self, longest: Duration) {
         let mut until = Instant::now() + longest;
-        if self.progress != self.stored_progress {
+        if self.has_unreported_progress() {
             until = until.min(self.next_report_at);
         }
-        if let Ok(Err(_)) = timeout_at(until, self.news.changed()).await {
+        if let Ok(Err(_closed)) = timeout_at(until, self.news.changed()).await {
             // The dispatcher has ended the term, and is about to stop this task.
             sleep(longest).await;
         }

@@ -17,12 +17,13 @@ pub fn is_hash(text: &str) -> bool {
         .find_map(|version| text.strip_prefix(version))
         .unwrap_or(text);
     // PostgreSQL and MediaWiki.
-    let is_named = ["SCRAM-SHA-256$", ":pbkdf2:"]
+    let has_known_prefix = ["SCRAM-SHA-256$", ":pbkdf2:"]
         .iter()
         .any(|prefix| text.starts_with(prefix));
-    // A generated password may begin like `{A}`, so the scheme needs at least three characters.
-    let has_braces = has_hash_scheme(text) && text.find('}') > Some(3);
-    has_braces || is_named || has_crypt_form(unversioned) || import_hash(text).is_ok()
+    // A generated password may begin like `{A}`, so the scheme needs at least three characters,
+    // which puts the closing brace after index 3.
+    let has_braces = has_hash_scheme(text) && text.find('}').is_some_and(|end| end > 3);
+    has_braces || has_known_prefix || has_crypt_form(unversioned) || import_hash(text).is_ok()
 }
 
 /// Whether a text has the form of an MD5 or SHA digest without a scheme, in hexadecimal or base64.
@@ -52,9 +53,9 @@ fn has_crypt_form(text: &str) -> bool {
     const NAMES: [&str; 7] = [
         "argon2", "bcrypt", "crypt", "md5", "pbkdf2", "scrypt", "sha",
     ];
-    let consists_of = |text: &str, signs: &str| {
+    let consists_of = |text: &str, punctuation: &str| {
         text.chars()
-            .all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+            .all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c))
     };
     let Some((head, digest)) = text.rsplit_once('$') else {
         return false;

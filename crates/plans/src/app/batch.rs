@@ -16,7 +16,8 @@ use crate::{Error, ErrorKind, Files, Result, entry::Entry};
 pub struct Batch {
     /// Each plan with the location of its entry, for error messages.
     plans: Vec<(String, Plan)>,
-    /// Names of the apps that the servers cannot validate before they are restored.
+    /// Names of deleted apps that the same command restores. Until then, the servers cannot
+    /// validate changes to them.
     restored: BTreeSet<String>,
 }
 
@@ -33,21 +34,22 @@ impl Batch {
         for Entry { place, value } in apps {
             let mut spec = value.clone();
             // In a complete entry, `everybody` without `groups` means that the app has no groups.
-            if mode == Mode::Whole {
-                spec.groups = spec.groups.or(spec.everybody.map(|_| Vec::new()));
+            if mode == Mode::Whole && spec.everybody.is_some() && spec.groups.is_none() {
+                spec.groups = Some(Vec::new());
             }
             let spec = spec.check(files).map_err(|error| error.context(place))?;
             specs.push((place, spec));
         }
         check_unique(&specs)?;
+        // APIs come first, because `false` sorts before `true`.
         specs.sort_by_key(|(_, spec)| spec.api_name().is_none());
         planned
             .apis
             .extend(specs.iter().filter_map(|(_, spec)| spec.api_name()));
-        let access = AppGroups::read(client, Read::Linearizable).await?;
+        let app_groups = AppGroups::read(client, Read::Linearizable).await?;
         let mut plans = Vec::new();
         for (place, spec) in specs {
-            let plan = Plan::new(spec, mode, &access, &planned, client, files).await;
+            let plan = Plan::new(spec, mode, &app_groups, &planned, client, files).await;
             plans.push((place.clone(), plan.map_err(|error| error.context(place))?));
         }
         Ok(Self {
@@ -93,7 +95,7 @@ impl Batch {
                 }
             }
         }
-        let access = AppGroups::read(client, Read::Linearizable).await?;
+        let app_groups = AppGroups::read(client, Read::Linearizable).await?;
         for (plan, account) in prepared {
             let mut calls = plan.spec.calls.iter().flatten();
             let finished = match calls.find(|api| failed.contains(api)) {
@@ -105,7 +107,7 @@ impl Batch {
             if finished.is_err() {
                 failed.insert(&plan.spec.name);
             }
-            on_result(plan, finished.map(|app| (app, &access)))?;
+            on_result(plan, finished.map(|app| (app, &app_groups)))?;
         }
         Ok(self.conclude(failed.len())?)
     }
@@ -129,6 +131,7 @@ fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
         for (place, spec) in specs {
             // An app's name is a client ID too.
             let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);
+            // A set, because only a value that two apps share is an error.
             let values: BTreeSet<_> = spec.values(attribute).iter().chain(name).collect();
             if let Some(duplicate) = values.into_iter().find(|value| !seen.insert(*value)) {
                 let why = format!("the {what} `{duplicate}` appears twice in the file");

@@ -2,7 +2,7 @@
 
 use quorid_api::{Account, Client, Read};
 use quorid_directory::{
-    ALLOWS_REGISTRATION, ASKS_CONSENT, PUBLIC_CLIENT, SAML_STRICT,
+    ALLOWS_REGISTRATION, ASKS_CONSENT, DirectoryObject, PUBLIC_CLIENT, SAML_STRICT,
     access::OpenTo,
     app::{App, uses_saml},
 };
@@ -33,8 +33,9 @@ impl Exporter {
         Ok(Self { access })
     }
 
-    /// The entry for a service, and whether the entry includes its URL. `None` unless `quorid app`
-    /// could have created the service.
+    /// The entry for a service, and whether the entry's `url` covers the attribute `app_address`.
+    /// `None` unless `quorid app` could have created the service. `services` is searched for the
+    /// names of the APIs that it calls.
     pub(crate) fn entry(
         &self,
         service: &Account,
@@ -60,38 +61,22 @@ impl Exporter {
             .iter()
             .filter_map(called_name)
             .collect();
-        let mut flags = Flags::read(&stored);
-        flags.retain_set();
-        // Registration implies `public` and `consent`, unless the entry says otherwise.
-        if stored.is_set(ALLOWS_REGISTRATION) {
-            flags.set_default(PUBLIC_CLIENT, false);
-            flags.set_default(ASKS_CONSENT, false);
-        }
-        // A new SAML app is strict, unless the entry says otherwise.
-        if uses_saml(&stored) {
-            flags.set_default(SAML_STRICT, false);
-        }
-        // A spec's `url` is stored with a trailing slash. Export it only if applying the entry
-        // would store the same value again.
-        let url = one(APP_ADDRESS).and_then(|stored| {
-            parse_url(&stored)
-                .ok()
-                .filter(|plain| format!("{plain}/") == stored)
-        });
         let open_to = self.access.open_to(&app);
         let spec = AppSpec {
             name: app.login_name.clone(),
-            // Otherwise the preset with the app's name would add its URLs.
+            // An empty preset means none. Without it, the preset with the app's name would apply
+            // and add its URLs.
             preset: SsoAppPreset::named(&app.login_name).map(|_| String::new()),
-            url,
+            url: one(APP_ADDRESS).and_then(|address| exported_url(&address)),
             redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
             logout_uris: list(LOGOUT_URI).unwrap_or_default(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
             groups: is_audience.then(|| self.access.group_names(&app)),
+            // Needed only without groups, to tell access for everybody from access for nobody.
             everybody: (is_audience && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
             flows: list(CLIENT_FLOW),
-            flags,
+            flags: exported_flags(&stored),
             display_name: one(APP_NAME),
             id_token_lifetime: one(ID_TOKEN_LIFETIME),
             access_token_lifetime: one(ACCESS_TOKEN_LIFETIME),
@@ -117,6 +102,30 @@ impl Exporter {
             ..AppSpec::default()
         };
         let has_address = spec.url.is_some();
+        // A service is exported as an app only if its entry would be accepted when applied.
         (is_client(&app) && spec.clone().check(&NoFiles).is_ok()).then_some((spec, has_address))
     }
+}
+
+/// The options that are on, and those that are off although applying the entry would turn them on.
+fn exported_flags(stored: &DirectoryObject) -> Flags {
+    let mut flags = Flags::read(stored);
+    flags.retain_set();
+    // Registration implies `public` and `consent`, unless the entry says otherwise.
+    if stored.is_set(ALLOWS_REGISTRATION) {
+        flags.set_default(PUBLIC_CLIENT, false);
+        flags.set_default(ASKS_CONSENT, false);
+    }
+    // A new SAML app is strict, unless the entry says otherwise.
+    if uses_saml(stored) {
+        flags.set_default(SAML_STRICT, false);
+    }
+    flags
+}
+
+/// A spec's `url` is stored with a trailing slash. It is exported only if applying the entry would
+/// store the same address again.
+fn exported_url(address: &str) -> Option<String> {
+    let url = parse_url(address).ok()?;
+    (format!("{url}/") == address).then_some(url)
 }

@@ -54,9 +54,11 @@ impl Grant {
         })
     }
 
-    /// Reads a file's table from names to groups.
-    pub fn table<'de, D: Deserializer<'de>>(file: D) -> Result<Option<Vec<Self>>, D::Error> {
-        let table = Option::<BTreeMap<String, Vec<String>>>::deserialize(file)?;
+    /// Deserializes a table in a file that maps each scope or role to its groups.
+    pub fn table<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Vec<Self>>, D::Error> {
+        let table = Option::<BTreeMap<String, Vec<String>>>::deserialize(deserializer)?;
         let grant = |(name, groups)| Self { name, groups };
         Ok(table.map(|table| table.into_iter().map(grant).collect()))
     }
@@ -64,10 +66,10 @@ impl Grant {
     /// The reverse of [`table`](Self::table).
     pub(crate) fn write_table<S: Serializer>(
         grants: &Option<Vec<Self>>,
-        file: S,
+        serializer: S,
     ) -> Result<S::Ok, S::Error> {
         let grants = grants.iter().flatten();
-        file.collect_map(grants.map(|grant| (&grant.name, &grant.groups)))
+        serializer.collect_map(grants.map(|grant| (&grant.name, &grant.groups)))
     }
 }
 
@@ -84,6 +86,7 @@ impl Grants {
     /// Splits the groups' grants for an account into scopes and roles.
     pub fn read(account: &Account, access: &AppGroups) -> Self {
         let service = account.login_name.as_str();
+        // The scope or role `name`, with the groups that have `value` in `grants`.
         let grant = |name: &str, value: &str| {
             let groups = access
                 .granted(service)
@@ -95,6 +98,7 @@ impl Grants {
         };
         // Start with all granted values. Those that are not scopes remain as roles.
         let mut roles = BTreeSet::new();
+        // Only a service for which tokens are issued can have roles.
         if App::parse(&to_service(account)).is_audience() {
             roles.extend(access.granted(service).map(|(_, value)| value));
         }
@@ -136,8 +140,9 @@ impl AppGroups {
         self.0.iter()
     }
 
-    /// The audience of an app, with the names of its groups.
+    /// Who has access to an app: everybody, or the groups with these names.
     pub fn open_to(&self, app: &Account) -> OpenTo<String> {
+        // `open_to` has at most one value, so this is that value or an empty string.
         OpenTo::new(&values(app, OPEN_TO).concat(), self.group_names(app))
     }
 

@@ -136,8 +136,8 @@ impl Source {
 }
 
 impl Document {
-    /// Parses the document that was found at `url`. Ignores all keys that it does not need, such as
-    /// `grant_types`.
+    /// Parses the document that was found at `url`. Ignores all fields that it does not need, such
+    /// as `grant_types`. `has_key` tells whether the app gets or has a client key from elsewhere.
     pub fn parse(url: &str, text: &str, has_key: bool) -> Result<Self, DocumentError> {
         let fields: Map<String, Value> =
             serde_json::from_str(text).map_err(|why| DocumentError::Json(why.to_string()))?;
@@ -148,6 +148,7 @@ impl Document {
         if field("client_secret").is_some() {
             return Err(DocumentError::Secret);
         }
+        // `Some(None)` is a method that is not a string.
         let keys = match field("token_endpoint_auth_method").map(Value::as_str) {
             None | Some(Some("none")) => None,
             Some(Some("private_key_jwt")) => {
@@ -162,24 +163,7 @@ impl Document {
             }
             Some(_) => return Err(DocumentError::Method),
         };
-        let uri_list = field("redirect_uris").and_then(Value::as_array);
-        let uri_list = uri_list.filter(|uris| !uris.is_empty());
-        let mut redirect_uris = Vec::new();
-        let mut seen = HashSet::new();
-        for (position, uri) in (1..).zip(uri_list.ok_or(DocumentError::NoRedirectUris)?) {
-            let uri = uri.as_str().ok_or(DocumentError::NoRedirectUris)?;
-            let uri = AttributeSyntax::RedirectUri.parse(uri).map_err(|why| {
-                let why = why.to_string();
-                DocumentError::RedirectUri { position, why }
-            })?;
-            let uri = uri.to_string();
-            if is_plain_http(&uri) {
-                return Err(DocumentError::Unencrypted(uri));
-            }
-            if seen.insert(uri.clone()) {
-                redirect_uris.push(uri);
-            }
-        }
+        let redirect_uris = parse_redirect_uris(field("redirect_uris"))?;
         let name = field("client_name").and_then(Value::as_str);
         Ok(Self {
             name: name.map(str::to_owned),
@@ -189,15 +173,39 @@ impl Document {
     }
 }
 
+/// Validates a document's `redirect_uris`, and removes duplicates.
+fn parse_redirect_uris(list: Option<&Value>) -> Result<Vec<String>, DocumentError> {
+    let uris = list.and_then(Value::as_array);
+    let uris = uris.filter(|uris| !uris.is_empty());
+    let mut redirect_uris = Vec::new();
+    let mut seen = HashSet::new();
+    for (position, uri) in (1..).zip(uris.ok_or(DocumentError::NoRedirectUris)?) {
+        let uri = uri.as_str().ok_or(DocumentError::NoRedirectUris)?;
+        let uri = AttributeSyntax::RedirectUri.parse(uri).map_err(|why| {
+            let why = why.to_string();
+            DocumentError::RedirectUri { position, why }
+        })?;
+        let uri = uri.to_string();
+        if is_plain_http(&uri) {
+            return Err(DocumentError::Unencrypted(uri));
+        }
+        if seen.insert(uri.clone()) {
+            redirect_uris.push(uri);
+        }
+    }
+    Ok(redirect_uris)
+}
+
 impl Keys {
+    /// Uses `jwks_uri` if there is one, and otherwise `jwks`. `url` is that of the document.
     fn parse(
         url: &str,
         jwks: Option<&Value>,
         jwks_uri: Option<&Value>,
     ) -> Result<Self, DocumentError> {
         let Some(jwks_uri) = jwks_uri else {
-            let keys = keys::parse_key_set(&jwks.ok_or(DocumentError::NeedsKey)?.to_string());
-            return keys
+            let jwks = jwks.ok_or(DocumentError::NeedsKey)?;
+            return keys::parse_key_set(&jwks.to_string())
                 .map(Self::Listed)
                 .map_err(|error| DocumentError::Keys(error.message));
         };

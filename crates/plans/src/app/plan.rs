@@ -174,12 +174,14 @@ impl Plan {
             let why = format!("`{}` is a user account", spec.name);
             return Err(Error::invalid(why).hint("another name for the app"));
         }
+        // A new app is compared with an empty account.
         let account = &existing.clone().unwrap_or_default();
         let stored = StoredApp { account, mode };
         // Note the references to APIs and attributes that this command has yet to create.
         let mut planned_values =
             resolve_calls(&mut spec, account, &planned.apis, &names, client).await?;
         for claim in spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM)) {
+            // A claim has the form `NAME=ATTRIBUTE`.
             if let Some((_, attribute)) = claim.split_once('=')
                 && planned.attributes.contains(attribute)
             {
@@ -200,21 +202,21 @@ impl Plan {
         let redirect_uris = stored.after(&spec, REDIRECT_URI);
         let app = App::parse(&after);
         let kind = app.kind;
-        if let Some(mut account) = planned.restored.get(&spec.name).cloned() {
+        // Decide who has access.
+        if let Some(mut deleted) = planned.restored.get(&spec.name).cloned() {
             // Validate access against the deleted app, so that it is not restored with its former
             // access only to have its entry rejected afterwards.
-            names.normalize(&mut account.attributes);
+            names.normalize(&mut deleted.attributes);
             let restored = StoredApp {
-                account: &account,
+                account: &deleted,
                 mode,
             };
-            let after = restored.service_after(&spec, &names);
-            access::resolve(&mut spec, restored, &after, access)?;
+            let after_restore = restored.service_after(&spec, &names);
+            access::resolve(&mut spec, restored, &after_restore, access)?;
         } else {
             access::resolve(&mut spec, stored, &after, access)?;
         }
         // The spec is final. Compare it with the stored groups and attributes.
-        let document = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
         warnings
             .extend(warnings::for_request(&spec, account, &redirect_uris, &names, client).await?);
@@ -226,7 +228,10 @@ impl Plan {
         }
         changes.extend_from_slice(&group_changes.changes);
         Ok(Self {
-            redirect_hosts: document.map_or_else(Vec::new, |_| redirect_hosts(&redirect_uris)),
+            redirect_hosts: match &spec.document {
+                Some(_) => redirect_hosts(&redirect_uris),
+                None => Vec::new(),
+            },
             group_changes,
             warnings,
             changes,
@@ -247,7 +252,8 @@ impl Plan {
         &self.group_changes.open_to
     }
 
-    /// Whether everyone has access to the app after the planned changes.
+    /// Whether everyone has access to the app after the planned changes. Never true for an M2M app,
+    /// to which no user logs in.
     pub fn is_for_everybody(&self) -> bool {
         self.group_changes.everybody && self.kind != Kind::Machine
     }
@@ -263,12 +269,12 @@ impl Plan {
         if let Some(account) = &self.existing {
             let mut edits = self.edits.clone();
             edits.retain_mut(|edit| {
-                // Drop an edit that had only planned values, because an empty one would mean
-                // "clear".
-                let clears = edit.values.is_empty();
+                // Drop an edit that had only planned values, because an edit without values would
+                // clear the attribute.
+                let was_empty = edit.values.is_empty();
                 edit.values
                     .retain(|value| !is_planned(&edit.attribute, value));
-                clears || !edit.values.is_empty()
+                was_empty || !edit.values.is_empty()
             });
             self.update(&client, account.clone(), edits).await?;
         } else {
@@ -290,6 +296,7 @@ impl Plan {
                 self.create(client, is_enabling).await?
             }
         };
+        // A block, so that every error from here on passes through `interrupted`.
         let prepared = async {
             // The order matters. Apart from grants that only move between groups, old grants are
             // revoked before access changes, and new ones are granted afterwards. So nobody
@@ -299,12 +306,12 @@ impl Plan {
             update_groups(client, changes.revocations(&self.names)).await?;
             // An API without scopes needs no grant, so it gets its scopes before more groups get
             // access to it.
-            let mut scopes = self.edits_for(&account);
-            let has_audience = is_api(&to_service(&account));
-            scopes.retain(|edit| {
-                has_audience && edit.attribute == API_SCOPE && !edit.values.is_empty()
+            let mut scope_edits = self.edits_for(&account);
+            let is_api_already = is_api(&to_service(&account));
+            scope_edits.retain(|edit| {
+                is_api_already && edit.attribute == API_SCOPE && !edit.values.is_empty()
             });
-            let account = self.update(client, account, scopes).await?;
+            let account = self.update(client, account, scope_edits).await?;
             // This precedes the removal of the groups, so that their members keep their sessions.
             if changes.opens_to_all {
                 let change = self.update_request(&account.id, vec![open_to_everybody()]);
@@ -355,7 +362,8 @@ impl Plan {
         finished.await.map_err(|failure| self.interrupted(failure))
     }
 
-    /// The request for edits whose attributes have their default names. `app` is an id or a name.
+    /// The request for these edits. They use the default names of attributes, which it translates
+    /// to the directory's current ones. `app` is an id or a name.
     fn update_request(&self, app: &str, mut edits: Vec<AttributeEdit>) -> UpdateAccount {
         for edit in &mut edits {
             edit.attribute = self.names.actual(&edit.attribute).to_owned();
@@ -374,6 +382,7 @@ impl Plan {
             .hint("the same command again; it resumes where it stopped")
     }
 
+    /// The edits that `account`, as it is now, still needs to match the spec.
     fn edits_for(&self, account: &Account) -> Vec<AttributeEdit> {
         let mode = self.mode;
         StoredApp { account, mode }.edits(&self.spec)

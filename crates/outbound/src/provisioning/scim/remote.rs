@@ -1,9 +1,12 @@
 //! The connection to a SCIM server (RFC 7644), and what is known about its features.
+//!
+//! Many servers implement only a part of SCIM. An admin can declare features unsupported in
+//! `options.missing_features`. The other fields of [`Remote`] record what responses have shown.
 
 use http::{Method, Request, StatusCode, header};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use quorid_directory::provisioning::{Feature, Features, Options, Progress};
-use quorid_runtime::http_client::{Client, Error, Session};
+use quorid_runtime::http_client::{Answer, Client, Error, Session};
 use quorid_service::provisioning::DecryptedTarget;
 use serde_json::{Value, json};
 use tokio::{sync::watch, time::Instant};
@@ -32,11 +35,11 @@ pub(super) struct Remote {
     pub(super) lacks: Features,
     /// Features that have worked since this task began.
     pub(super) proven: Features,
-    /// Whether the target has ever shown a user by id.
+    /// Whether the target has ever returned a user for `GET /Users/ID`.
     pub(super) shows_by_id: bool,
-    /// Whether it has ever shown a user in a list.
+    /// Whether it has ever returned a user in a list response.
     pub(super) shows_in_lists: bool,
-    /// Whether a user that was created has shown its `externalId`.
+    /// Whether it has returned a newly created user with the `externalId` that was sent.
     pub(super) keeps_external_id: bool,
     /// Whether a removal of members by value has removed others too.
     pub(super) misreads_values: bool,
@@ -44,6 +47,7 @@ pub(super) struct Remote {
     pub(super) last_request: watch::Sender<Instant>,
 }
 
+/// Source of the bearer token.
 enum Login {
     Token(Zeroizing<String>),
     Oauth(Box<TokenSource>),
@@ -129,6 +133,7 @@ impl Remote {
             .contains(feature)
     }
 
+    /// Records that a request that needs the feature has worked.
     pub(super) fn prove(&mut self, feature: Feature) {
         self.lacks.remove(feature);
         self.proven.insert(feature);
@@ -145,16 +150,19 @@ impl Remote {
     /// Whether a failure may mean that the target lacks a feature. Some servers return 500 for
     /// requests that they do not support.
     pub(super) fn may_lack(&self, feature: Feature, failure: &Failure) -> bool {
-        failure.blame != Blame::Target
-            && match failure.status.map(|status| status.as_u16()) {
-                Some(400 | 405 | 412 | 415 | 422 | 501) => true,
-                Some(500) => !self.proven.contains(feature),
-                _ => false,
-            }
+        if failure.blame == Blame::Target {
+            return false;
+        }
+        match failure.status.map(|status| status.as_u16()) {
+            Some(400 | 405 | 412 | 415 | 422 | 501) => true,
+            Some(500) => !self.proven.contains(feature),
+            _ => false,
+        }
     }
 
-    /// Takes the first guess from `/ServiceProviderConfig`. Many servers have none, and some
-    /// understate their filters.
+    /// Asks `/ServiceProviderConfig` whether `PATCH` is supported. Many servers have no such
+    /// endpoint, which is not an error. Filters are not read from it, as some servers understate
+    /// them.
     pub(super) async fn read_configuration(&mut self) -> Result<(), Failure> {
         match self.get("/ServiceProviderConfig").await {
             Ok(configuration) if configuration["patch"]["supported"] == false => {
@@ -200,7 +208,7 @@ impl Remote {
             tokens.forget();
             sent = self.exchange(&method, path, &body).await;
         }
-        match sent? {
+        match sent?.body {
             Ok(body) if body.is_empty() => Ok(Value::Null),
             // A login page that answers everything with 200 must not count as a confirmation.
             Ok(body) => serde_json::from_slice(&body)
@@ -212,14 +220,14 @@ impl Remote {
         }
     }
 
-    /// Sends a request once. The outer error means that the request failed. The inner one means
-    /// that it succeeded, but the body of the response could not be read.
+    /// Sends a request once, and returns the response if its status is 2xx. The response's `body`
+    /// is an error if it could not be read.
     async fn exchange(
         &mut self,
         method: &Method,
         path: &str,
         body: &str,
-    ) -> Result<Result<Vec<u8>, Error>, Failure> {
+    ) -> Result<Answer, Failure> {
         self.last_request.send_replace(Instant::now());
         let token = match &mut self.login {
             Login::Token(token) => token.clone(),
@@ -241,7 +249,7 @@ impl Remote {
             head = head.header(header::CONTENT_TYPE, MEDIA_TYPE);
         }
         let sent = self.session.send(head, body.to_owned().into()).await;
-        Ok(Failure::check(sent, &[token.as_str()])?.body)
+        Failure::check(sent, &[token.as_str()])
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) enum Attribute {
     Active = 10,
 }
 
-/// A new value of an attribute. An empty one removes it.
+/// A new value of an attribute. An empty one removes it. `Active` is the text `true` or `false`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Edit {
     pub(super) attribute: Attribute,
@@ -78,7 +78,8 @@ impl Resource {
     /// Whether its `externalId` is this object's id. GitLab uses the `externalId` as the resource's
     /// id and does not return it separately, so the id is compared too.
     pub(super) fn belongs_to(&self, object: ObjectId) -> bool {
-        [&self.get(Attribute::ExternalId), &self.id].contains(&&object.to_string())
+        let object = object.to_string();
+        self.get(Attribute::ExternalId) == object || self.id == object
     }
 
     pub(super) fn addresses(&self) -> impl Iterator<Item = String> {
@@ -99,7 +100,8 @@ impl Resource {
         name.chars().take(64).collect()
     }
 
-    /// The evidence from seeing this user, which Quorid does not manage.
+    /// Whether this user, whom Quorid does not manage, is active, as evidence for a deprovisioning
+    /// status.
     pub(super) fn observation(&self) -> Observation<'_> {
         if self.is_active() {
             Observation::Active(&self.id)
@@ -130,7 +132,8 @@ impl Resource {
             .collect()
     }
 
-    /// Whether it shows the result of an edit.
+    /// Whether the resource already has the edit's value, ignoring case. An email address may be
+    /// any of the user's.
     pub(super) fn shows(&self, edit: &Edit) -> bool {
         if edit.attribute == Attribute::Email && !edit.value.is_empty() {
             self.has_address(&edit.value)
@@ -159,7 +162,7 @@ impl Resource {
             unowned |= Attribute::UserName.bit();
         }
         let differs = |edit: &Edit| {
-            !edit.value.is_empty() && unowned & edit.attribute.bit() == 0 && self.contradicts(edit)
+            !edit.value.is_empty() && !edit.attribute.is_in(unowned) && self.contradicts(edit)
         };
         !self.is_active() || directory_values(local_user).iter().any(differs)
     }
@@ -200,6 +203,10 @@ impl Attribute {
 
     pub(super) fn bit(self) -> u32 {
         1 << self as u32
+    }
+
+    fn is_in(self, bits: u32) -> bool {
+        bits & self.bit() != 0
     }
 
     /// The edit that sets this attribute to `value`.
@@ -253,7 +260,7 @@ impl Edit {
 
     pub(super) fn apply(&self, resource: &mut Value) {
         if self.attribute == Attribute::Email {
-            let addresses = self.addresses(resource);
+            let addresses = self.edited_emails(resource);
             return set(resource, "emails", addresses);
         }
         match self.attribute.path().split_once('.') {
@@ -262,8 +269,9 @@ impl Edit {
         }
     }
 
-    /// The addresses of a user after an edit of `Email`. Addresses added at the target are kept.
-    fn addresses(&self, user: &Value) -> Value {
+    /// A user's `emails` after this edit of `Email`; null if none is left. Addresses added at the
+    /// target are kept.
+    fn edited_emails(&self, user: &Value) -> Value {
         let mut addresses = entries(&user["emails"]).to_vec();
         match managed_address_index(user) {
             Some(at) if self.value.is_empty() => drop(addresses.remove(at)),
@@ -300,16 +308,8 @@ fn directory_values(local_user: &ScimUser) -> [Edit; 9] {
 /// The values to send for a user. If the directory has no given or family name, the target's are
 /// kept if together they make up the full name. Otherwise the full name is split.
 pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
-    let parts_at_target = current.map(|user| {
-        let given = user.get(Attribute::GivenName);
-        (given, user.get(Attribute::FamilyName))
-    });
-    let (given, family) = parts_at_target
-        .filter(|(given, family)| {
-            let full_names = [format!("{given} {family}"), format!("{family} {given}")];
-            let is_repeated = *given == local_user.display_name && given == family;
-            is_repeated || full_names.contains(&local_user.display_name)
-        })
+    let (given, family) = current
+        .and_then(|user| name_parts_at_target(user, &local_user.display_name))
         .unwrap_or_else(|| name_parts(local_user));
     let mut values = directory_values(local_user).to_vec();
     for edit in values.iter_mut().filter(|edit| edit.value.is_empty()) {
@@ -321,6 +321,16 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
     }
     values.push(Attribute::Active.to(true));
     values
+}
+
+/// The target's `(given, family)`, if they make up the full name in either order, or both equal it.
+fn name_parts_at_target(user: &Resource, full_name: &str) -> Option<(String, String)> {
+    let given = user.get(Attribute::GivenName);
+    let family = user.get(Attribute::FamilyName);
+    let is_match = full_name == format!("{given} {family}")
+        || full_name == format!("{family} {given}")
+        || (full_name == given && full_name == family);
+    is_match.then_some((given, family))
 }
 
 /// Splits the full name and returns `(given, family)`. Splits at a part that the directory has,
@@ -342,10 +352,10 @@ fn name_parts(local_user: &ScimUser) -> (String, String) {
 }
 
 /// The values that a resource does not have yet. An attribute that is empty in the directory is
-/// removed only if Quorid set it.
+/// removed only if Quorid set it. Without `current` to compare with, every value counts as new.
 pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -> Vec<Edit> {
     let is_needed = |edit: &&Edit| {
-        if edit.value.is_empty() && unowned & edit.attribute.bit() != 0 {
+        if edit.value.is_empty() && edit.attribute.is_in(unowned) {
             return false;
         }
         // A change of case is sent too, except in an address.
@@ -382,13 +392,14 @@ pub(super) fn digest(value: &str) -> u64 {
 /// until the directory's value changes. A username that the target derives from the email address
 /// is never replaced, because that could also replace the address.
 pub(super) fn is_targets_choice(edit: &Edit, current: &Resource, copy: &RemoteCopy) -> bool {
-    let is_unchanged = copy.sent_digests.get(edit.attribute as usize) == Some(&digest(&edit.value));
-    let is_address = edit.attribute == Attribute::UserName
+    if !edit.attribute.is_in(copy.unmanaged_bits) || !current.contradicts(edit) {
+        return false;
+    }
+    let was_sent = copy.sent_digests.get(edit.attribute as usize) == Some(&digest(&edit.value));
+    let is_derived_username = edit.attribute == Attribute::UserName
         && current.is_named_by_address()
         && !edit.value.contains('@');
-    copy.unmanaged_bits & edit.attribute.bit() != 0
-        && current.contradicts(edit)
-        && (is_unchanged || is_address)
+    was_sent || is_derived_username
 }
 
 /// A resource with these values alone.

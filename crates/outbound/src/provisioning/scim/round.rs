@@ -1,13 +1,14 @@
-//! A round: some objects are announced, sent, and stored with their results.
-//!
-//! Announcing stores their copies as unknown. A task that finds such a copy later cannot know
-//! whether a request for it is still in flight. So it sends the item immediately, and again after a
-//! delay, by which time a late request has arrived.
+//! Sends a batch of objects to a SCIM target. One such batch is a *round*.
 //!
 //! A *copy* is Quorid's stored record of an *item* at the target: a user, a group or a membership.
 //! A *step* pairs an item's copy with its desired state. A *comparison* checks all objects against
 //! their copies, and holds back mass changes that exceed the deletion threshold. A change is
 //! *urgent* if it may take access away.
+//!
+//! A round *announces* its items by storing their copies as unknown, sends the requests, and stores
+//! the results. Whoever finds an unknown copy later, such as a new leader, cannot know whether a
+//! request for it is still in flight. So it sends the item immediately, and *repeats* it after a
+//! delay, by which time a late request has arrived.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,12 +40,13 @@ use crate::provisioning::{
 
 /// Maximum number of objects in a round.
 const OBJECTS_MAX: usize = 32;
-/// Number of items from which a round takes no further object.
+/// Once a round has this many items, it takes no more objects.
 const ITEMS_MAX: usize = 256;
-/// Pause of an item after its first failure, and the longest one after a refusal and after any
-/// other failure.
+/// Pause of an item after its first failure. It doubles with each failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// Longest pause of an item that the target has rejected.
 const LONGEST_REFUSAL_PAUSE: Duration = Duration::from_secs(60 * 60);
+/// Longest pause of an item after any other failure.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// Number of objects that must fail in a row for the target to count as failing, although a search
 /// works.
@@ -80,6 +82,16 @@ struct Round {
     requeue: Vec<ObjectId>,
     /// Revision from before the first request.
     revision: Revision,
+}
+
+/// Memberships with their copies, by the kind of change and the target's id of the group.
+type MemberBatches = BTreeMap<(MemberChange, String), Vec<(Step, RemoteCopy)>>;
+
+/// Removals sort first, so they are sent before additions.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum MemberChange {
+    Removal,
+    Addition,
 }
 
 impl Round {
@@ -157,10 +169,10 @@ impl<'a> Sender<'a> {
         self.postpone_members(&mut round);
         self.remote.save(&mut self.worker.progress);
         // Unfinished tasks return to the queue, and unsent items get their previous copies back.
-        let is_open = |task: &&Task| {
+        let is_unfinished = |task: &&Task| {
             round.requeue.contains(&task.id) || round.open.keys().any(|item| item.object == task.id)
         };
-        for task in tasks.iter().rev().filter(is_open) {
+        for task in tasks.iter().rev().filter(is_unfinished) {
             queue.push_front(*task);
         }
         for (item, step) in round.open {
@@ -171,7 +183,12 @@ impl<'a> Sender<'a> {
         self.worker.report(changes.collect()).await
     }
 
-    /// The items of each task that have something to send.
+    fn require_comparison(&mut self) {
+        self.needs_comparison = true;
+        self.worker.progress.is_comparing = true;
+    }
+
+    /// For each task, in order, the steps that have something to send now.
     fn needed_steps(&mut self, tasks: &[Task]) -> Result<Vec<Vec<Step>>, Stop> {
         let view = self.worker.view()?;
         let plans = view.plans(&tasks.iter().map(|task| task.id).collect::<Vec<_>>())?;
@@ -179,19 +196,19 @@ impl<'a> Sender<'a> {
         for (mut plan, task) in plans.into_iter().zip(tasks) {
             // Unless the task is exempt from the threshold, steps that may be part of a mass change
             // are left to the comparison.
-            let is_held_back = !task.is_exempt && plan.activates() && self.limits_creation();
-            if is_held_back && self.worker.progress.pending_creations == 0 {
-                self.needs_comparison = true;
-                self.worker.progress.is_comparing = true;
+            let is_held_creation = !task.is_exempt && plan.activates() && self.limits_creation();
+            if is_held_creation && self.worker.progress.pending_creations == 0 {
+                self.require_comparison();
             }
-            let is_for_comparison = plan.lacks_access || plan.is_for_checklist || is_held_back;
-            let is_allowed = task.is_exempt || !is_for_comparison;
+            let is_offboarding = plan.lacks_access || plan.is_for_checklist;
+            if is_held_creation || (is_offboarding && !task.is_exempt) {
+                plan.steps.clear();
+            }
             // *Evidence* is a recent response that confirms a deprovisioning. Without it, the user
             // is sent even if the copy is up to date.
             let needs_evidence = task.is_exempt && plan.lacks_evidence();
             plan.steps.retain(|step| {
-                is_allowed
-                    && (step.is_needed(view.now) || (needs_evidence && step.item.group.is_none()))
+                step.is_needed(view.now) || (needs_evidence && step.item.group.is_none())
             });
             needed_steps.push(plan.steps);
         }
@@ -222,12 +239,14 @@ impl<'a> Sender<'a> {
                     step.desired_state = wanted;
                     round.open.insert(item, step);
                 }
-                None => drop(round.results.insert(item, step.copy)),
+                // The item no longer needs a request, so it gets its previous copy back.
+                None => round.close(item, step.copy),
             }
         }
         Ok(())
     }
 
+    /// Sends the open users and groups, one at a time. Only the item of a membership has a `group`.
     async fn send_objects(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
         let mut steps = round.open_steps(|item| item.group.is_none());
         // Steps that take access away come first.
@@ -240,12 +259,14 @@ impl<'a> Sender<'a> {
             }
             let mut copy = copy_with_ids(&step);
             let previous_id = copy.id.clone();
-            let interruption = self.interruption(priority == Priority::Urgent && remaining > 0);
+            let is_urgent_waiting = priority == Priority::Urgent && remaining > 0;
+            let interruption = self.interruption(is_urgent_waiting);
             let sent = tokio::select! {
                 biased;
                 sent = self.send_object(&step, &mut copy) => sent,
                 () = interruption => Err(Error::Failed(interrupted_error())),
             };
+            // A `Stop` ends the round here. What remains is the result for this object.
             let sent = Error::split(sent)?;
             if copy.is_group && copy.id.is_empty() && sent.as_ref().is_err_and(Failure::is_refusal)
             {
@@ -254,8 +275,7 @@ impl<'a> Sender<'a> {
             let sent = self.assign_blame(&step, sent, priority).await;
             let has_new_id = copy.id != previous_id && !copy.id.is_empty();
             if has_new_id && copy.is_group {
-                self.needs_comparison = true;
-                self.worker.progress.is_comparing = true;
+                self.require_comparison();
             } else if has_new_id && !previous_id.is_empty() {
                 // The memberships still refer to the old id. If this task stops before updating
                 // them, the scheduled repeat does.
@@ -268,13 +288,13 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Completes when the current request is slow and urgent work is waiting. `is_waiting` means
-    /// that urgent work is already waiting.
-    fn interruption(&self, is_waiting: bool) -> impl Future<Output = ()> + use<> {
+    /// Completes when the current request is slow and urgent work is waiting. Unless
+    /// `is_urgent_waiting` already, it first waits for an urgent change to arrive.
+    fn interruption(&self, is_urgent_waiting: bool) -> impl Future<Output = ()> + use<> {
         let urgent = self.worker.next_urgent();
         let mut last_request = self.remote.last_request.subscribe();
         async move {
-            if !is_waiting {
+            if !is_urgent_waiting {
                 urgent.await;
             }
             loop {
@@ -301,7 +321,8 @@ impl<'a> Sender<'a> {
     /// task does not block the front of the queue.
     fn postpone_members(&self, round: &mut Round) {
         for step in round.open.values().cloned().collect::<Vec<_>>() {
-            if let Some(Some(user)) = round.results.get(&Item::from(step.item.object))
+            let user_result = round.results.get(&Item::from(step.item.object));
+            if let Some(user) = user_result.and_then(Option::as_ref)
                 && !user.error.is_empty()
             {
                 round.close(step.item, step.copy);
@@ -309,12 +330,10 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Sends the open memberships, in batches for each group. Those that need no request, or whose
-    /// ids at the target are not known, are closed without one.
-    async fn send_members(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
-        // The key is `(is_added, the target's id of the group)`. `false` sorts first, so removals
-        // are sent before additions.
-        let mut batches: BTreeMap<(bool, String), Vec<(Step, RemoteCopy)>> = BTreeMap::new();
+    /// Sorts the open memberships into batches. Those that need no request, or whose ids at the
+    /// target are not known, are closed instead.
+    fn batch_members(&self, round: &mut Round) -> Result<MemberBatches, Stop> {
+        let mut batches = MemberBatches::new();
         for mut step in round.open_steps(|item| item.group.is_some()) {
             let user_item = Item::from(step.item.object);
             // The user has not been sent yet, so the membership stays open too.
@@ -337,25 +356,37 @@ impl<'a> Sender<'a> {
             if copy.id.is_empty() {
                 copy.id.clone_from(&user.id);
             }
-            let is_added = step.desired_state != DesiredState::NoMember;
+            let change = if step.desired_state == DesiredState::NoMember {
+                MemberChange::Removal
+            } else {
+                MemberChange::Addition
+            };
             if step.desired_state == DesiredState::Unmanaged {
                 self.finish(round, &step, copy, Ok(()));
             } else if !copy.id.is_empty() && !copy.group.is_empty() {
                 batches
-                    .entry((is_added, copy.group.clone()))
+                    .entry((change, copy.group.clone()))
                     .or_default()
                     .push((step, copy));
             } else if step.copy.is_none() {
-                // The user's next attempt brings the membership along.
+                // An id is missing, and nothing was stored before. The user's next attempt brings
+                // the membership along.
                 round.close(step.item, None);
-            } else if user.error.is_empty() && !is_added {
+            } else if user.error.is_empty() && change == MemberChange::Removal {
+                // No failure explains the missing id, so there is nothing to remove.
                 self.finish(round, &step, copy, Ok(()));
             } else {
                 let failure = Failure::object("the SCIM target does not have the user yet");
                 self.finish(round, &step, copy, Err(failure));
             }
         }
-        for ((is_added, group), members) in batches {
+        Ok(batches)
+    }
+
+    /// Sends the open memberships, in batches for each group.
+    async fn send_members(&mut self, round: &mut Round, priority: Priority) -> Result<(), Stop> {
+        let batches = self.batch_members(round)?;
+        for ((change, group), members) in batches {
             let mut chunks: Vec<_> = members.chunks(MEMBERS_MAX).collect();
             while let Some(chunk) = chunks.pop() {
                 if !self.may_send(priority).await? {
@@ -364,13 +395,8 @@ impl<'a> Sender<'a> {
                 let ids: Vec<_> = chunk.iter().map(|(_, copy)| copy.id.as_str()).collect();
                 let (first_step, _) = &chunk[0];
                 // A removal is never interrupted: it may have to add members again.
-                let sent = if is_added {
-                    let group_copy = match first_step.item.group {
-                        Some(id) => self.worker.view()?.copy(&id)?,
-                        None => None,
-                    };
-                    let is_adopted =
-                        group_copy.is_some_and(|copy| copy.unmanaged_bits & FOREIGN_MEMBERS != 0);
+                let sent = if change == MemberChange::Addition {
+                    let is_adopted = self.may_have_foreign_members(first_step.item.group)?;
                     let interruption = self.interruption(false);
                     tokio::select! {
                         biased;
@@ -398,6 +424,15 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    /// Whether the group at the target may have members that Quorid did not add.
+    fn may_have_foreign_members(&self, group: Option<ObjectId>) -> Result<bool, Stop> {
+        let Some(group) = group else {
+            return Ok(false);
+        };
+        let copy = self.worker.view()?.copy(&group)?;
+        Ok(copy.is_some_and(|copy| copy.unmanaged_bits & FOREIGN_MEMBERS != 0))
+    }
+
     /// Whether the next request may be sent. Normal work first waits a little during a burst of
     /// changes. Fails if this server is no longer the leader.
     async fn may_send(&mut self, priority: Priority) -> Result<bool, Stop> {
@@ -409,7 +444,8 @@ impl<'a> Sender<'a> {
     }
 
     /// Decides whether the object or the target is at fault. An unclear failure is blamed on the
-    /// object, unless a probe also fails or several objects fail in a row.
+    /// object, unless a probe also fails or several objects fail in a row. A fault of the target
+    /// pauses all requests (`Worker::fail`). Returns `sent`, with the final blame.
     async fn assign_blame(
         &mut self,
         step: &Step,
@@ -419,7 +455,7 @@ impl<'a> Sender<'a> {
         let mut failure = match sent {
             Err(failure) if failure.blame == Blame::Interrupted => return Err(failure),
             Err(failure) if failure.blame != Blame::Object => failure,
-            // The target has answered as it should.
+            // A success, or a rejection of this object alone: the target works.
             answered => {
                 self.suspects.clear();
                 self.worker.succeed();
@@ -432,17 +468,7 @@ impl<'a> Sender<'a> {
             }
             match self.remote.probe(Kind::User).await {
                 Ok(()) => {
-                    // The target answers the probe. Only an item's first failure counts against the
-                    // target, so that retries of a few bad objects do not pause all others.
-                    let is_new_suspect = step.copy.as_ref().is_none_or(|copy| copy.failures == 0)
-                        && self
-                            .suspects
-                            .insert(step.item.group.unwrap_or(step.item.object));
-                    if self.suspects.len() < SUSPECTS_MAX {
-                        self.worker.succeed();
-                    } else if is_new_suspect {
-                        self.worker.fail(&failure);
-                    }
+                    self.count_suspect(step, &failure);
                     return Err(failure);
                 }
                 // Prefer the probe's failure, which may have a `Retry-After`.
@@ -454,6 +480,20 @@ impl<'a> Sender<'a> {
         Err(failure)
     }
 
+    /// Counts an unclear failure at a target that answers the probe. Only an item's first failure
+    /// counts against the target, so that retries of a few bad objects do not pause all others.
+    fn count_suspect(&mut self, step: &Step, failure: &Failure) {
+        let is_first_failure = step.copy.as_ref().is_none_or(|copy| copy.failures == 0);
+        // A membership counts as its group.
+        let suspect = step.item.group.unwrap_or(step.item.object);
+        let is_new_suspect = is_first_failure && self.suspects.insert(suspect);
+        if self.suspects.len() < SUSPECTS_MAX {
+            self.worker.succeed();
+        } else if is_new_suspect {
+            self.worker.fail(failure);
+        }
+    }
+
     /// Closes an item with the result of its request.
     fn finish(
         &self,
@@ -463,48 +503,9 @@ impl<'a> Sender<'a> {
         sent: Result<(), Failure>,
     ) {
         let now = self.worker.now();
-        let was_unknown = is_unknown(step.copy.as_ref());
         match sent {
-            Ok(()) => {
-                let repeats = was_unknown && !is_planted(PlantedBug::LateRequestStays);
-                copy.retry_at = if repeats {
-                    Some(self.repeat_time())
-                } else {
-                    copy.retry_at.filter(|due| *due > now)
-                };
-                copy.state = step.desired_state.copy_state();
-                copy.failures = 0;
-                copy.error = String::new();
-                // `check_revision` is the evidence that the user has no active account at the
-                // target.
-                let is_deactivated = matches!(step.desired_state, DesiredState::Inactive { .. });
-                copy.check_revision = if is_deactivated {
-                    round.revision
-                } else {
-                    Revision(0)
-                };
-            }
-            Err(failure) => {
-                let blames_object = failure.blame != Blame::Target;
-                if blames_object && copy.error != failure.text {
-                    let app = &self.worker.app;
-                    let id = step.item.object.to_string();
-                    let why = &failure.text;
-                    warn!(
-                        event = "object_refused",
-                        app, id, why, "{app} rejected {id}: {why}"
-                    );
-                }
-                copy.failures += 1;
-                let longest = if blames_object && failure.is_refusal() {
-                    LONGEST_REFUSAL_PAUSE
-                } else {
-                    LONGEST_PAUSE
-                };
-                copy.retry_at = Some(after(now, backoff(FIRST_PAUSE, copy.failures, longest)));
-                copy.state = CopyState::Unknown;
-                copy.error = failure.text;
-            }
+            Ok(()) => self.record_success(step, &mut copy, round.revision, now),
+            Err(failure) => self.record_failure(step, &mut copy, failure, now),
         }
         // Remove the copy if the item is no longer managed, or is gone and needs no repeat.
         let is_obsolete = step.desired_state == DesiredState::Unmanaged
@@ -514,6 +515,51 @@ impl<'a> Sender<'a> {
                     DesiredState::NoMember | DesiredState::Purged
                 ));
         round.close(step.item, (!is_obsolete).then_some(copy));
+    }
+
+    /// `revision` is from before the round's first request.
+    fn record_success(&self, step: &Step, copy: &mut RemoteCopy, revision: Revision, now: Time) {
+        // An earlier request may still arrive and undo this one, so this one is repeated later.
+        let was_unknown = is_unknown(step.copy.as_ref());
+        let repeats = was_unknown && !is_planted(PlantedBug::LateRequestStays);
+        copy.retry_at = if repeats {
+            Some(self.repeat_time())
+        } else {
+            copy.retry_at.filter(|due| *due > now)
+        };
+        copy.state = step.desired_state.copy_state();
+        copy.failures = 0;
+        copy.error = String::new();
+        // `check_revision` is the evidence that the user has no active account at the target.
+        // Revision 0 means that there is none.
+        let is_deactivated = matches!(step.desired_state, DesiredState::Inactive { .. });
+        copy.check_revision = if is_deactivated {
+            revision
+        } else {
+            Revision(0)
+        };
+    }
+
+    fn record_failure(&self, step: &Step, copy: &mut RemoteCopy, failure: Failure, now: Time) {
+        let blames_object = failure.blame != Blame::Target;
+        if blames_object && copy.error != failure.text {
+            let app = &self.worker.app;
+            let id = step.item.object.to_string();
+            let why = &failure.text;
+            warn!(
+                event = "object_refused",
+                app, id, why, "{app} rejected {id}: {why}"
+            );
+        }
+        copy.failures += 1;
+        let longest = if blames_object && failure.is_refusal() {
+            LONGEST_REFUSAL_PAUSE
+        } else {
+            LONGEST_PAUSE
+        };
+        copy.retry_at = Some(after(now, backoff(FIRST_PAUSE, copy.failures, longest)));
+        copy.state = CopyState::Unknown;
+        copy.error = failure.text;
     }
 
     fn repeat_time(&self) -> Time {

@@ -46,11 +46,13 @@ pub(super) struct Listing {
     /// Number of resources that were read so far.
     count: u64,
     /// Id of the first resource on the previous page.
-    previous_first_id: String,
-    /// Position for a server that pages by cursors (RFC 9865).
+    previous_first_id: Option<String>,
+    /// Position for a server that pages by cursors (RFC 9865). An empty one asks for the first
+    /// page. With `None`, pages are requested by `startIndex`.
     cursor: Option<String>,
+    /// Whether no more pages are to be read.
     pub(super) is_done: bool,
-    /// Whether all resources were shown.
+    /// Whether the pages had all resources. A listing can be done without being whole.
     pub(super) is_whole: bool,
 }
 
@@ -58,7 +60,21 @@ pub(super) struct Listing {
 struct Page {
     resources: Vec<Resource>,
     total: Option<u64>,
-    next_cursor: String,
+    next_cursor: Option<String>,
+}
+
+impl Page {
+    /// The resources that match; `None` if the target has ignored the filter, so that some may be
+    /// missing. An ignored filter is harmless if this page is the whole list.
+    fn into_matches(mut self, kind: Kind, filter: Filter<'_>) -> Option<Vec<Resource>> {
+        let returned = self.resources.len();
+        let is_whole_list =
+            returned < PAGE && self.total.is_some_and(|total| total <= returned as u64);
+        self.resources
+            .retain(|resource| filter.matches(kind, resource));
+        let is_filtered = self.resources.len() == returned;
+        (is_filtered || is_whole_list).then_some(self.resources)
+    }
 }
 
 impl Filter<'_> {
@@ -145,6 +161,7 @@ impl Remote {
                 Err(failure) => return Err(failure),
             }
         }
+        // If a search finds what `GET` did not, the target cannot read by id.
         for filter in filters {
             let resources = self.search(kind, *filter).await?.unwrap_or_default();
             if let Some(resource) = resources.into_iter().find(|resource| resource.id == id) {
@@ -155,18 +172,22 @@ impl Remote {
         if !got_not_found {
             return Ok(Lookup::Unreadable);
         }
+        // Confirm the 404: the target must answer a search, and then return 404 again.
         self.probe(kind).await?;
         match self.get(&path).await.map(Resource::new) {
             Ok(resource) => Ok(resource.map_or(Lookup::Unreadable, Lookup::Found)),
             Err(failure) if !failure.is(StatusCode::NOT_FOUND) => Err(failure),
             Err(_) if self.is_lacking(Feature::Read) => Ok(Lookup::Unreadable),
-            Err(_) if kind == Kind::User && !self.proves_reading().await? => Ok(Lookup::Unreadable),
+            Err(_) if kind == Kind::User && !self.reads_users_by_id().await? => {
+                Ok(Lookup::Unreadable)
+            }
             Err(_) => Ok(Lookup::Absent),
         }
     }
 
-    /// Whether the target can show a user by id. Some answer 404 for every user.
-    async fn proves_reading(&mut self) -> Result<bool, Failure> {
+    /// Whether the target can show a user by id. Some answer 404 for every user. Unless this is
+    /// known, tries it with the first user of the list.
+    async fn reads_users_by_id(&mut self) -> Result<bool, Failure> {
         if !self.shows_by_id
             && let Some(user) = Listing::new(Kind::User).next(self).await?.first()
         {
@@ -225,11 +246,11 @@ impl Remote {
         let feature = filter.feature();
         // Groups often have fewer filters than users, so only those of users are remembered.
         let is_user = kind == Kind::User;
+        let is_known_missing = is_user && self.is_lacking(feature);
         // A filter that only seems unsupported is tried again, except that for `externalId`: a
         // search by name follows it, so skipping it wrongly is harmless.
-        let is_skipped =
-            is_user && feature == Feature::ExternalIdFilter && self.is_lacking(feature);
-        if is_skipped || self.options.missing_features.contains(feature) {
+        let is_dispensable = feature == Feature::ExternalIdFilter;
+        if self.options.missing_features.contains(feature) || (is_known_missing && is_dispensable) {
             return Ok(None);
         }
         let query = filter.query(kind);
@@ -239,54 +260,43 @@ impl Remote {
             self.page(&format!("{query}&excludedAttributes=members"))
                 .await
         };
-        let may_lack = |remote: &Self, failure: &Failure| {
-            remote.may_lack(feature, failure)
-                || (!is_user && failure.is(StatusCode::INTERNAL_SERVER_ERROR))
-        };
-        let is_known_missing = is_user && self.is_lacking(feature);
         // Retry once: the failure may be transient, or caused by `excludedAttributes` for groups.
-        if result
-            .as_ref()
-            .is_err_and(|failure| may_lack(self, failure) && !is_known_missing)
+        if let Err(failure) = &result
+            && !is_known_missing
+            && self.may_lack_filter(kind, feature, failure)
         {
             result = self.page(&query).await;
         }
         match result {
-            Ok(mut page) => {
-                let returned = page.resources.len();
-                page.resources
-                    .retain(|resource| filter.matches(kind, resource));
-                // The target has ignored the filter if it returned other resources. That is
-                // harmless if the page is the whole list, which was filtered above.
-                let is_ignored = page.resources.len() < returned
-                    && page
-                        .total
-                        .is_none_or(|total| total > returned as u64 || returned >= PAGE);
-                if !is_ignored {
+            Ok(page) => {
+                if let Some(resources) = page.into_matches(kind, filter) {
                     if is_user {
                         self.prove(feature);
                     }
-                    return Ok(Some(page.resources));
+                    return Ok(Some(resources));
                 }
             }
             // This filter has worked before, so its rejection must not count as evidence that
             // nothing matches.
-            Err(failure)
-                if is_user
-                    && self.proven.contains(feature)
-                    && feature != Feature::ExternalIdFilter =>
-            {
+            Err(failure) if is_user && self.proven.contains(feature) && !is_dispensable => {
                 return Err(failure);
             }
-            Err(failure) if !may_lack(self, &failure) => return Err(failure),
+            Err(failure) if !self.may_lack_filter(kind, feature, &failure) => return Err(failure),
             // The filter counts as unsupported if that is known, or if the target otherwise works.
-            Err(_) if is_user && self.is_lacking(feature) => {}
+            Err(_) if is_known_missing => {}
             Err(_) => self.probe(kind).await?,
         }
+        // The target has ignored the filter, or does not support it.
         if is_user {
             self.lacks.insert(feature);
         }
         Ok(None)
+    }
+
+    /// Like `may_lack`, but a 500 for groups counts even if the filter has worked for users.
+    fn may_lack_filter(&self, kind: Kind, feature: Feature, failure: &Failure) -> bool {
+        self.may_lack(feature, failure)
+            || (kind == Kind::Group && failure.is(StatusCode::INTERNAL_SERVER_ERROR))
     }
 
     /// The resources with a name, from the whole list if the target cannot filter by name.
@@ -353,7 +363,8 @@ impl Remote {
             .cloned()
             .filter_map(Resource::new)
             .collect();
-        if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
+        let reports_matches = path.contains("?filter=") && total.is_some_and(|total| total > 0);
+        if reports_matches && resources.is_empty() {
             return Err(invalid_response(
                 "reports matching resources, but contains none with an id",
             ));
@@ -362,7 +373,7 @@ impl Remote {
         Ok(Page {
             resources,
             total,
-            next_cursor: text(&list["nextCursor"]),
+            next_cursor: Some(text(&list["nextCursor"])).filter(|cursor| !cursor.is_empty()),
         })
     }
 }
@@ -372,7 +383,7 @@ impl Listing {
         Self {
             kind,
             count: 0,
-            previous_first_id: String::new(),
+            previous_first_id: None,
             cursor: None,
             is_done: false,
             is_whole: false,
@@ -414,14 +425,10 @@ impl Listing {
             }
             Err(failure) => return Err(failure),
         };
-        let first = page
-            .resources
-            .first()
-            .map(|resource| resource.id.clone())
-            .unwrap_or_default();
+        let first_id = page.resources.first().map(|resource| resource.id.clone());
         // A server that ignores the position repeats its first page. Start over with cursors, or
         // give up if they were already in use.
-        if !first.is_empty() && first == self.previous_first_id {
+        if first_id.is_some() && first_id == self.previous_first_id {
             let is_done = self.cursor.is_some();
             *self = Self {
                 cursor: Some(String::new()),
@@ -430,17 +437,18 @@ impl Listing {
             };
             return Ok(Vec::new());
         }
-        self.previous_first_id = first;
+        self.previous_first_id = first_id;
         self.count += page.resources.len() as u64;
         let has_all = page.total.is_none_or(|total| self.count >= total);
         // Some servers give the size of a full page as the total.
         let may_have_more = page.resources.len() == PAGE || page.total.is_none();
-        if !page.next_cursor.is_empty() {
-            // A server that gives nothing but cursors would be asked for ever.
-            self.is_done = page.resources.is_empty();
-            self.cursor = Some(page.next_cursor);
-        } else if self.cursor.is_some() || page.resources.is_empty() || (has_all && !may_have_more)
-        {
+        let is_past_end = page.resources.is_empty();
+        if page.next_cursor.is_some() {
+            // Stop at an empty page, or a server that returns only cursors would be asked forever.
+            self.is_done = is_past_end;
+            self.cursor = page.next_cursor;
+        } else if self.cursor.is_some() || is_past_end || (has_all && !may_have_more) {
+            // With cursors, the last page is the one without a next cursor.
             self.is_done = true;
             self.is_whole = has_all;
         }

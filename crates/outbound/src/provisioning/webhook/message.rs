@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 /// Maximum size of a body. Express takes 100 KiB by default, and a refused message blocks all later
 /// ones.
 const BODY_BYTES_MAX: usize = 96 * 1024;
-/// The fields of `data` that grow with a change.
+/// The fields of `data` that grow with a change. All are arrays, except the object `attributes`.
 const LISTS: [&str; 6] = [
     "attributes",
     "members",
@@ -42,8 +42,9 @@ pub(super) enum Kind {
 }
 
 impl Message {
+    /// The message for a change. `previous` is the revision of the message before it.
     pub(super) fn change(previous: Revision, change: &VisibleChange) -> Self {
-        let (name, mut data) = match &change.record {
+        let (event_type, mut data) = match &change.record {
             HistoryRecord::Object(record) => object_event(record, change),
             HistoryRecord::Directory(record) => (
                 "directory.changed".to_owned(),
@@ -62,10 +63,11 @@ impl Message {
             id: change.revision.to_string(),
             revision: change.revision,
             kind,
-            body: chained_body(&name, stamp.time, previous, change.revision, data),
+            body: chained_body(&event_type, stamp.time, previous, change.revision, data),
         }
     }
 
+    /// Tells the endpoint that the changes after `previous` up to `revision` are lost.
     pub(super) fn gap(previous: Revision, revision: Revision, now: Time) -> Self {
         Self {
             id: format!("gap_{previous}_{revision}"),
@@ -89,14 +91,14 @@ impl Message {
 /// A body that names the `previous` revision, so that the endpoint can detect a missing message.
 /// Omits the largest lists of `data` until the body fits [`BODY_BYTES_MAX`].
 fn chained_body(
-    name: &str,
+    event_type: &str,
     time: Time,
     previous: Revision,
     revision: Revision,
     data: Value,
 ) -> String {
     let mut message = json!({
-        "type": name,
+        "type": event_type,
         "timestamp": time.to_string(),
         "revision": revision.0,
         "previous": previous.0,
@@ -149,8 +151,9 @@ fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value
             json!({"before": texts(&diff.before), "after": texts(&diff.after)}),
         )
     });
+    // `change.members` and `change.ends` have the names for the entries of `record`, in order.
     let members = record.members.iter().zip(&change.members).map(
-        |(member, name)| json!({"id": member.member.to_string(), "kind": kind(member.kind), "name": name, "added": member.added}),
+        |(member, name)| json!({"id": member.member.to_string(), "kind": kind_name(member.kind), "name": name, "added": member.added}),
     );
     let time = |end: Option<Time>| end.map(|time| time.to_string());
     // Changes of the times at which memberships expire.
@@ -178,7 +181,7 @@ fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value
         "reason": record.reason,
         "reverts": record.reverts.map(|revision| revision.0),
     });
-    (format!("{}.{action}", kind(record.kind)), data)
+    (format!("{}.{action}", kind_name(record.kind)), data)
 }
 
 fn directory_event(change: &DirectoryWideChange) -> Value {
@@ -194,7 +197,7 @@ fn directory_event(change: &DirectoryWideChange) -> Value {
     json!({"name": name})
 }
 
-fn kind(kind: ObjectKind) -> &'static str {
+fn kind_name(kind: ObjectKind) -> &'static str {
     match kind {
         ObjectKind::User => "person",
         ObjectKind::Service => "service",
