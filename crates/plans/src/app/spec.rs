@@ -1,4 +1,7 @@
 //! Requested properties of an app, from options, a file or a form, and their checks.
+//!
+//! [`AppSpec`] is the raw input. [`AppSpec::check`] validates it without reading the directory, and
+//! returns a [`CheckedSpec`], in which most properties are attributes of the app's service account.
 
 mod flags;
 mod saml;
@@ -307,18 +310,20 @@ impl AppSpec {
     pub fn check(mut self, files: &dyn Files) -> Result<CheckedSpec> {
         let name = username(&self.name)?;
         let everybody = self.everybody == Some(true);
+        // This comes first: it takes a SAML preset out of `self.preset`, and adds redirect URIs.
         let mut saml = self.take_saml(files)?;
         let document = self.document_source()?;
-        let token_attributes = self.token_attributes(&name)?;
+        let token_attributes = self.take_token_attributes(&name)?;
         let url = self.url.as_deref().map(parse_url).transpose()?;
-        // An empty name turns presets off. Without a name, the preset that is named like the app
-        // applies, unless the app has a metadata document, uses SAML, or lacks a required URL.
         let preset = match self.preset.as_deref() {
+            // An empty value turns presets off.
             Some("") => None,
             Some(preset) => {
                 Some(SsoAppPreset::named(preset).ok_or_else(|| unknown_preset(preset))?)
             }
+            // An app with a metadata document or with SAML gets no preset by default.
             None if document.is_some() || !saml.attributes.is_empty() => None,
+            // The default is the preset that is named like the app, unless its URL is missing.
             None => {
                 SsoAppPreset::named(&name).filter(|preset| url.is_some() || !preset.needs_url())
             }
@@ -344,17 +349,19 @@ impl AppSpec {
             let name = parse_value(AttributeSyntax::SigningAlgorithm, &name, SIGNING_ALGORITHM)?;
             attributes.push((SIGNING_ALGORITHM, vec![name]));
         }
+        // Unlike an omitted `everybody`, `false` restricts the app to its groups, even to none.
         if self.everybody == Some(false) {
             attributes.push((OPEN_TO, vec![GROUPS.to_owned()]));
         }
         attributes.extend(token_attributes);
-        // `token_format` makes a service a client, so the checks need it.
+        // `self.attributes` is a file's table of additional attributes, which is applied
+        // separately. But `token_format` makes a service a client, so the plan's checks need it.
         if let Some(format) = self.attributes.get(TOKEN_FORMAT) {
             attributes.push((TOKEN_FORMAT, format.texts()));
         }
         attributes.append(&mut saml.attributes);
-        // Add the flags, with the defaults that other properties imply.
         let disables_consent = self.flags.get(ASKS_CONSENT) == Some(false);
+        // Add the flags, with the defaults that other properties imply.
         let allows_registration = self.flags.get(ALLOWS_REGISTRATION) == Some(true);
         if allows_registration || preset.is_some_and(|preset| preset.is_public) {
             self.flags.set_default(PUBLIC_CLIENT, true);
@@ -372,6 +379,7 @@ impl AppSpec {
             preset,
             url,
             attributes,
+            // Opening an app to everybody removes its groups, unless the request lists them.
             groups: self.groups.or(everybody.then(Vec::new)),
             everybody,
             is_legacy_export: self.is_legacy_export,
@@ -397,15 +405,11 @@ impl AppSpec {
         url: &str,
     ) -> Result<Vec<(&'static str, Vec<String>)>> {
         let mut attributes = Vec::new();
-        let redirect_templates = preset.map(|preset| preset.redirect_uris);
-        let logout_templates = preset.map(|preset| preset.logout_uris);
+        let redirects = take(&mut self.redirect_uris);
+        let logouts = take(&mut self.logout_uris);
         for (attribute, templates, uris) in [
-            (
-                REDIRECT_URI,
-                redirect_templates,
-                take(&mut self.redirect_uris),
-            ),
-            (LOGOUT_URI, logout_templates, take(&mut self.logout_uris)),
+            (REDIRECT_URI, preset.map(|app| app.redirect_uris), redirects),
+            (LOGOUT_URI, preset.map(|app| app.logout_uris), logouts),
         ] {
             let templates = templates.unwrap_or_default().iter();
             let mut all: Vec<_> = templates.map(|uri| uri.replace("{url}", url)).collect();
@@ -429,8 +433,9 @@ impl AppSpec {
         Ok(attributes)
     }
 
-    /// Drops the groups of an app that is open to everybody, and turns consent on for one that
-    /// allows registration. A plan accepts the other state only where it is already stored.
+    /// Prepares an exported app for another cluster, by resolving two contradictions that a plan
+    /// accepts only if they are already stored: groups for an app that is open to everybody, and
+    /// registration without consent.
     pub(crate) fn drop_leftovers(&mut self) {
         if self.everybody == Some(true) {
             self.groups = Some(Vec::new());
@@ -440,6 +445,7 @@ impl AppSpec {
         }
     }
 
+    /// Where to read the client ID metadata document, if the app has one.
     fn document_source(&self) -> Result<Option<Source>> {
         let has_uris = self.preset.is_some() || !self.redirect_uris.is_empty();
         match (&self.document, &self.document_file) {
@@ -465,6 +471,7 @@ impl CheckedSpec {
             attributes,
             ..Self::default()
         };
+        // `calls_api` moves to `calls`, because the plan has to resolve its values to ids.
         let calls = spec
             .attributes
             .extract_if(.., |(name, _)| *name == CALLS_API);
@@ -489,7 +496,7 @@ impl CheckedSpec {
         self.attributes.push((attribute, values));
     }
 
-    /// Sets or clears an attribute, unless it is requested already.
+    /// Sets an attribute, or clears it for `None`, unless it is requested already.
     pub(crate) fn set_default(&mut self, attribute: &'static str, value: Option<&str>) {
         if self.requested(attribute).is_none() {
             self.set(attribute, value.map(str::to_owned).into_iter().collect());

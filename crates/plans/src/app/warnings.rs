@@ -51,6 +51,7 @@ pub(crate) async fn for_request(
 ) -> Result<Vec<String>> {
     let name = &spec.name;
     let mut warnings = Vec::new();
+    // Whether the request turns on a flag that has no stored value.
     let enables = |flag| !spec.values(flag).is_empty() && values(stored, flag).is_empty();
     if enables(ALLOWS_ENDPOINT_AUDIENCE) {
         warnings.push(format!(
@@ -66,6 +67,7 @@ pub(crate) async fn for_request(
             "the servers will fetch the keys of `{name}` from {address}"
         ));
     }
+    // A reverse proxy that checks access for the app has a redirect URI with this path.
     let is_behind_proxy = redirect_uris
         .iter()
         .any(|uri| uri.ends_with(PROXY_CALLBACK));
@@ -92,26 +94,43 @@ pub(crate) async fn for_request(
         ));
     }
     if enables(ALLOWS_REGISTRATION) {
-        let filter = format!("{}=true", names.actual(ALLOWS_REGISTRATION));
-        let others = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
-        for mut other in others.try_collect::<Vec<_>>().await? {
-            names.normalize(&mut other.attributes);
-            if let Some(uri) = redirect_uris
-                .iter()
-                .find(|uri| values(&other, REDIRECT_URI).contains(uri))
-            {
-                warnings.push(format!(
-                    "`{}` also allows registration with {uri}; clients that register get the \
-                     client ID of the older app",
-                    other.login_name
-                ));
-            }
+        warnings.extend(shared_registrations(redirect_uris, names, client).await?);
+    }
+    warnings.extend(capped_lifetimes(spec, client).await?);
+    Ok(warnings)
+}
+
+/// Warns about each app that already allows dynamic client registration with one of these URIs.
+async fn shared_registrations(
+    redirect_uris: &[String],
+    names: &Names,
+    client: &Client,
+) -> Result<Vec<String>> {
+    let mut warnings = Vec::new();
+    let filter = format!("{}=true", names.actual(ALLOWS_REGISTRATION));
+    let others = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
+    for mut other in others.try_collect::<Vec<_>>().await? {
+        names.normalize(&mut other.attributes);
+        let other_uris = values(&other, REDIRECT_URI);
+        if let Some(uri) = redirect_uris.iter().find(|uri| other_uris.contains(uri)) {
+            warnings.push(format!(
+                "`{}` also allows registration with {uri}; clients that register get the \
+                 client ID of the older app",
+                other.login_name
+            ));
         }
     }
+    Ok(warnings)
+}
+
+/// Warns about each requested token lifetime that exceeds the limit in the directory's settings.
+async fn capped_lifetimes(spec: &CheckedSpec, client: &Client) -> Result<Vec<String>> {
+    let mut warnings = Vec::new();
     for (attribute, limit) in [
         (ACCESS_TOKEN_LIFETIME, DirectorySetting::AccessTokenLimit),
         (REFRESH_TOKEN_LIFETIME, DirectorySetting::RefreshTokenLimit),
     ] {
+        // A lifetime has one value. If none is requested, the text is empty and does not parse.
         let Some(lifetime_ms) = duration_ms(&spec.values(attribute).concat()) else {
             continue;
         };

@@ -1,4 +1,5 @@
-//! Finds the audit log entry that caused a difference.
+//! Finds the change in the history that caused a difference between a file and the directory, so
+//! that `quorid apply --check` can name its author.
 
 use quorid_api::{Change, Client, Code, Error as ApiError, Read};
 use quorid_directory::ChangeMetadata;
@@ -13,31 +14,26 @@ const REVISIONS_MAX: u64 = 100_000;
 
 /// Returns the most recent change that can have caused the difference.
 pub async fn last_change(difference: &Difference, client: &Client) -> Result<Option<Change>> {
-    let is_cause = |change: &Change| {
-        if difference.kind == "source" {
-            return is_of_source(change, &difference.name);
-        }
-        difference.action != Action::Change
-            || difference
-                .fields()
-                .iter()
-                .any(|field| touches(change, field))
-    };
     let mut candidates = Vec::new();
     for object in &difference.histories {
         match client
             .list_history(object, CHANGES_MAX, "", Read::Linearizable)
             .await
         {
-            Ok(page) => candidates.extend(page.changes.into_iter().find(is_cause)),
+            // A history lists the newest change first.
+            Ok(page) => {
+                let mut changes = page.changes.into_iter();
+                candidates.extend(changes.find(|change| may_cause(change, difference)));
+            }
             Err(ApiError::Rejected(why)) if why.code == Code::NotFound => {}
             Err(error) => return Err(error.into()),
         }
     }
     // Settings and sources have no history of their own, so search all recent changes for them.
-    let mut revision = client.last_revision().saturating_sub(REVISIONS_MAX);
-    let mut has_more = difference.histories.is_empty()
+    let is_in_settings = difference.histories.is_empty()
         && (difference.action == Action::Change || difference.kind == "source");
+    let mut revision = client.last_revision().saturating_sub(REVISIONS_MAX);
+    let mut has_more = is_in_settings;
     while has_more {
         let page = match client.list_changes(revision, 0, Read::Linearizable).await {
             // The history does not go back that far. Revision 0 means its oldest entry.
@@ -48,11 +44,20 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
         };
         revision = page.revision;
         has_more = page.more;
-        // A change of the settings belongs to no object, so it has no id.
-        let mut changes = page.changes.into_iter();
-        candidates.extend(changes.rfind(|change| change.id.is_empty() && is_cause(change)));
+        // A change of the settings belongs to no object, so it has no id. The newest is last.
+        let is_cause = |change: &Change| change.id.is_empty() && may_cause(change, difference);
+        candidates.extend(page.changes.into_iter().rfind(is_cause));
     }
     Ok(candidates.into_iter().max_by_key(|change| change.revision))
+}
+
+fn may_cause(change: &Change, difference: &Difference) -> bool {
+    if difference.kind == "source" {
+        return is_of_source(change, &difference.name);
+    }
+    // If only one side has the object, no fields were compared, and any change counts.
+    let fields = difference.fields();
+    difference.action != Action::Change || fields.iter().any(|field| touches(change, field))
 }
 
 /// Whether a change concerns this source. The history does not say which of its settings changed.
@@ -62,6 +67,7 @@ fn is_of_source(change: &Change, name: &str) -> bool {
     edits.any(|edit| edit.attribute == "settings" && edit.after.contains(&label))
 }
 
+/// Whether a change affects a field of an entry. Most fields are named like their attribute.
 fn touches(change: &Change, field: &str) -> bool {
     let attribute = match field {
         "members" => return !change.members.is_empty(),

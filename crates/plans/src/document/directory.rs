@@ -1,6 +1,7 @@
 //! The groups and services of the directory, as a file describes them: with names instead of ids.
 //!
-//! The *key* of an object is its name in lower case.
+//! The *key* of an object is its name in lower case. A built-in attribute has another name on the
+//! server if a custom attribute has taken its own; [`Names`] translates between the two.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -79,6 +80,8 @@ pub(super) struct StoredObject {
     pub(super) id: String,
     pub(super) etag: String,
     pub(super) name: String,
+    /// By their names on the server. References are names in a `Directory`, but ids in a
+    /// `DeletedObject`.
     pub(super) attributes: BTreeMap<String, Vec<String>>,
 }
 
@@ -110,6 +113,7 @@ pub(super) struct Directory {
     pub(super) names: Names,
     /// By kind, and name in lower case.
     pub(super) objects: BTreeMap<(Kind, String), StoredObject>,
+    /// The services of `objects` again, as the server has returned them.
     pub(super) services: Vec<Account>,
     /// The keys of `objects` by their ids, before any renaming.
     keys: HashMap<String, (Kind, String)>,
@@ -165,15 +169,16 @@ impl Directory {
             .accounts_of(AccountKinds::Services, "", read)
             .try_collect()
             .await?;
-        let mut names: HashMap<&String, &String> = HashMap::new();
-        names.extend(groups.iter().map(|group| (&group.id, &group.group_name)));
-        names.extend(services.iter().map(|app| (&app.id, &app.login_name)));
-        // Replaces ids by names. A reference to something deleted has no name, and no effect.
+        let mut by_id: HashMap<&String, &String> = HashMap::new();
+        by_id.extend(groups.iter().map(|group| (&group.id, &group.group_name)));
+        by_id.extend(services.iter().map(|app| (&app.id, &app.login_name)));
+        // Replaces ids by names. Users are not in `by_id`: their names come with the object, in
+        // `referenced`. A reference to something deleted has no name and no effect, and is dropped.
         let resolve = |attributes: &[Attribute], referenced: &[ReferencedAccount]| {
             let name_of = |id: &String| {
                 let account = referenced.iter().find(|account| account.id == *id);
                 let username = account.map(|account| &account.login_name);
-                names.get(id).copied().or(username).cloned()
+                by_id.get(id).copied().or(username).cloned()
             };
             let mut resolved = BTreeMap::new();
             for Attribute { name, values } in attributes {
@@ -218,7 +223,7 @@ impl Directory {
         })
     }
 
-    /// Treats a group as if it had been renamed.
+    /// Treats a group as if it had been renamed, also in the attributes that refer to it.
     pub(super) fn rename_group(&mut self, old: &str, new: &str) {
         if let Some(mut group) = self.objects.remove(&(Kind::Group, name_key(old))) {
             new.clone_into(&mut group.name);
@@ -273,6 +278,7 @@ impl Directory {
         self.objects.get(&(kind, name_key(name)))
     }
 
+    /// Looks under the name that was read, so it misses a group after `rename_group`.
     pub(super) fn by_id(&self, id: &str) -> Option<&StoredObject> {
         self.objects.get(self.keys.get(id)?)
     }

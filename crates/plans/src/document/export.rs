@@ -75,7 +75,6 @@ pub async fn export(client: &Client) -> Result<String> {
     let providers = client.providers(None).await?;
     // Each object becomes one entry: a group, an identity provider, an app or a plain service.
     for ((kind, key), stored) in &directory.objects {
-        let attributes = |has_key: &dyn Fn(&str) -> bool| attributes(&directory, stored, has_key);
         let provider = providers
             .iter()
             .find(|provider| provider.id == stored.id)
@@ -85,37 +84,24 @@ pub async fn export(client: &Client) -> Result<String> {
             let entry = group_entry(client, &directory, stored, privileged.contains(key)).await?;
             document.group.push(entry.into());
         } else if let Some(settings) = provider {
-            let flag = |permission: Permission| {
-                directory
-                    .is_set(stored, permission.attribute())
-                    .then_some(true)
-            };
-            let entry = ProviderEntry {
-                allow_local_logins: flag(Permission::LocalLogins),
-                allow_guests: flag(Permission::Guests),
-                confirm_names: flag(Permission::Names),
-                quirks: non_default(directory.values(stored, PROVIDER_QUIRK).to_vec()),
-                attributes: attributes(&has_provider_key),
-                ..settings.into()
-            };
+            let entry = provider_entry(&directory, stored, settings.into());
             document.provider.push(entry.into());
         } else if let Some((mut app, has_address)) =
             account.and_then(|account| apps.entry(account, &directory.services, &directory.names))
         {
-            app.attributes = attributes(&|name| {
+            // `has_address`: the entry's `url` already stands for `app_address`.
+            app.attributes = attributes(&directory, stored, &|name| {
                 KEYED_ATTRIBUTES.contains(&name) || (has_address && name == "app_address")
             });
             let secrets = Secrets::read(client, Some(stored), None).await?;
             let count = secrets.generated.len() + secrets.outdated.len();
-            // Omit the count unless it exceeds the default: 1 if the app needs a secret, otherwise
-            // 0.
-            app.secret_count = (count > directory.needs_secret(stored).into()).then_some(count);
+            let default_count = usize::from(directory.needs_secret(stored));
+            app.secret_count = (count > default_count).then_some(count);
             document.app.push(app.into());
         } else {
-            let attributes = attributes(&|_| false);
             let entry = ServiceEntry {
                 name: stored.name.clone(),
-                attributes,
+                attributes: attributes(&directory, stored, &|_| false),
             };
             document.service.push(entry.into());
         }
@@ -129,6 +115,23 @@ pub async fn export(client: &Client) -> Result<String> {
     Ok(format!("{HEADER}{text}"))
 }
 
+/// Completes the entry of an identity provider with what its service account stores.
+fn provider_entry(
+    directory: &Directory,
+    stored: &StoredObject,
+    settings: ProviderEntry,
+) -> ProviderEntry {
+    let flag = |attribute| directory.is_set(stored, attribute).then_some(true);
+    ProviderEntry {
+        allow_local_logins: flag(Permission::LocalLogins.attribute()),
+        allow_guests: flag(Permission::Guests.attribute()),
+        confirm_names: flag(Permission::Names.attribute()),
+        quirks: non_default(directory.values(stored, PROVIDER_QUIRK).to_vec()),
+        attributes: attributes(directory, stored, &has_provider_key),
+        ..settings
+    }
+}
+
 /// The entry of a group. `is_privileged` means that it is one of the [`privileged_groups`].
 async fn group_entry(
     client: &Client,
@@ -139,7 +142,9 @@ async fn group_entry(
     let mut current = CurrentMembers::read(client, directory, &stored.id).await?;
     // Users are listed only for privileged groups that have no membership rule.
     let lists_users = is_privileged && directory.values(stored, MEMBER_RULE).is_empty();
-    current.users.retain(|_, _| lists_users);
+    if !lists_users {
+        current.users.clear();
+    }
     let groups = permanent_members(&current.groups)
         .filter_map(|name| directory.get(Kind::Group, name))
         .map(|group| group.name.clone());
@@ -167,8 +172,8 @@ pub(crate) async fn read_privileged_groups(client: &Client) -> Result<BTreeSet<S
         .collect())
 }
 
-/// The keys of the groups whose members have a role, can get one by joining a group, or own such a
-/// group.
+/// The lowercase names of the groups that have a role, and, transitively, of the groups that are
+/// members of such a group, may join it or own it.
 async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTreeSet<String>> {
     let with_role = directory
         .objects
@@ -199,6 +204,7 @@ fn temporary(members: &Expiries) -> impl Iterator<Item = (String, String)> {
     })
 }
 
+/// A setting as a TOML number if its formatted value is one, otherwise as text.
 fn setting_value(setting: &Setting) -> Values {
     let text = settings::format_value(setting, setting.value);
     text.parse().map_or(Values::Text(text), Values::Number)

@@ -35,7 +35,7 @@ use crate::{
     source_spec::SourceSpec,
 };
 
-/// The first words of the exports that have no `exported_from`.
+/// The first words of exports by versions 0.3 and 0.4, which have no `exported_from`.
 const EXPORT_OF_0_3: &str = "# Configuration for `quorid apply`. It has no persons,";
 const EXPORT_OF_0_4: &str = "# Configuration for `quorid apply`. It has no secrets or images,";
 
@@ -58,6 +58,7 @@ pub struct Document {
     #[serde(skip)]
     pub(super) was_whole: bool,
     /// Whether it is an export of another cluster, or of a version that did not name its cluster.
+    /// Only such a file is changed by `allow_plain_http`.
     #[serde(skip)]
     pub(super) is_other_export: bool,
     /// Values of managed_by whose objects a whole directory may have besides the file's, such as keycloak:office.
@@ -274,7 +275,8 @@ impl Document {
         }
     }
 
-    /// Drops the app options of a foreign export that only its own cluster would accept.
+    /// Marks the file as an export of another cluster, and resolves the contradictions in its apps
+    /// that only that cluster would accept. This is unrelated to the leftovers of a plan.
     pub fn drop_leftovers(&mut self) {
         for app in &mut self.app {
             app.value.drop_leftovers();
@@ -317,43 +319,14 @@ impl Document {
     ///
     /// The text is JSON if it starts with a brace, or with `//` or `/*`. TOML never does.
     pub fn parse(text: &str, name: &str) -> Result<Self> {
-        let newlines: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
-        let line = |offset: usize| {
-            let number = newlines.partition_point(|at| *at < offset) + 1;
-            format!("{name}, line {number}")
-        };
-        let mut document: Self;
         let is_json = ["{", "//", "/*"]
             .iter()
             .any(|start| text.trim_start().starts_with(start));
-        if is_json {
-            let invalid = |error: serde_json::Error| {
-                let is_comment = text
-                    .lines()
-                    .nth(error.line().saturating_sub(1))
-                    .is_some_and(|rest| rest.trim_start().starts_with('/'));
-                Error::input(format!("{name}: invalid JSON: {error}"))
-                    .hints(is_comment.then_some("remove any comments, or use TOML"))
-            };
-            document = serde_json::from_str(text).map_err(invalid)?;
-            // Parse again to find the entries' lines. A `RawValue` borrows from `text`, so its
-            // address gives its offset.
-            let positions = serde_json::from_str(text).map_err(invalid)?;
-            document.locate(positions, |entry: &RawValue| {
-                line(entry.get().as_ptr().addr() - text.as_ptr().addr())
-            });
+        let mut document = if is_json {
+            Self::parse_json(text, name)?
         } else {
-            // The error's own text would quote the line, which may have a pasted secret.
-            let invalid = |error: toml::de::Error| {
-                let place = line(error.span().map_or(0, |span| span.start));
-                Error::input(format!("{place}: invalid TOML: {}", error.message()))
-            };
-            document = toml::from_str(text).map_err(invalid)?;
-            document.locate(
-                toml::from_str(text).map_err(invalid)?,
-                |entry: Spanned<toml::Value>| line(entry.span().start),
-            );
-        }
+            Self::parse_toml(text, name)?
+        };
         if text.starts_with(EXPORT_OF_0_3) {
             for app in &mut document.app {
                 app.value.is_legacy_export = true;
@@ -371,7 +344,8 @@ impl Document {
                 "{name} is empty: it has no app, group or setting"
             )));
         }
-        // An empty owner would match every manually created object.
+        // An empty owner would match every manually created object. Colons are for other owners,
+        // such as `keycloak:office`.
         if let Some(owner) = &document.managed_by
             && (owner.trim().is_empty() || owner.contains(':'))
         {
@@ -380,6 +354,40 @@ impl Document {
             )));
         }
         document.check_names()?;
+        Ok(document)
+    }
+
+    fn parse_json(text: &str, name: &str) -> Result<Self> {
+        let line = line_finder(text, name);
+        let invalid = |error: serde_json::Error| {
+            let is_comment = text
+                .lines()
+                .nth(error.line().saturating_sub(1))
+                .is_some_and(|rest| rest.trim_start().starts_with('/'));
+            Error::input(format!("{name}: invalid JSON: {error}"))
+                .hints(is_comment.then_some("remove any comments, or use TOML"))
+        };
+        let mut document: Self = serde_json::from_str(text).map_err(invalid)?;
+        // Parse again to find the entries' lines. A `RawValue` borrows from `text`, so its address
+        // gives its offset.
+        let positions = serde_json::from_str(text).map_err(invalid)?;
+        document.locate(positions, |entry: &RawValue| {
+            line(entry.get().as_ptr().addr() - text.as_ptr().addr())
+        });
+        Ok(document)
+    }
+
+    fn parse_toml(text: &str, name: &str) -> Result<Self> {
+        let line = line_finder(text, name);
+        // The error's own text would quote the line, which may have a pasted secret.
+        let invalid = |error: toml::de::Error| {
+            let place = line(error.span().map_or(0, |span| span.start));
+            Error::input(format!("{place}: invalid TOML: {}", error.message()))
+        };
+        let mut document: Self = toml::from_str(text).map_err(invalid)?;
+        // Parse again to find the entries' lines.
+        let positions: Positions<Spanned<toml::Value>> = toml::from_str(text).map_err(invalid)?;
+        document.locate(positions, |entry| line(entry.span().start));
         Ok(document)
     }
 
@@ -504,33 +512,37 @@ impl Document {
 
     /// Returns the apps. Fails if the file has anything that only `quorid apply` supports.
     pub fn into_apps(self) -> Result<Vec<Entry<AppSpec>>> {
-        let lengths = [
-            self.settings.len(),
-            self.attribute.len(),
-            self.group.len(),
-            self.service.len(),
-            self.provider.len(),
-            self.receiver.len(),
-            self.source.len(),
-        ];
+        let has_only_apps = self.settings.is_empty()
+            && self.sso.is_none()
+            && self.mail.is_none()
+            && self.backups.is_none()
+            && self.attribute.is_empty()
+            && self.group.is_empty()
+            && self.service.is_empty()
+            && self.provider.is_empty()
+            && self.receiver.is_empty()
+            && self.source.is_empty();
         let needs_full_apply = |app: &Entry<AppSpec>| {
             app.value.secret_file.is_some()
                 || app.value.secret_count.is_some()
                 || !app.value.attributes.is_empty()
         };
-        if lengths.iter().any(|length| *length > 0)
-            || self.sso.is_some()
-            || self.mail.is_some()
-            || self.backups.is_some()
-            || self.managed_by.is_some()
-            || self.app.iter().any(needs_full_apply)
-        {
+        if !has_only_apps || self.managed_by.is_some() || self.app.iter().any(needs_full_apply) {
             return Err(Error::input(
                 "the file defines something other than apps, or uses secret_file or attributes",
             )
             .hint("quorid apply"));
         }
         Ok(self.app)
+    }
+}
+
+/// Returns a function that turns a byte offset in `text` into the file's `name` and a line number.
+fn line_finder(text: &str, name: &str) -> impl Fn(usize) -> String {
+    let newlines: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
+    move |offset| {
+        let number = newlines.partition_point(|at| *at < offset) + 1;
+        format!("{name}, line {number}")
     }
 }
 

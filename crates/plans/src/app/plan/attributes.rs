@@ -1,5 +1,8 @@
 //! Completes the requested attributes of an app from files, presets and the directory, and compares
 //! them with the stored ones.
+//!
+//! `spec` has the requested values, and `self.account` the stored ones. A *metadata document* is an
+//! OAuth client ID metadata document, not SAML metadata.
 
 use quorid_api::{Account, Attribute, AttributeEdit};
 use quorid_directory::{
@@ -50,6 +53,7 @@ pub(super) struct StoredApp<'a> {
 }
 
 impl StoredApp<'_> {
+    /// Whether the attribute has a stored value, whatever the spec requests.
     fn has(self, attribute: &str) -> bool {
         !values(self.account, attribute).is_empty()
     }
@@ -85,17 +89,20 @@ impl StoredApp<'_> {
         }
         if let Some(source) = spec.document.clone() {
             self.load_document(spec, &source, files).await?;
+            // A client with a metadata document is public unless it has keys.
             let has_key = self.has_key(spec);
             spec.set_default(PUBLIC_CLIENT, (!has_key).then_some("true"));
         }
         Ok(())
     }
 
+    /// Whether the app has client keys after the command, stored or published at a URL.
     fn has_key(self, spec: &CheckedSpec) -> bool {
         !self.after(spec, CLIENT_KEY).is_empty()
             || !self.after(spec, CLIENT_KEYS_ADDRESS).is_empty()
     }
 
+    /// Copies the keys, redirect URIs and name from a metadata document into the spec.
     async fn load_document(
         self,
         spec: &mut CheckedSpec,
@@ -110,27 +117,9 @@ impl StoredApp<'_> {
         if is_copied && source.file.is_none() && self.mode != Mode::Add {
             return Ok(());
         }
-        let has_key = self.has_key(spec);
-        let document = source.read(has_key, files).await?;
+        let document = source.read(self.has_key(spec), files).await?;
         if let Some(keys) = document.keys {
-            let (attribute, document_keys) = match keys {
-                Keys::Listed(keys) => (CLIENT_KEY, distinct(keys)),
-                Keys::Published(address) => (CLIENT_KEYS_ADDRESS, vec![address]),
-            };
-            let current = self.after(spec, attribute);
-            // Keep existing keys: an admin may have chosen them.
-            if !has_key {
-                spec.set(attribute, document_keys);
-            } else if document_keys.len() != current.len()
-                || document_keys.iter().any(|key| !current.contains(key))
-            {
-                let name = &spec.name;
-                spec.warnings.push(format!(
-                    "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
-                     them, run `quorid modify {name} --clear client_key --clear client_keys_address` and then this \
-                     command again"
-                ));
-            }
+            self.copy_keys(spec, keys);
         }
         spec.set(REDIRECT_URI, document.redirect_uris);
         if let (Some(name), None) = (document.name, spec.requested(APP_NAME)) {
@@ -140,13 +129,59 @@ impl StoredApp<'_> {
         Ok(())
     }
 
-    /// Adds the defaults of the preset, and those of APIs.
+    /// Copies the keys of a metadata document, unless the app has keys: an admin may have chosen
+    /// those.
+    fn copy_keys(self, spec: &mut CheckedSpec, keys: Keys) {
+        let (attribute, offered) = match keys {
+            Keys::Listed(keys) => (CLIENT_KEY, distinct(keys)),
+            Keys::Published(address) => (CLIENT_KEYS_ADDRESS, vec![address]),
+        };
+        let kept = self.after(spec, attribute);
+        if !self.has_key(spec) {
+            spec.set(attribute, offered);
+        } else if offered.len() != kept.len() || offered.iter().any(|key| !kept.contains(key)) {
+            let name = &spec.name;
+            spec.warnings.push(format!(
+                "`{name}` keeps its keys, although they differ from those in its metadata document; to replace \
+                 them, run `quorid modify {name} --clear client_key --clear client_keys_address` and then this \
+                 command again"
+            ));
+        }
+    }
+
+    /// Adds the values that the request implies: the defaults of its preset, the stored mappings
+    /// that it keeps, and the defaults that follow from its groups, SAML metadata or API URL.
     pub(super) fn add_defaults(self, spec: &mut CheckedSpec) {
+        self.add_preset_defaults(spec);
+        if self.mode == Mode::Add {
+            self.keep_other_mappings(spec, SAML_ATTRIBUTE);
+            self.keep_other_mappings(spec, MAPPED_CLAIM);
+        }
+        // Assigning groups to an app that is open to everyone restricts it to those groups.
+        if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
+            spec.set_default(OPEN_TO, Some(GROUPS));
+        }
+        // Only for a new app: one that is in use identifies its users by their current subjects.
+        if let Some(metadata) = &spec.saml.metadata
+            && metadata.needs_email
+            && !self.has(REDIRECT_URI)
+        {
+            spec.set_default(SUBJECT, Some("mail"));
+        }
+        // A new API defaults to ES256, unless it is also an app: the same algorithm then signs its
+        // ID tokens, and some apps verify only RS256.
+        let is_new_api = spec.requested(API_ADDRESS).is_some() && !self.has(API_ADDRESS);
+        if is_new_api && self.after(spec, REDIRECT_URI).is_empty() && !self.has(SIGNING_ALGORITHM) {
+            spec.set_default(SIGNING_ALGORITHM, Some("ES256"));
+        }
+    }
+
+    fn add_preset_defaults(self, spec: &mut CheckedSpec) {
         for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
             let expand = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
             // A value that came from the preset follows the app's URL when that changes.
-            let mut urls = values(self.account, APP_ADDRESS).iter();
-            let is_default = urls.any(|url| values(self.account, attribute) == [expand(url)]);
+            let mut old_urls = values(self.account, APP_ADDRESS).iter();
+            let is_default = old_urls.any(|url| values(self.account, attribute) == [expand(url)]);
             // An app with a redirect URI may be in use and rely on its current token and session
             // lifetimes, so the only missing default that it gets is the name.
             let is_missing =
@@ -160,35 +195,15 @@ impl StoredApp<'_> {
         {
             spec.set_default(APP_NAME, Some(preset.title));
         }
-        // When adding, a requested `NAME=VALUE` replaces only the stored one with the same name.
-        for attribute in [SAML_ATTRIBUTE, MAPPED_CLAIM] {
-            if self.mode == Mode::Add
-                && let Some(requested) = spec.requested(attribute)
-            {
-                let is_kept = |old: &&String| {
-                    requested
-                        .iter()
-                        .all(|claim| claim_name(claim) != claim_name(old))
-                };
-                let kept = values(self.account, attribute).iter().filter(is_kept);
-                spec.set(attribute, kept.chain(requested).cloned().collect());
-            }
-        }
-        // Assigning groups to an app that is open to everyone restricts it to those groups.
-        if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
-            spec.set_default(OPEN_TO, Some(GROUPS));
-        }
-        // Only for a new app: one that is in use identifies its users by their current subjects.
-        if let Some(metadata) = &spec.saml.metadata
-            && metadata.needs_email
-            && !self.has(REDIRECT_URI)
-        {
-            spec.set_default(SUBJECT, Some("mail"));
-        }
-        // The algorithm also signs an app's ID tokens, and some apps verify only RS256.
-        let is_new_api = spec.requested(API_ADDRESS).is_some() && !self.has(API_ADDRESS);
-        if is_new_api && self.after(spec, REDIRECT_URI).is_empty() && !self.has(SIGNING_ALGORITHM) {
-            spec.set_default(SIGNING_ALGORITHM, Some("ES256"));
+    }
+
+    /// Adds the stored `NAME=VALUE` pairs to the requested ones, except where a name is requested.
+    fn keep_other_mappings(self, spec: &mut CheckedSpec, attribute: &'static str) {
+        if let Some(requested) = spec.requested(attribute) {
+            let names: Vec<_> = requested.iter().map(|pair| claim_name(pair)).collect();
+            let stored = values(self.account, attribute).iter();
+            let kept = stored.filter(|pair| !names.contains(&claim_name(pair)));
+            spec.set(attribute, kept.chain(requested).cloned().collect());
         }
     }
 
@@ -204,6 +219,7 @@ impl StoredApp<'_> {
                 values,
             });
         };
+        // A file may also give the keys in the entry's table `attributes`.
         if let Some(keys) = spec.additional.get(names.actual(CLIENT_KEY)) {
             set(CLIENT_KEY, keys.texts());
         }
@@ -215,7 +231,7 @@ impl StoredApp<'_> {
 
     /// Edits that give the account the requested values.
     pub(super) fn edits(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
-        let mut edits = self.replaced_claims(spec);
+        let mut edits = self.claim_removals(spec);
         for (name, requested) in &spec.attributes {
             let current = values(self.account, name);
             let missing = requested.iter().filter(|value| !current.contains(value));
@@ -256,13 +272,14 @@ impl StoredApp<'_> {
         names.iter().map(change).collect()
     }
 
-    /// Removes the stored claims whose names get another attribute, or move between `claim` and
-    /// `staff_claim`.
-    fn replaced_claims(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
+    /// Edits that remove each stored `NAME=ATTRIBUTE` whose name the request maps to another
+    /// attribute, or moves between `claim` and `staff_claim`.
+    fn claim_removals(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
         let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
         let names: Vec<_> = claims.map(|claim| claim_name(claim)).collect();
         let mut edits = Vec::new();
         for attribute in [CLAIM, STAFF_CLAIM] {
+            // A list that is replaced as a whole needs no separate removal.
             let keeps_stored =
                 self.only_adds(spec, attribute) || spec.requested(attribute).is_none();
             let mut outdated = values(self.account, attribute).to_vec();

@@ -36,6 +36,7 @@ fn requests(spec: &CheckedSpec, attribute: AttributeNumber) -> bool {
     !spec.values(default_name(attribute)).is_empty()
 }
 
+/// Rejects an OpenID Connect preset for a SAML app. A SAML preset is in `spec.saml` instead.
 fn check_preset(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
     match spec.preset {
         Some(preset) if App::parse(after).protocol == Protocol::Saml => {
@@ -53,12 +54,14 @@ fn check_preset(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
 /// Checks the requested groups and roles, which are stored in groups and not in the service.
 fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
     let name = &spec.name;
+    // Groups and roles need a service for which tokens are issued: an app or an API.
     let is_audience = App::parse(after).is_audience();
     for role in spec.roles.iter().flatten().map(|grant| &grant.name) {
         if !is_audience {
             let why = format!("`{name}` needs a redirect URI or an API URL to have roles");
             return Err(Error::invalid(why).hint(REDIRECT_HINT));
         }
+        // A group stores a role and a scope in the same form, `APP:NAME`.
         let value = grant_value(name, role);
         if after
             .texts(API_SCOPE)
@@ -76,7 +79,9 @@ fn check_groups(spec: &CheckedSpec, after: &DirectoryObject) -> Result {
     Ok(())
 }
 
-/// Checks what registration and metadata documents imply: a public client that asks for consent.
+/// Dynamic client registration and a client ID metadata document imply a public client that asks
+/// for consent. Rejects a request that would thereby make a confidential client public, or that
+/// turns consent off.
 fn check_registration(
     spec: &CheckedSpec,
     before: &DirectoryObject,
@@ -86,11 +91,8 @@ fn check_registration(
     let has_document = spec.document.is_some();
     let allows_registration = requests(spec, ALLOWS_REGISTRATION);
     let old = App::parse(before);
-    if (allows_registration || has_document)
-        && old.is_client
-        && !old.is_public
-        && App::parse(after).is_public
-    {
+    let becomes_public = old.is_client && !old.is_public && App::parse(after).is_public;
+    if becomes_public && (allows_registration || has_document) {
         let why =
             format!("`{name}` would become public, and its tokens would work without its secret");
         let hint = format!(
@@ -100,7 +102,8 @@ fn check_registration(
         return Err(Error::invalid(why).hint(hint));
     }
     let already_skips_consent = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
-    if spec.disables_consent && (has_document || (allows_registration && !already_skips_consent)) {
+    let needs_consent = has_document || (allows_registration && !already_skips_consent);
+    if spec.disables_consent && needs_consent {
         let why = "an app with registration or a metadata document always asks for consent";
         return Err(Error::invalid(why));
     }

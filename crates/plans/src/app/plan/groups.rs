@@ -23,7 +23,8 @@ use crate::{
     requests::group_update,
 };
 
-/// Values of `grants`, by the id of their group.
+/// Values of the group attribute `grants`, by the id of their group. Each value is a scope or a
+/// role, in the form `APP:NAME`.
 type GrantsByGroup = BTreeMap<String, BTreeSet<String>>;
 
 /// Planned changes of groups. Groups are named by their ids.
@@ -41,7 +42,8 @@ pub(super) struct GroupChanges {
     pub(super) opens_to_all: bool,
     /// Whether everyone has access to the app after the changes.
     pub(super) everybody: bool,
-    /// Names of all groups whose members have access to the app after the changes.
+    /// Names of all groups whose members have access to the app after the changes. Empty if
+    /// everyone has access.
     pub(super) open_to: Vec<String>,
     /// Old and new values of `groups` and `grants`, as far as they change.
     pub(super) changes: Vec<Change>,
@@ -53,7 +55,8 @@ pub(super) struct GroupChanges {
 type NamedGroups<'a> = BTreeMap<&'a str, Group>;
 
 impl GroupChanges {
-    /// Fails if a group does not exist.
+    /// Compares the requested groups, scopes and roles with the stored ones in `access`. Fails if a
+    /// group neither exists nor is planned.
     pub(super) async fn new(
         spec: &CheckedSpec,
         stored: StoredApp<'_>,
@@ -67,23 +70,12 @@ impl GroupChanges {
         names.extend(grants.flat_map(|grant| &grant.groups));
         let mut by_name = NamedGroups::new();
         for name in names {
-            let group = if planned.groups.contains(&name.to_ascii_lowercase()) {
-                // Requests take a name wherever they take an id.
-                Group {
-                    id: name.clone(),
-                    group_name: name.clone(),
-                    ..Group::default()
-                }
-            } else {
-                let renamed_id = planned.renamed.get(&name.to_ascii_lowercase());
-                let selector = GroupName::meant_by(renamed_id.unwrap_or(name));
-                client.get_group(&selector, Read::Linearizable).await?
-            };
-            by_name.insert(name, group);
+            by_name.insert(name, find_group(name, planned, client).await?);
         }
         let mut changes = Self::default();
         changes.compare_access(spec, stored, access, &by_name);
-        // An app that is open to everybody may keep the groups that it has.
+        changes.describe_access(stored, access);
+        // A request for both is accepted only if the app already has both.
         let changes_access = changes.opens_to_all || !changes.opened.is_empty();
         if spec.everybody && spec.has_groups() && changes_access {
             return Err(Error::invalid(
@@ -125,29 +117,37 @@ impl GroupChanges {
             self.open_to.push(group.group_name.clone());
         }
         self.opens_to_all = spec.everybody && access.open_to(stored.account) != OpenTo::Everybody;
-        let open_to = stored.after(spec, OPEN_TO).concat();
+        // The attribute `open_to` has at most one value: everybody, or groups.
+        let setting = stored.after(spec, OPEN_TO).concat();
         self.everybody =
-            spec.everybody || OpenTo::new(&open_to, self.open_to.clone()) == OpenTo::Everybody;
+            spec.everybody || OpenTo::new(&setting, self.open_to.clone()) == OpenTo::Everybody;
         if self.everybody {
             self.open_to.clear();
         }
-        // Describe the change for output. A service that is not a client yet had no access to list.
-        if self.opens_to_all || !self.opened.is_empty() || !self.closed.is_empty() {
-            let everybody = vec![EVERYBODY.to_owned()];
-            let before = match access.open_to(stored.account) {
-                OpenTo::Everybody if is_client(stored.account) => everybody.clone(),
-                OpenTo::Everybody => Vec::new(),
-                OpenTo::Groups(groups) => groups,
-            };
-            let after = if self.everybody {
-                &everybody
-            } else {
-                &self.open_to
-            };
-            self.changes.push(Change::between("groups", &before, after));
-        }
     }
 
+    /// Records who has access before and after, for output.
+    fn describe_access(&mut self, stored: StoredApp<'_>, access: &AppGroups) {
+        if !self.opens_to_all && self.opened.is_empty() && self.closed.is_empty() {
+            return;
+        }
+        let everybody = vec![EVERYBODY.to_owned()];
+        let before = match access.open_to(stored.account) {
+            OpenTo::Everybody if is_client(stored.account) => everybody.clone(),
+            // Nobody had access to a service that is not a client yet.
+            OpenTo::Everybody => Vec::new(),
+            OpenTo::Groups(groups) => groups,
+        };
+        let after = if self.everybody {
+            &everybody
+        } else {
+            &self.open_to
+        };
+        self.changes.push(Change::between("groups", &before, after));
+    }
+
+    /// Finds the scopes and roles that groups gain and lose.
+    ///
     /// Grants refer to an app by name. A new app does not inherit the grants of an earlier app with
     /// the same name, whether that was purged, expired or renamed.
     fn compare_grants(
@@ -164,10 +164,9 @@ impl GroupChanges {
         // removed below, which leaves those to add.
         let mut missing = BTreeMap::new();
         for grant in spec.scopes.iter().chain(&spec.roles).flatten() {
-            let groups = grant.groups.iter().map(|name| &by_name[name.as_str()]);
-            missing.extend(
-                groups.map(|group| ((group.id.clone(), value_of(&grant.name)), &group.group_name)),
-            );
+            for group in grant.groups.iter().map(|name| &by_name[name.as_str()]) {
+                missing.insert((group.id.clone(), value_of(&grant.name)), &group.group_name);
+            }
         }
         let old_scopes: BTreeSet<_> = values(stored.account, API_SCOPE)
             .iter()
@@ -179,6 +178,7 @@ impl GroupChanges {
             if missing.remove(&grant).is_some() {
                 continue;
             }
+            // The request does not have this stored grant. It is a role unless it is a scope.
             let was_scope = old_scopes.contains(value);
             let is_scope = new_scopes.contains(value);
             // Whether the spec has a list for this kind of grant: scopes or roles.
@@ -192,6 +192,7 @@ impl GroupChanges {
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));
             } else if is_scope && !was_scope {
+                // The grant stays, and from now on gives its group a scope.
                 let group = &group.group_name;
                 let app = &spec.name;
                 self.warnings.push(format!(
@@ -208,6 +209,7 @@ impl GroupChanges {
         }
     }
 
+    /// Ids of the groups that change. An id can occur more than once.
     pub(super) fn ids(&self) -> impl Iterator<Item = &String> {
         self.opened
             .iter()
@@ -216,14 +218,16 @@ impl GroupChanges {
             .chain(self.revoked.keys())
     }
 
-    /// Grants the scopes and roles that move between groups before revoking them; otherwise a
-    /// member of both groups would lose a session that needs such a scope. Skips groups whose
-    /// members may be about to lose access to the app.
+    /// Requests that give groups the scopes and roles that other groups lose. They precede the
+    /// [`revocations`](Self::revocations); otherwise a member of both groups would lose a session
+    /// that needs such a scope.
     pub(super) fn moved_grants(&self, names: &Names) -> Vec<UpdateGroup> {
         let mut moved = self.granted.clone();
         moved.retain(|group, values| {
             values.retain(|value| self.revoked.values().any(|revoked| revoked.contains(value)));
-            !values.is_empty() && (self.closed.is_empty() || self.opened.contains(group))
+            // A user who is about to lose access to the app must not gain a grant first.
+            let members_keep_access = self.closed.is_empty() || self.opened.contains(group);
+            !values.is_empty() && members_keep_access
         });
         grant_updates(&moved, AttributeEdit::add, names)
     }
@@ -248,6 +252,21 @@ impl GroupChanges {
     pub(super) fn grants(&self, names: &Names) -> Vec<UpdateGroup> {
         grant_updates(&self.granted, AttributeEdit::add, names)
     }
+}
+
+/// Finds a group by the name that it has after the command, which may create or rename it.
+async fn find_group(name: &str, planned: &PlannedNames, client: &Client) -> Result<Group> {
+    let key = name.to_ascii_lowercase();
+    if planned.groups.contains(&key) {
+        // The group has no id yet, but requests take a name wherever they take an id.
+        return Ok(Group {
+            id: name.to_owned(),
+            group_name: name.to_owned(),
+            ..Group::default()
+        });
+    }
+    let selector = GroupName::meant_by(planned.renamed.get(&key).map_or(name, String::as_str));
+    Ok(client.get_group(&selector, Read::Linearizable).await?)
 }
 
 /// One request for each group. `edit` either adds or removes the group's values.

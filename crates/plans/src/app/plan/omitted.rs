@@ -13,12 +13,13 @@ use crate::app::{
     stored::values,
 };
 
-/// Attributes that are copied from a metadata document once.
+/// Attributes that are copied once from a client ID metadata document. An entry that has such a
+/// document does not list them.
 const COPIED: [&str; 4] = [REDIRECT_URI, APP_NAME, CLIENT_KEYS_ADDRESS, PUBLIC_CLIENT];
 
 impl StoredApp<'_> {
-    /// With `Mode::Whole`, resets every property that the spec omits to the default of a new app.
-    /// Otherwise returns the names of the omitted properties.
+    /// Returns the names of the stored properties that the spec omits and that stay as they are.
+    /// With `Mode::Whole` there are none: it adds their defaults to the spec, which resets them.
     pub(super) fn handle_omitted(
         self,
         spec: &mut CheckedSpec,
@@ -31,21 +32,9 @@ impl StoredApp<'_> {
         if spec.requested(SAML_ENTITY).is_some() {
             defaults.set_default(SAML_STRICT, Some("true"));
         }
-        let is_omitted = |attribute: &&str| {
-            let stored = values(self.account, attribute);
-            let is_copied = spec.document.is_some() && COPIED.contains(attribute);
-            spec.requested(attribute).is_none()
-                && !is_copied
-                && *attribute != OPEN_TO
-                && !stored.is_empty()
-                && stored != ["false"]
-                && stored != defaults.values(attribute)
-        };
-        let mut omitted: Vec<_> = KEYED_ATTRIBUTES
-            .iter()
-            .copied()
-            .filter(is_omitted)
-            .collect();
+        // These are the attributes for which an entry has a key of its own.
+        let mut omitted = KEYED_ATTRIBUTES.to_vec();
+        omitted.retain(|attribute| self.is_omitted(attribute, spec, &defaults));
         let omits_roles =
             spec.roles.is_none() && !Grants::read(self.account, access).roles.is_empty();
         if self.mode != Mode::Whole {
@@ -55,6 +44,7 @@ impl StoredApp<'_> {
             omitted.extend(omits_groups.then_some("groups"));
             return omitted;
         }
+        // Groups are not reset: `access::resolve` requires such a file to say who has access.
         if omits_roles {
             spec.roles = Some(Vec::new());
         }
@@ -65,5 +55,15 @@ impl StoredApp<'_> {
             spec.set(attribute, defaults.values(attribute).to_vec());
         }
         Vec::new()
+    }
+
+    /// Whether the spec says nothing about an attribute whose stored value is not the default.
+    fn is_omitted(self, attribute: &str, spec: &CheckedSpec, defaults: &CheckedSpec) -> bool {
+        let is_copied = spec.document.is_some() && COPIED.contains(&attribute);
+        // `open_to` follows from `groups` and `everybody`.
+        let is_specified = spec.requested(attribute).is_some() || is_copied || attribute == OPEN_TO;
+        let stored = values(self.account, attribute);
+        let is_unset = stored.is_empty() || stored == ["false"];
+        !is_specified && !is_unset && stored != defaults.values(attribute)
     }
 }

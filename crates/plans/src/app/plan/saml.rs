@@ -1,5 +1,7 @@
 //! Completes the spec of a SAML app: strictness, and the indexes, attributes and logout endpoint of
 //! its metadata.
+//!
+//! `saml_scope` is not an OAuth scope: it is the domain in values such as `ana@example.org`.
 
 use quorid_directory::{AttributeSyntax, OauthSyntax, STANDARD_CLAIMS};
 use quorid_saml::{
@@ -31,11 +33,12 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: StoredApp<'_>) -> Result<
     if is_new {
         spec.set_default(SAML_STRICT, Some("true"));
     }
-    let mut warnings: Vec<_> = replaced_by_preset(spec, stored).into_iter().collect();
+    let mut warnings: Vec<_> = preset_warning(spec, stored).into_iter().collect();
     let Some(app) = spec.saml.metadata.take() else {
         return Ok(warnings);
     };
-    // Keys that the app has withdrawn must no longer be accepted for logout.
+    // Keys that the app has withdrawn must no longer be accepted for logout. So clear the stored
+    // keys with their logout URL and binding; `set_logout` sets what the metadata still has.
     if !values(stored.account, SAML_APP_KEY).is_empty() {
         for attribute in [SAML_APP_KEY, SAML_LOGOUT_URL, SAML_LOGOUT_POST] {
             spec.set(attribute, Vec::new());
@@ -44,28 +47,34 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: StoredApp<'_>) -> Result<
     if let Some(logout) = &app.logout {
         warnings.extend(set_logout(spec, logout, &app.signing_keys));
     }
-    // Only a strict app stores the indexes of its consumer URLs and the attributes that it
-    // requires.
     if is_set(&stored.after(spec, SAML_STRICT)) {
-        let syntax = AttributeSyntax::Oauth(OauthSyntax::SamlConsumer);
-        let indexes = app
-            .indexes
-            .iter()
-            .map(|(index, address)| parse_value(syntax, &format!("{index}={address}"), "consumer"));
-        spec.set(
-            SAML_CONSUMER_INDEX,
-            distinct(indexes.collect::<Result<_>>()?),
-        );
-        let mut names = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
-        for attribute in &app.attributes {
-            if attribute.is_required && is_well_known(&attribute.name) {
-                names.push(attribute.name.clone());
-            }
-        }
-        spec.set(SAML_REQUESTED_ATTRIBUTE, distinct(names));
+        set_strict_attributes(spec, &app, stored)?;
     }
     warnings.extend(missing_attributes(&app, spec, stored));
     Ok(warnings)
+}
+
+/// Sets what only a strict app stores: the indexes of its assertion consumer URLs, and the
+/// well-known attributes that its metadata requires.
+fn set_strict_attributes(
+    spec: &mut CheckedSpec,
+    app: &ServiceProvider,
+    stored: StoredApp<'_>,
+) -> Result {
+    let syntax = AttributeSyntax::Oauth(OauthSyntax::SamlConsumer);
+    let mut indexes = Vec::new();
+    for (index, url) in &app.indexes {
+        indexes.push(parse_value(syntax, &format!("{index}={url}"), "consumer")?);
+    }
+    spec.set(SAML_CONSUMER_INDEX, distinct(indexes));
+    let mut names = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
+    for attribute in &app.attributes {
+        if attribute.is_required && is_well_known(&attribute.name) {
+            names.push(attribute.name.clone());
+        }
+    }
+    spec.set(SAML_REQUESTED_ATTRIBUTE, distinct(names));
+    Ok(())
 }
 
 /// Sets the logout endpoint from the metadata. An unusable one returns only a warning, because it
@@ -99,15 +108,15 @@ fn missing_attributes(
 ) -> Vec<String> {
     let mappings = stored.after(spec, SAML_ATTRIBUTE);
     let requested = stored.after(spec, SAML_REQUESTED_ATTRIBUTE);
-    let scope = stored.after(spec, SAML_SCOPE).concat();
-    // An attribute is sent if it is mapped, if it is a standard claim and nothing is mapped, or if
-    // it is scoped or requested and has a default value.
+    // The one value of `saml_scope`. It is empty if there is none, as `default_value` expects.
+    let domain = stored.after(spec, SAML_SCOPE).concat();
     let is_sent = |name: &str| {
+        let is_mapped = mappings.iter().any(|pair| claim_name(pair) == name);
+        // Any mapping replaces all standard claims.
+        let is_standard = mappings.is_empty() && STANDARD_CLAIMS.contains(&name);
         let is_chosen =
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
-        mappings.iter().any(|pair| claim_name(pair) == name)
-            || (mappings.is_empty() && STANDARD_CLAIMS.contains(&name))
-            || (is_chosen && default_value(name, &scope).is_some())
+        is_mapped || is_standard || (is_chosen && default_value(name, &domain).is_some())
     };
     let mut warnings = Vec::new();
     for RequestedAttribute {
@@ -127,7 +136,7 @@ fn missing_attributes(
         };
         let advice = if !is_well_known(name) {
             "--saml-attribute".to_owned()
-        } else if default_value(name, &scope).is_none() {
+        } else if default_value(name, &domain).is_none() {
             "--saml-scope DOMAIN".to_owned()
         } else {
             let app = &spec.name;
@@ -140,20 +149,25 @@ fn missing_attributes(
     distinct(warnings)
 }
 
-/// Whether an attribute has a default value, at least for an app with a scope.
+/// Whether an attribute has a default value, at least for an app with a `saml_scope`.
 fn is_well_known(attribute: &str) -> bool {
-    default_value(attribute, "any").is_some()
+    // Only the presence of a domain matters, not its value.
+    const SOME_DOMAIN: &str = "any";
+    default_value(attribute, SOME_DOMAIN).is_some()
 }
 
-/// Warns if a preset with another tenant replaces the attributes of the previous tenant.
-fn replaced_by_preset(spec: &CheckedSpec, stored: StoredApp<'_>) -> Option<String> {
+/// Warns if a request with a SAML preset drops a stored attribute mapping. A preset's mappings can
+/// contain the `--tenant`, so this happens when it is applied again for another tenant.
+fn preset_warning(spec: &CheckedSpec, stored: StoredApp<'_>) -> Option<String> {
     // Without a preset, the admin has chosen the attributes, so there is nothing to warn about.
-    spec.saml.preset?;
+    let has_preset = spec.saml.preset.is_some();
     let kept = stored.after(spec, SAML_ATTRIBUTE);
     let former = values(stored.account, SAML_ATTRIBUTE)
         .iter()
         .find(|pair| !kept.contains(pair))?;
-    Some(format!(
-        "this replaces the attribute {former}; to keep it too, pass it with --saml-attribute"
-    ))
+    has_preset.then(|| {
+        format!(
+            "this replaces the attribute {former}; to keep it too, pass it with --saml-attribute"
+        )
+    })
 }

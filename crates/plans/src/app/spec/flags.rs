@@ -1,8 +1,12 @@
 //! The boolean options of an app in a spec, in files and in JSON output.
 //!
-//! Their keys come from the table of options, so serde cannot derive them. With `flatten`, an error
-//! would name the line of the entry and not that of the key. So [`AppSpec`] reads its derived
-//! fields through an adapter that takes the flags out.
+//! Their keys come from the table `app_options::flags`, so serde cannot derive them. With
+//! `flatten`, an error would name the line of the entry and not that of the key. So [`AppSpec`] is
+//! deserialized in three layers:
+//!
+//! - `SpecVisitor` runs the derived code on a `WithoutFlags`, and then adds the flags.
+//! - `WithoutFlags` wraps the input map. It keeps the flags, and passes on the other entries.
+//! - `KeySeed` reads one key, and tells which of the two it is.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -47,7 +51,7 @@ impl Flags {
         self.0.entry(attribute).or_insert(value);
     }
 
-    /// Drops the options that are `false`.
+    /// Keeps only the options that are `true`.
     pub(crate) fn retain_set(&mut self) {
         self.0.retain(|_, value| *value);
     }
@@ -106,7 +110,7 @@ impl<'de> Visitor<'de> for SpecVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<AppSpec, A::Error> {
-        let mut fields = Fields {
+        let mut fields = WithoutFlags {
             map,
             flags: BTreeMap::new(),
         };
@@ -121,13 +125,13 @@ impl<'de> Visitor<'de> for SpecVisitor {
 }
 
 /// The entries of a map that are not flags.
-struct Fields<A> {
+struct WithoutFlags<A> {
     map: A,
     /// The flags that were skipped so far. `None` is `null` in JSON.
     flags: BTreeMap<AttributeNumber, Option<bool>>,
 }
 
-impl<'de, A: MapAccess<'de>> MapAccess<'de> for Fields<A> {
+impl<'de, A: MapAccess<'de>> MapAccess<'de> for WithoutFlags<A> {
     type Error = A::Error;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(
@@ -158,14 +162,14 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Fields<A> {
     }
 }
 
-/// Reads a key as a flag, or else with the seed of the derived fields.
+/// Reads a key. One that is not a flag goes to `K`, the derived code's reader of field names.
 struct KeySeed<K>(K);
 
 enum Key<K, F> {
     Flag {
         attribute: AttributeNumber,
         key: &'static str,
-        /// The seed, which is needed again for the next key.
+        /// Reading a key consumes the seed. A flag does not use it, so it serves for the next key.
         unused_seed: K,
     },
     Field(F),
@@ -187,7 +191,7 @@ impl<'de, K: DeserializeSeed<'de>> DeserializeSeed<'de> for KeySeed<K> {
             .0
             .deserialize(StrDeserializer::<de::value::Error>::new(&key));
         field.map(Key::Field).map_err(|unknown| {
-            // The message ends with the list of the derived fields.
+            // Serde's message for an unknown key ends with the expected fields. Append the flags.
             let keys: Vec<_> = flags().map(|(_, flag)| format!("`{}`", flag.key)).collect();
             D::Error::custom(format!("{unknown}, {}", keys.join(", ")))
         })

@@ -24,26 +24,29 @@ pub struct SamlSpec {
 }
 
 impl AppSpec {
-    /// Takes the options for SAML. The consumers of metadata and presets become redirect URIs.
+    /// Moves the SAML options out of `self`, including `preset` if it names a SAML preset. Adds the
+    /// assertion consumer URLs of that preset and of the metadata to `self.redirect_uris`.
     pub(super) fn take_saml(&mut self, files: &dyn Files) -> Result<SamlSpec> {
         let mut spec = SamlSpec {
             preset: self.preset.as_deref().and_then(SamlPreset::named),
             ..SamlSpec::default()
         };
         let mut entity = self.saml_entity.take();
-        let mut attributes = self.saml_attributes.take();
+        let mut mappings = self.saml_attributes.take();
         if let Some(preset) = spec.preset {
+            // `preset.tenant` describes what the app calls its tenant.
             let why = format!("the preset {} needs {}", preset.name, preset.tenant);
             let tenant = self.tenant.take().filter(|tenant| preset.is_tenant(tenant));
             let tenant = tenant.ok_or_else(|| Error::invalid(why).hint("--tenant NAME"))?;
             let fill = |text: &str| text.replace("{tenant}", &tenant);
             entity.get_or_insert(fill(preset.entity_id));
-            attributes
+            mappings
                 .get_or_insert_default()
                 .extend(preset.attributes.iter().map(|attribute| fill(attribute)));
             self.redirect_uris.push(fill(preset.consumer));
             self.preset = None;
         }
+        // A SAML preset would have taken the tenant above.
         if self.tenant.is_some() {
             return Err(
                 Error::invalid("a tenant can only be used with a SAML preset").hint("--preset aws"),
@@ -57,7 +60,7 @@ impl AppSpec {
         }
         for (attribute, texts) in [
             (SAML_ENTITY, as_list(entity)),
-            (SAML_ATTRIBUTE, attributes),
+            (SAML_ATTRIBUTE, mappings),
             (SAML_KEY, as_list(self.saml_key.take())),
             (SAML_SCOPE, as_list(self.saml_scope.take())),
             (SAML_RELAY_STATE, as_list(self.saml_relay_state.take())),

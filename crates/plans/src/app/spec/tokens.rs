@@ -16,9 +16,9 @@ use crate::{
 };
 
 impl AppSpec {
-    /// Returns the attributes for these properties, and normalises the names of scopes. `name` is
-    /// the username.
-    pub(super) fn token_attributes(
+    /// Validates these properties, and returns them as attributes. Most are moved out of `self`;
+    /// `scopes` stays, with normalized names. `name` is the app's name in lower case.
+    pub(super) fn take_token_attributes(
         &mut self,
         name: &str,
     ) -> Result<Vec<(&'static str, Vec<String>)>> {
@@ -27,8 +27,7 @@ impl AppSpec {
         for scope in self.scopes.iter_mut().flatten() {
             scope.name = oauth(OauthSyntax::Scope, &scope.name, "scope")?;
         }
-        // Only validate here: a group stores each grant as one value made of the app's name and the
-        // scope or role.
+        // Groups store scopes and roles as `APP:NAME`, so that form must be valid too.
         for (grants, what) in [(&self.scopes, "scope"), (&self.roles, "role")] {
             for grant in grants.iter().flatten() {
                 oauth(OauthSyntax::Grant, &grant_value(name, &grant.name), what)?;
@@ -64,7 +63,8 @@ impl AppSpec {
         Ok(attributes)
     }
 
-    /// Additional client ids, with the one to print first. `None` keeps the stored ones.
+    /// Additional client IDs. The first is the one that is shown for the app's configuration: the
+    /// URL of the metadata document, if there is one. `None` keeps the stored ones.
     fn aliases(&self, name: &str) -> Option<Vec<String>> {
         // `name` is in lower case, so a name that was given with capitals is kept as an alias.
         let spelling = (self.name != name).then_some(&self.name);
@@ -75,6 +75,7 @@ impl AppSpec {
     }
 }
 
+/// Rejects a claim name that occurs twice, in `claim` and `staff_claim` together.
 fn check_claim_names(attributes: &[(&str, Vec<String>)]) -> Result {
     let claims = attributes
         .iter()
