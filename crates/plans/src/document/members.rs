@@ -58,7 +58,7 @@ impl Members {
     /// Reads the lists of an entry. `whole_at` is the current time if the file sets `whole`, and
     /// `None` otherwise.
     pub(super) fn from_entry(entry: &GroupEntry, whole_at: Option<SystemTime>) -> Result<Self> {
-        let set = |names: &Option<Vec<String>>, normalize: fn(&str) -> String| {
+        let normalized = |names: &Option<Vec<String>>, normalize: fn(&str) -> String| {
             names
                 .as_ref()
                 .map(|all| all.iter().map(|name| normalize(name)).collect())
@@ -75,9 +75,9 @@ impl Members {
         // In a whole file, an omitted list of services or groups is an empty one.
         let empty_if_whole = || whole_at.map(|_| BTreeSet::new());
         Ok(Self {
-            users: set(&entry.members, stored_username),
-            services: set(&entry.member_services, stored_username).or_else(empty_if_whole),
-            groups: set(&entry.member_groups, name_key).or_else(empty_if_whole),
+            users: normalized(&entry.members, stored_username),
+            services: normalized(&entry.member_services, stored_username).or_else(empty_if_whole),
+            groups: normalized(&entry.member_groups, name_key).or_else(empty_if_whole),
             temporary: whole_at.map(|now| TemporaryLimits {
                 listed,
                 self_join_until: now + SELF_JOIN_MAX,
@@ -99,9 +99,9 @@ impl Members {
         }
         let stored = directory.get(Kind::Group, group);
         let current = CurrentMembers::by_name(client, directory, group).await?;
-        let to_add = self.users.iter().flatten();
-        let to_add = to_add.filter(|name| !is_permanent(&current.users, name));
-        check_confirmed(client, directory, to_add.cloned().collect())
+        let listed_users = self.users.iter().flatten();
+        let new_users = listed_users.filter(|name| !is_permanent(&current.users, name));
+        check_confirmed(client, directory, new_users.cloned().collect())
             .await
             .map_err(|error| error.context(&format!("group `{group}`")))?;
         let is_joinable =
@@ -122,6 +122,7 @@ impl Members {
             // A listed member whose membership expires is added again, as a permanent one.
             let missing = listed.iter().filter(|name| !is_permanent(&current, name));
             changes.add.extend(missing.map(to_member));
+            // An unlisted member is removed, unless it is a temporary one that may stay.
             let surplus = current.iter().filter(|(name, expiry)| {
                 let is_allowed = |expiry| self.allows_temporary(name, expiry, may_join);
                 !listed.contains(*name) && !expiry.is_some_and(is_allowed)
@@ -133,7 +134,8 @@ impl Members {
         Ok((changes, compared))
     }
 
-    /// Whether a temporary member may stay although the member list omits it.
+    /// Whether a temporary member may stay although the member list omits it. `may_join` is whether
+    /// it could have joined the group itself.
     fn allows_temporary(&self, name: &str, expiry: SystemTime, may_join: bool) -> bool {
         self.temporary.as_ref().is_none_or(|temporary| {
             let latest = temporary.listed.get(&name_key(name));
@@ -220,8 +222,10 @@ pub(super) fn permanent_members(members: &Expiries) -> impl Iterator<Item = &Str
         .map(|(name, _)| name)
 }
 
-/// Finds a path of nested groups from `start` back to itself. `member_groups` starts with the
-/// file's lists; those of other groups are read from the directory and cached in it.
+/// Searches depth-first for a path of nested groups from `start` back to itself.
+///
+/// `member_groups` maps a group's name to the groups in it. It starts with the file's lists; those
+/// of other groups are read from the directory and cached in it.
 pub(super) async fn find_cycle(
     client: &Client,
     directory: &Directory,

@@ -1,4 +1,4 @@
-//! Copies the groups, clients and providers of a realm, and keeps them up to date in later runs.
+//! Copies the groups, clients and providers of a Keycloak realm, and updates them in later runs.
 //!
 //! The *source* is the Keycloak realm, and a *record* is one of its groups, clients or providers.
 //! Each record becomes an *object* in the directory: a group or a service account. An *orphan* is
@@ -11,10 +11,8 @@
 //! **Invariant:** restrictions are sent first. If a record fails, its object is deactivated, the
 //! failure is reported, and the run continues.
 //!
-//! `formats/src/keycloak` translates the realm into records without I/O, and
+//! `formats/src/keycloak` translates the realm into a [`Site`] of records without I/O, and
 //! `cli/src/commands/import/keycloak` hands its users to the importer.
-//!
-//! `site` is the realm after that translation.
 
 mod baseline;
 mod groups;
@@ -47,7 +45,7 @@ use crate::{Change, Error, ErrorKind, Result, members::add_members, requests::en
 
 /// Baseline key for the object's name at the source.
 const NAME: &str = "name";
-/// Baseline key that marks an object as removed from the source.
+/// Baseline key that marks an object as removed from the source. Its value is always empty.
 const ORPHANED: &str = "gone";
 /// Attributes whose values must be unique among services.
 const UNIQUE: [AttributeNumber; 4] = [CLIENT_ALIAS, SAML_ENTITY, MACHINE_SUBJECT, MAIL];
@@ -138,7 +136,8 @@ impl<'a> Migration<'a> {
             .chain(&groups)
             .filter_map(Match::id)
             .collect();
-        // `rev` puts services before groups, because groups may grant access to them.
+        // `objects` sorts groups first. Reverse it to remove services before the groups that may
+        // grant access to them.
         let owned = directory
             .objects
             .iter()
@@ -230,11 +229,11 @@ impl<'a> Migration<'a> {
     ) -> Result<(), P::Error> {
         let site = self.site;
         // First take away what the source no longer grants, so that a run that stops early has
-        // already revoked it. `members` keeps the additions of each group for the last step.
-        let mut members = Vec::new();
+        // already revoked it. The additions are only planned here, and made in the last step.
+        let mut member_changes = Vec::new();
         for (group, matched) in site.groups().iter().zip(&self.groups) {
             let stored = self.stored(matched);
-            members.push(self.remove_members(Some(group), stored, client).await?);
+            member_changes.push(self.remove_members(Some(group), stored, client).await?);
         }
         self.remove_orphans(client, progress).await?;
         self.refresh(client).await?;
@@ -283,8 +282,9 @@ impl<'a> Migration<'a> {
             if is_unused_mfa_group && matched.id().is_none() {
                 continue;
             }
-            let member_change = (members[index] != MemberChanges::default())
-                .then(|| members::to_change(&members[index]));
+            let planned = &member_changes[index];
+            let member_change =
+                (*planned != MemberChanges::default()).then(|| members::to_change(planned));
             let result =
                 send_unless_skipped(matched, self.send_group(group, matched, client)).await;
             let result = result.map(|changes| changes.into_iter().chain(member_change).collect());
@@ -292,7 +292,7 @@ impl<'a> Migration<'a> {
                 .await?;
         }
         if !client.is_dry_run() {
-            self.add_members(&members, client, progress).await?;
+            self.add_members(&member_changes, client, progress).await?;
         }
         Ok(())
     }
@@ -339,37 +339,37 @@ impl<'a> Migration<'a> {
             let Some(stored) = self.directory.by_id(id) else {
                 continue;
             };
-            // An orphan is always deactivated first. If it is not deleted, that is reported as a
-            // failure.
-            let removal = async {
-                let object = self.deactivation(*kind, stored, DeactivationCause::Orphaned)?;
-                object
-                    .apply(client, &self.directory.schema, Some(stored))
-                    .await?;
-                let source_id = self.directory.text(stored, SOURCE_ID);
-                // The group of a role that all users or none have is not needed, so it is deleted
-                // even without `deletes`.
-                if self.options.deletes || self.site.has_spare_role(source_id) {
-                    return stored.delete(*kind, client).await;
-                }
-                let state = if *kind == Kind::Group {
-                    "has lost its Keycloak members and roles"
-                } else {
-                    "is disabled"
-                };
-                let why = format!(
-                    "Keycloak no longer has this {}, so it {state}; a run with --delete deletes it",
-                    kind.label()
-                );
-                Err(Error::new(ErrorKind::InvalidLine, why))
-            };
             let deletion = Difference::one_sided(Action::Delete, kind.label(), &stored.name);
-            match removal.await {
+            match self.remove_orphan(*kind, stored, client).await {
                 Ok(()) => progress.done(&deletion, None)?,
                 Err(error) => progress.failed(&stored.name, tolerate_record_error(error)?)?,
             }
         }
         Ok(())
+    }
+
+    /// Deactivates an orphan, and then deletes it. Returns an error if the options do not allow the
+    /// deletion, so that the admin learns of the object.
+    async fn remove_orphan(&self, kind: Kind, stored: &StoredObject, client: &Client) -> Result {
+        let object = self.deactivation(kind, stored, DeactivationCause::Orphaned)?;
+        object
+            .apply(client, &self.directory.schema, Some(stored))
+            .await?;
+        let source_id = self.directory.text(stored, SOURCE_ID);
+        // The group of a role that all users or none have is not needed, so it is deleted even
+        // without `deletes`.
+        if self.options.deletes || self.site.has_spare_role(source_id) {
+            return stored.delete(kind, client).await;
+        }
+        let state = match kind {
+            Kind::Group => "has lost its Keycloak members and roles",
+            Kind::Service => "is disabled",
+        };
+        let why = format!(
+            "Keycloak no longer has this {}, so it {state}; a run with --delete deletes it",
+            kind.label()
+        );
+        Err(Error::new(ErrorKind::InvalidLine, why))
     }
 
     /// The unique attributes to clear before a service is deleted, so that another client can use
@@ -383,8 +383,8 @@ impl<'a> Migration<'a> {
             .collect()
     }
 
-    /// Whether a client needs an id of a service that this run deletes, so that no dry run can
-    /// validate it.
+    /// Whether a client needs the name or a unique value of an orphan that this run deletes. A dry
+    /// run deletes nothing, so it cannot validate such a client.
     fn waits_for_deletion(&self, source: &keycloak::Client) -> bool {
         let orphans = self
             .orphans
@@ -438,10 +438,10 @@ impl<'a> Migration<'a> {
         };
         let matched = self.match_mut(section, index);
         let name = matched.name.clone();
-        let title = if kind == Kind::Group {
-            &name
-        } else {
-            &record.source_name
+        // Messages call a group by its name in Quorid, and other records by their Keycloak names.
+        let title = match kind {
+            Kind::Group => &name,
+            Kind::Service => &record.source_name,
         };
         for note in &record.notes {
             progress.warn(&format!("the {label} `{title}` {}", note.to_text(&name)));
@@ -460,24 +460,30 @@ impl<'a> Migration<'a> {
             }
             Err(error) => tolerate_record_error(error)?,
         };
-        // The record has failed. Deactivate its object, so that it keeps no access that the source
-        // may have revoked.
-        let mut outcome = "is left out";
-        if let Some(id) = matched.id().map(str::to_owned) {
-            let directory = Directory::read(client).await?;
-            if let Some(stored) = directory.by_id(&id) {
-                let object = self.deactivation(kind, stored, DeactivationCause::Failed)?;
-                self.send(&object, Some(stored), client).await?;
+        let outcome = match matched.id().map(str::to_owned) {
+            Some(id) => {
+                self.deactivate_failed(kind, &id, client).await?;
+                match kind {
+                    Kind::Group => "grants nothing until a later run can update it",
+                    Kind::Service => "is disabled until a later run can update it",
+                }
             }
-            outcome = if kind == Kind::Group {
-                "grants nothing until a later run can update it"
-            } else {
-                "is disabled until a later run can update it"
-            };
-        }
+            None => "is left out",
+        };
         let context = format!("the {label} `{title}` {outcome}");
         progress.failed(&name, error.clone().context(&context))?;
         self.match_mut(section, index).state = State::Skipped(error);
+        Ok(())
+    }
+
+    /// Deactivates the object of a failed record, so that it keeps no access that the source may
+    /// have revoked. Reads it again, because some of the record's requests may have changed it.
+    async fn deactivate_failed(&self, kind: Kind, id: &str, client: &Client) -> Result {
+        let directory = Directory::read(client).await?;
+        if let Some(stored) = directory.by_id(id) {
+            let object = self.deactivation(kind, stored, DeactivationCause::Failed)?;
+            self.send(&object, Some(stored), client).await?;
+        }
         Ok(())
     }
 

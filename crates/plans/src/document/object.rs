@@ -1,4 +1,6 @@
 //! The desired state of a group or service account, and the requests that apply it.
+//!
+//! A variable named `row` is the definition of an attribute in the schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -128,7 +130,8 @@ impl Object {
         directory.get(self.kind, &self.name)
     }
 
-    /// The names of the stored attributes that the entry leaves out, each with whether it stays.
+    /// The names of the stored attributes that the entry leaves out, each with `true` if it is kept
+    /// and `false` if it is removed.
     pub(super) fn omitted<'a>(
         &'a self,
         schema: &'a Schema,
@@ -137,11 +140,13 @@ impl Object {
         let current = stored.into_iter().flat_map(|stored| &stored.attributes);
         current.filter_map(|(name, values)| {
             let row = schema.by_name(name).ok()?;
+            // Only an attribute that the `attributes` table accepts (`is_listed`) can be omitted.
             let is_omitted = is_listed(row)
                 && !self.attributes.contains_key(name)
                 && !self.keyed.contains(builtin_name(row))
                 && !comparable(row, Some(values)).is_empty();
-            is_omitted.then(|| (name, !self.is_whole || KEPT.contains(&builtin_name(row))))
+            let is_kept = !self.is_whole || KEPT.contains(&builtin_name(row));
+            is_omitted.then_some((name, is_kept))
         })
     }
 

@@ -23,7 +23,7 @@ use quorid_directory::{Schema, provisioning::Protocol};
 use self::{entries::Spec, identities::IdentityChange, leftovers::Leftovers};
 use super::{
     difference::{Action, Difference},
-    directory::{Directory, Kind, is_reference},
+    directory::{Directory, Kind, StoredObject, is_reference},
     file::Document,
     members,
     object::Object,
@@ -128,11 +128,11 @@ impl<'a> Plan<'a> {
         let mut specs = entries::read(document, &options, &schema, &directory, client).await?;
         identities.extend(identities::find_restores(&specs, document, &directory, client).await?);
         let mut unlisted = leftovers::unlisted(&specs, &directory);
-        let owned = unlisted.extract_if(.., |(_, stored)| {
-            options.prunes && Some(directory.owner(stored)) == document.managed_by.as_deref()
+        let to_prune = unlisted.extract_if(.., |(_, stored)| {
+            options.prunes && is_owned(document, &directory, stored)
         });
         let mut pruned = Vec::new();
-        for (kind, stored) in owned.collect::<Vec<_>>() {
+        for (kind, stored) in to_prune.collect::<Vec<_>>() {
             let deletion = leftovers::deletion(kind, stored, &directory, client).await?;
             pruned.push((kind, deletion));
         }
@@ -141,7 +141,8 @@ impl<'a> Plan<'a> {
         let planned = planned_names(&specs, &identities, &prerequisites, &directory);
         let apps = Batch::new(&document.app, mode(document), planned, client, files).await?;
         for spec in &mut specs {
-            spec.complete(&apps, &absent);
+            spec.exclude_app_attributes(&apps);
+            spec.drop_absent_users(&absent);
         }
 
         // Record what the run leaves alone, and compare the remaining parts.
@@ -188,10 +189,11 @@ impl<'a> Plan<'a> {
         self.follow_rule(client, object, &mut members).await?;
         let directory = &self.directory;
         let stored = object.stored(directory);
-        let stored_app = if spec.label == "app" { stored } else { None };
+        let stored_app = if spec.is_app() { stored } else { None };
         let mut secrets = Secrets::read(client, stored_app, object.secret.as_ref()).await?;
-        // Only `outdated` secrets are revoked. An entry without a secret revokes none, and a whole
-        // entry with a secret revokes all others.
+        // The run revokes the `outdated` secrets (so far, those that a file supplied earlier), and
+        // keeps the `generated` ones. An entry without a secret revokes none, and a whole entry
+        // with a secret revokes all others.
         if object.secret.is_none() {
             secrets.generated.append(&mut secrets.outdated);
         } else if object.is_whole {
@@ -291,8 +293,7 @@ impl<'a> Plan<'a> {
         self.absent.iter()
     }
 
-    /// Whether an entry refers to a deleted object, which the server cannot validate until it is
-    /// restored.
+    /// Whether the run restores this object. The server cannot validate its entry until then.
     fn is_restored(&self, object: &Object) -> bool {
         self.identities.iter().any(|identity| {
             identity.difference.action == Action::Restore
@@ -337,6 +338,7 @@ impl<'a> Plan<'a> {
     pub async fn validate(&self, client: &Client) -> Result {
         self.sources.validate(client).await?;
         let client = client.dry_run();
+        // The server does not know the attributes that the file adds to the schema yet.
         let added = site::added_attributes(&self.prerequisites);
         for step in &self.objects {
             let object = &step.spec.object;
@@ -382,13 +384,13 @@ impl<'a> Plan<'a> {
         self.execute_objects(client).await?;
         for step in &self.objects {
             // `execute_apps` reports the apps.
-            if step.spec.label != "app" {
+            if !step.spec.is_app() {
                 progress.done(&step.difference, None)?;
             }
         }
         self.execute_apps(client, progress).await?;
-        // Remove these members only now, so that users who move to an app's new group keep their
-        // sessions.
+        // `execute_objects` has postponed the removal of members who also join another group. Do
+        // it now, so that users who move to an app's new group keep their sessions.
         let joining = self.added_members();
         self.remove_members(client, |member| joining.contains(&member.to_string()))
             .await?;
@@ -507,8 +509,8 @@ impl<'a> Plan<'a> {
                 Err(error) => return progress.failed(name, error),
             };
             let mut steps = self.objects.iter();
-            let step = steps
-                .find(|step| step.spec.label == "app" && name_key(&step.difference.name) == *name);
+            let step =
+                steps.find(|step| step.spec.is_app() && name_key(&step.difference.name) == *name);
             // An app without a step is reported only if it got a new secret.
             let changes = secret.iter().map(|_| Change::without_values("secret"));
             let only_secret = Difference::changed("app", name, changes.collect());
@@ -537,6 +539,11 @@ impl<'a> Plan<'a> {
         });
         changes
     }
+}
+
+/// Whether the object has the document's `managed_by`. A document without one owns nothing.
+fn is_owned(document: &Document, directory: &Directory, stored: &StoredObject) -> bool {
+    document.managed_by.as_deref() == Some(directory.owner(stored))
 }
 
 fn mode(document: &Document) -> Mode {

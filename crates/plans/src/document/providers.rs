@@ -28,6 +28,7 @@ impl ProviderUpdate {
             .unwrap_or_default();
         let new = settings(entry, &old)?;
         let secret = entry.secret.clone();
+        // Empty if no secret is stored.
         let fingerprint = stored.map_or("", |provider| &provider.secret_fingerprint);
         // A client id needs a secret, and the stored one is never sent to another issuer.
         let can_keep_secret = !fingerprint.is_empty() && old.issuer == new.issuer;
@@ -49,11 +50,11 @@ impl ProviderUpdate {
             .map(|((name, before), (_, after))| Change::between(name, &before, &after))
             .filter(|change| !change.old.is_empty() || !change.new.is_empty())
             .collect();
-        // Compare the keys as JSON, so that formatting is no change.
-        let keys = |text: &str| {
+        // Compare the provider's public keys as JSON, so that formatting is no change.
+        let as_json = |text: &str| {
             serde_json::from_str::<serde_json::Value>(text).map_err(|_| text.to_owned())
         };
-        if keys(&old.keys) != keys(&new.keys) {
+        if as_json(&old.keys) != as_json(&new.keys) {
             changes.push(Change::without_values("provider_keys"));
         }
         changes.extend(secret.as_ref().map(|_| Change::without_values("secret")));
@@ -76,7 +77,7 @@ pub(super) fn has_provider_key(attribute: &str) -> bool {
     attribute.starts_with("provider_") || attribute == "app_name"
 }
 
-/// The settings as the values of their attributes, without the keys.
+/// The settings as the values of their attributes, without the provider's public keys.
 fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
     let one = |text: &str| -> Vec<_> { non_default(text.to_owned()).into_iter().collect() };
     [
@@ -125,6 +126,7 @@ fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<Provider
         .tenant
         .as_deref()
         .map_or_else(|| text(&entry.issuer), Preset::tenant_issuer);
+    // Unless the entry names a preset, derive it from the issuer, or else from the provider's name.
     let preset = match &entry.preset {
         Some(name) => Preset::parse(name).ok_or_else(|| {
             Error::input(

@@ -1,7 +1,8 @@
-//! Three-way merge between the source, the values that the last run set, and the directory.
+//! Three-way merge of an attribute's values. The two sides are the source (Keycloak) and the
+//! directory, and their common base is what the last run of the migration has set.
 //!
-//! The last run's values are stored as digests in `migrated_values`, which is updated in the same
-//! request as the values.
+//! That *baseline* is stored as digests in the object's `migrated_values`, which is updated in the
+//! same request as the values.
 
 use std::collections::BTreeSet;
 
@@ -61,6 +62,7 @@ impl Baseline {
         let added_by_admin = stored
             .iter()
             .filter(|value| !self.has(key, value) && !source.contains(value));
+        // The source's values come first, so they win if only one value is allowed.
         let limit = if is_single { 1 } else { usize::MAX };
         from_source
             .chain(added_by_admin)

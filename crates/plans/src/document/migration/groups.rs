@@ -1,4 +1,7 @@
 //! Sends the groups of a migration, and their members that are groups or clients.
+//!
+//! The *source* is the Keycloak realm. A group's *baseline* lists the values and members that the
+//! last run has set in it, as opposed to those of an admin.
 
 use std::collections::BTreeSet;
 
@@ -66,9 +69,8 @@ impl Migration<'_> {
             let previous = self.baseline(stored);
             let current = CurrentMembers::read(client, &self.directory, &stored.id).await?;
             let groups = current.groups.keys().map(|name| (Kind::Group, name));
-            for (kind, name) in
-                groups.chain(current.services.keys().map(|name| (Kind::Service, name)))
-            {
+            let services = current.services.keys().map(|name| (Kind::Service, name));
+            for (kind, name) in groups.chain(services) {
                 let Some(member) = self.directory.get(kind, name) else {
                     continue;
                 };
@@ -89,6 +91,7 @@ impl Migration<'_> {
                 change_members(client, &stored.id, changes.clone()).await?;
             }
         }
+        // Plan to add each member that the group does not have yet, once.
         let mut seen = BTreeSet::new();
         for Member { kind, matched, .. } in source_members {
             let is_current = matched.id().is_some_and(|id| current_ids.contains(id));
@@ -99,6 +102,7 @@ impl Migration<'_> {
         Ok(changes)
     }
 
+    /// Sends a group's attributes and baseline, but not its members. Returns the changes.
     pub(super) async fn send_group(
         &self,
         source: &Group,
@@ -106,11 +110,9 @@ impl Migration<'_> {
         client: &Client,
     ) -> Result<Vec<Change>> {
         let stored = self.stored(matched);
-        let previous = stored.map(|stored| {
-            self.baseline(stored)
-                .unwrap_or_else(|| self.legacy_grants(stored))
-        });
+        let previous = stored.map(|stored| self.baseline_or_legacy_grants(stored));
         let mut spec = Spec::new(Kind::Group, &matched.name, &source.record);
+        // A grant, `CLIENT:ROLE`, gives the group's members a role in that client.
         let mut grants = Vec::new();
         for (index, role) in &source.grants {
             let app = &self.clients[*index];

@@ -110,7 +110,8 @@ impl<'a> Matcher<'a> {
     }
 
     /// Version 0.3 stored no source ids, so its groups are matched by name. Marks a name as
-    /// ambiguous if the export has another group of that name that is missing from the directory.
+    /// ambiguous if the export has another group of that name that is missing from the directory:
+    /// the stored group could then stand for either of them.
     pub(super) fn mark_ambiguous_names(&mut self, groups: &[Group]) {
         let new = groups
             .iter()
@@ -122,7 +123,8 @@ impl<'a> Matcher<'a> {
             .collect();
     }
 
-    /// Matches a record by its source id, or else by its name.
+    /// Matches a record to its object, or to a new one. The record is skipped if it is a duplicate,
+    /// or if its object has another owner or was deleted by an admin.
     pub(super) fn find(&mut self, section: Section, record: &Record) -> Match {
         let kind = section.kind();
         let is_provider = section == Section::Providers;
@@ -134,24 +136,9 @@ impl<'a> Matcher<'a> {
             return skipped(Error::input("its ID appears twice in the export"));
         }
         let directory = self.directory;
-        let same_name = directory.get(kind, &record.name);
-        // An object without a source id is matched by name: versions before 0.4 stored no ids, and
-        // an admin can hand an object to the migration.
-        let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&name_key(&record.name));
-        let without_source_id = same_name
-            .filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
-        // An object of another owner is matched too, so that the check below reports the conflict.
-        let of_other_owner = same_name.filter(|stored| directory.owner(stored) != self.owner);
-        let by_id = self.by_source.get(&(kind, record.source_id.as_str()));
-        let by_name = without_source_id
-            .or(of_other_owner)
-            .map(|stored| Candidate {
-                stored,
-                is_deleted: false,
-            });
-        let Some(Candidate { stored, is_deleted }) = by_id.copied().or(by_name) else {
+        let Some(Candidate { stored, is_deleted }) = self.candidate(kind, record) else {
             return Match {
-                name: self.free_name(kind, record),
+                name: self.reserve_name(kind, record),
                 state: State::New,
             };
         };
@@ -175,13 +162,14 @@ impl<'a> Matcher<'a> {
         }
         // Follow a rename only if the name has changed at the source since the last run, so that a
         // name chosen by an admin stays. Never rename a provider: users' links refer to it by name.
+        // Without a baseline, the earlier name at the source is unknown, so nothing is renamed.
         let is_renamed = !is_provider
             && !baseline_text.is_empty()
             && !baseline.has(NAME, &record.source_name)
             && name_key(&stored.name) != name_key(&record.name);
         Match {
             name: if is_renamed {
-                self.free_name(kind, record)
+                self.reserve_name(kind, record)
             } else {
                 stored.name.clone()
             },
@@ -193,18 +181,38 @@ impl<'a> Matcher<'a> {
         }
     }
 
+    /// The object with the record's source id, or else one with its name.
+    fn candidate(&self, kind: Kind, record: &Record) -> Option<Candidate<'a>> {
+        let directory = self.directory;
+        let same_name = directory.get(kind, &record.name);
+        // An object without a source id is matched by name: versions before 0.4 stored no ids, and
+        // an admin can hand an object to the migration.
+        let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&name_key(&record.name));
+        let without_source_id = same_name
+            .filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
+        // An object of another owner is matched too, so that `find` reports the conflict.
+        let of_other_owner = same_name.filter(|stored| directory.owner(stored) != self.owner);
+        let by_id = self.by_source.get(&(kind, record.source_id.as_str()));
+        let by_name = without_source_id
+            .or(of_other_owner)
+            .map(|stored| Candidate {
+                stored,
+                is_deleted: false,
+            });
+        by_id.copied().or(by_name)
+    }
+
     /// Reserves the record's name, with a number appended if it is taken.
-    fn free_name(&mut self, kind: Kind, record: &Record) -> String {
-        // Finding a free name also reserves it.
-        let is_free = |name: &String| self.taken.insert((kind, name_key(name)));
+    fn reserve_name(&mut self, kind: Kind, record: &Record) -> String {
+        let try_reserve = |name: &String| self.taken.insert((kind, name_key(name)));
         let free = match kind {
-            Kind::Group => numbered(&record.name).find(is_free),
+            Kind::Group => numbered(&record.name).find(try_reserve),
             Kind::Service => {
                 let others = (2..).map(|number| format!("{}-{number}", record.name));
                 [record.name.clone()]
                     .into_iter()
                     .chain(others)
-                    .find(is_free)
+                    .find(try_reserve)
             }
         };
         free.expect("the numbers do not end")

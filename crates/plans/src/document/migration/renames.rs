@@ -1,5 +1,8 @@
 //! Removes the old client ids of renamed clients, so that the ids stop working and can be reused.
 //!
+//! A Keycloak client is stored as a service account. Its client id is the account's username, or
+//! else an additional id in `client_alias` or `saml_entity`. A variable `client` is the API client.
+//!
 //! An object's *baseline* lists the values that the last run has set in it.
 
 use quorid_api::{AccountName, AttributeEdit, Client};
@@ -30,8 +33,8 @@ impl Migration<'_> {
         (!previous.has(NAME, &self.site.clients[index].record.source_name)).then_some(stored)
     }
 
-    /// Gives a client its new username, if it was renamed. The new client id is set later, with the
-    /// other attributes.
+    /// If Keycloak has changed a client's id, removes its additional ids and gives it the username
+    /// that was matched, which may be the same. `send_client` sets the new additional ids later.
     pub(super) async fn rename(
         &mut self,
         index: usize,
@@ -73,7 +76,7 @@ impl Migration<'_> {
         self.send(&object, Some(stored), client).await.map(drop)
     }
 
-    /// Updates grants, which refer to a client by username. Grants added by an admin are renamed.
+    /// Updates grants, which have the form `USERNAME:ROLE`. Grants added by an admin are renamed.
     /// The migration's own are removed, and set again later in the run.
     async fn move_grants(&self, old: &str, new: &str, client: &Client) -> Result {
         let prefix = format!("{old}:");
@@ -83,14 +86,18 @@ impl Migration<'_> {
                 continue;
             }
             let mut next_baseline = self.baseline(group).unwrap_or_default();
-            let moved = grants
-                .iter()
-                .filter_map(|value| match value.strip_prefix(&prefix) {
-                    Some(_) if next_baseline.remove(default_name(GRANTS), value) => None,
-                    Some(role) => Some(format!("{new}:{role}")),
-                    None => Some(value.clone()),
-                });
-            let values = Values::from([(GRANTS, moved.collect())]);
+            let mut moved = Vec::new();
+            for value in grants {
+                let Some(role) = value.strip_prefix(&prefix) else {
+                    moved.push(value.clone());
+                    continue;
+                };
+                let was_set_by_run = next_baseline.remove(default_name(GRANTS), value);
+                if !was_set_by_run {
+                    moved.push(format!("{new}:{role}"));
+                }
+            }
+            let values = Values::from([(GRANTS, moved)]);
             let object = self.object(Kind::Group, &group.name, values, &next_baseline)?;
             self.send(&object, Some(group), client).await?;
         }

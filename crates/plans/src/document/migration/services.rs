@@ -12,7 +12,12 @@ use quorid_directory::{
 };
 use quorid_formats::keycloak::{self, Provider, Secret};
 
-use super::{Migration, baseline::Baseline, matching::Match, values::Spec};
+use super::{
+    Migration,
+    baseline::Baseline,
+    matching::Match,
+    values::{Spec, has_new_restriction},
+};
 use crate::{
     Change, Result,
     document::{
@@ -51,7 +56,13 @@ impl Migration<'_> {
         {
             spec.values.insert(CLIENT_ALIAS, vec![alias.clone()]);
         }
-        spec.apply_restrictions(source, &mut previous);
+        spec.apply_restrictions(source);
+        // A new restriction overrides an admin who has enabled the client: without `disabled` in
+        // the baseline, the merge takes it for a new value of the source, and sets it again.
+        if has_new_restriction(source, &previous) {
+            previous.remove(default_name(DISABLED), "true");
+        }
+        // Warn about what affects access: restrictions, and redirect URIs that are kept.
         let was_disabled = stored.is_some_and(|stored| self.directory.is_set(stored, DISABLED));
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
@@ -116,7 +127,8 @@ impl Migration<'_> {
         if !client.is_dry_run()
             && let Some(mut request) = secrets.addition(name, secret.as_ref())
         {
-            request.lifetime_s = lifetime_s;
+            // The API takes 0 for a secret that never expires.
+            request.lifetime_s = lifetime_s.unwrap_or(0);
             request.allow_short = self.options.allows_short_secrets;
             client.import_client_secret_with(request).await?;
         }
@@ -124,7 +136,7 @@ impl Migration<'_> {
     }
 
     /// Decides which secrets are added and revoked. Returns the lifetime of a new one in seconds,
-    /// or 0 if it never expires.
+    /// if it expires.
     ///
     /// In `secrets`, `current` is the stored secret that equals Keycloak's, the `outdated` ones
     /// will be revoked, and `is_missing` means that Keycloak's will be imported.
@@ -135,7 +147,7 @@ impl Migration<'_> {
         previous: &Baseline,
         name: &str,
         warnings: &mut Vec<String>,
-    ) -> u64 {
+    ) -> Option<u64> {
         // An admin has replaced the migrated secret with a generated one.
         let is_replaced = !secrets.generated.is_empty()
             && secrets.outdated.is_empty()
@@ -143,22 +155,23 @@ impl Migration<'_> {
         let (text, expiry_s) = match &source.secret {
             Secret::Known(text, expiry_s) if !is_replaced => (text, *expiry_s),
             // The client no longer has a secret, so the `outdated` ones are revoked.
-            Secret::None => return 0,
+            Secret::None => return None,
             Secret::Known(..) | Secret::Hidden => {
-                // There is no secret to import, so add and revoke nothing.
+                // The secret was replaced, or the export hides it: add and revoke nothing.
                 *secrets = Secrets::default();
-                return 0;
+                return None;
             }
         };
         let unix_time = self.options.now.duration_since(UNIX_EPOCH);
         let now_s = unix_time.unwrap_or_default().as_secs();
-        let was_accepted = secrets.current.is_some();
+        let was_stored = secrets.current.is_some();
         let expiry = expiry_s.unwrap_or_default().to_string();
         let has_expired = expiry_s.is_some_and(|expiry_s| expiry_s <= now_s);
-        // Only a run records the token format. A reconstructed baseline has neither that nor the
-        // expiry, so a stored expiry may be an admin's.
-        let was_recorded = previous.has(default_name(TOKEN_FORMAT), KEYCLOAK);
-        let had_expiry = was_recorded && secrets.has_expiry;
+        // If Keycloak has no expiry, remove a stored one only if a run has recorded the baseline.
+        // A baseline that was reconstructed for version 0.3 has no expiry either way, so a stored
+        // one may be an admin's. Only a recorded baseline has the token format.
+        let is_baseline_recorded = previous.has(default_name(TOKEN_FORMAT), KEYCLOAK);
+        let had_expiry = is_baseline_recorded && secrets.has_expiry;
         let expiry_changed =
             !previous.has(SECRET_EXPIRY, &expiry) && (expiry_s.is_some() || had_expiry);
         // Revoke the stored secret. Unless it has expired, import it again with its new expiry.
@@ -171,10 +184,13 @@ impl Migration<'_> {
                 "needs a new secret, because the original has expired: quorid app secret {name}"
             ));
         } else if !PresentedToken::can_be_chosen(text) {
+            // A weak secret is imported only with `--short-secrets`. A stored one stays, unless it
+            // was revoked above.
             let min_chars = PresentedToken::CHOSEN_CHARS_MIN;
-            let is_kept =
-                self.options.allows_short_secrets || (was_accepted && !secrets.is_missing);
-            secrets.is_missing &= is_kept;
+            let is_kept = self.options.allows_short_secrets || (was_stored && !secrets.is_missing);
+            if !is_kept {
+                secrets.is_missing = false;
+            }
             warnings.push(if is_kept {
                 format!("has a secret that can be guessed; replace it soon: quorid app secret {name}")
             } else {
@@ -182,7 +198,7 @@ impl Migration<'_> {
                     secret {name}; or keep it with --short-secrets")
             });
         }
-        expiry_s.map_or(0, |expiry_s| expiry_s.saturating_sub(now_s))
+        expiry_s.map(|expiry_s| expiry_s.saturating_sub(now_s))
     }
 
     /// Sends a provider. Admins may later change whom it admits and whether it creates accounts, so
@@ -201,14 +217,14 @@ impl Migration<'_> {
         let mut spec = Spec::new(Kind::Service, &matched.name, &source.record);
         let admission = format!("{} {}", settings.issuer, settings.admits.join(" "));
         spec.facts.add(ADMISSION, &admission);
-        let is_unchanged = previous
+        let is_same_admission = previous
             .as_ref()
             .is_none_or(|previous| previous.has(ADMISSION, &admission));
         let stored_settings = current
             .as_ref()
             .and_then(|provider| provider.settings.clone());
         let kept =
-            stored_settings.filter(|kept| kept.client_id == settings.client_id && is_unchanged);
+            stored_settings.filter(|old| old.client_id == settings.client_id && is_same_admission);
         let entry = ProviderEntry {
             secret: Some(Password::from(source.secret.as_str())),
             ..kept.unwrap_or(settings).into()

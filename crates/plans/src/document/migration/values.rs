@@ -1,4 +1,5 @@
-//! The attributes that a run gives to a group or a service.
+//! The attributes that a run gives to a group or a service: a three-way merge of the record in
+//! Keycloak (the *source*), the stored object, and what the last run has set.
 //!
 //! An object's *baseline* lists the values that a run has set in it, so that the next run can tell
 //! them from an admin's. `previous` is the last run's baseline, and `next` is this run's.
@@ -60,23 +61,28 @@ impl<'a> Spec<'a> {
         }
     }
 
-    /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an admin
-    /// who has enabled it.
-    pub(super) fn apply_restrictions(&mut self, client: &Client, previous: &mut Baseline) {
-        let disabled = client.is_disabled.then(|| "disabled".to_owned());
-        let restrictions = client
-            .restrictions
-            .iter()
-            .map(|reason| format!("{reason} {}", client.rules));
-        for reason in &restrictions.chain(disabled).collect::<Vec<_>>() {
+    /// Disables a client that Keycloak has disabled or restricts, and records the reasons.
+    pub(super) fn apply_restrictions(&mut self, client: &Client) {
+        for reason in reasons_to_disable(client) {
             self.values.insert(DISABLED, vec!["true".to_owned()]);
-            self.facts.add(RESTRICTION, reason);
-            if !previous.has(RESTRICTION, reason) {
-                // The merge then treats `disabled` as a new value of the source, and sets it again.
-                previous.remove(default_name(DISABLED), "true");
-            }
+            self.facts.add(RESTRICTION, &reason);
         }
     }
+}
+
+/// Whether there is a reason to disable the client that the last run has not recorded.
+pub(super) fn has_new_restriction(client: &Client, previous: &Baseline) -> bool {
+    reasons_to_disable(client).any(|reason| !previous.has(RESTRICTION, &reason))
+}
+
+/// The reasons as the baseline records them. `client.rules` holds digests of the Keycloak flows and
+/// policies behind the restrictions, so a change of those makes each restriction a new one.
+fn reasons_to_disable(client: &Client) -> impl Iterator<Item = String> {
+    let disabled = client.is_disabled.then(|| "disabled".to_owned());
+    let restrictions = client.restrictions.iter();
+    restrictions
+        .map(|reason| format!("{reason} {}", client.rules))
+        .chain(disabled)
 }
 
 impl Migration<'_> {
@@ -95,8 +101,8 @@ impl Migration<'_> {
         let mut baseline = Baseline::default();
         let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();
         for attribute in [PUBLIC_CLIENT, ASKS_CONSENT, REDIRECT_URI] {
-            // Leaving the URIs out of the baseline makes them count as an admin's, so they are
-            // kept.
+            // An admin may have added URIs that Keycloak's patterns match. Left out of the
+            // baseline, all URIs count as an admin's, and are kept.
             if attribute == REDIRECT_URI && has_patterns {
                 continue;
             }
@@ -107,20 +113,24 @@ impl Migration<'_> {
         baseline
     }
 
-    /// Reconstructs the baseline of a group from version 0.3: the `grants` that give its role to a
-    /// migrated client.
-    pub(super) fn legacy_grants(&self, stored: &StoredObject) -> Baseline {
+    /// The stored baseline. For a group from version 0.3, reconstructs it from the `grants` that
+    /// give the group's role to a migrated client.
+    pub(super) fn baseline_or_legacy_grants(&self, stored: &StoredObject) -> Baseline {
+        if let Some(baseline) = self.baseline(stored) {
+            return baseline;
+        }
         let mut baseline = Baseline::default();
-        for value in self.directory.values(stored, GRANTS) {
-            if let Some((client, role)) = value.split_once(':')
-                && self
-                    .directory
-                    .get(Kind::Service, client)
-                    .is_some_and(|client| self.owns(client))
-                && stored.name.starts_with("role:")
-                && stored.name.ends_with(&format!(":{role}"))
-            {
-                baseline.add(default_name(GRANTS), value);
+        for grant in self.directory.values(stored, GRANTS) {
+            // A grant is `CLIENT:ROLE`. The group of a role is `role:ROLE` or `role:CLIENT:ROLE`.
+            let Some((client, role)) = grant.split_once(':') else {
+                continue;
+            };
+            let service = self.directory.get(Kind::Service, client);
+            let is_migrated_client = service.is_some_and(|service| self.owns(service));
+            let is_group_of_role =
+                stored.name.starts_with("role:") && stored.name.ends_with(&format!(":{role}"));
+            if is_migrated_client && is_group_of_role {
+                baseline.add(default_name(GRANTS), grant);
             }
         }
         baseline
@@ -158,14 +168,11 @@ impl Migration<'_> {
         stored: &StoredObject,
         cause: DeactivationCause,
     ) -> Result<Object> {
-        let mut next = self
-            .baseline(stored)
-            .unwrap_or_else(|| self.legacy_grants(stored));
-        let mut values = Values::new();
-        let is_orphan = cause == DeactivationCause::Orphaned;
-        if is_orphan {
-            values = self.released_values(stored);
-        }
+        let mut next = self.baseline_or_legacy_grants(stored);
+        let mut values = match cause {
+            DeactivationCause::Orphaned => self.released_values(stored),
+            DeactivationCause::Failed => Values::new(),
+        };
         if kind == Kind::Group {
             // Merging with an empty source removes all values that a run has set. The MFA
             // requirement is left unchanged, because it is a restriction.
@@ -175,19 +182,23 @@ impl Migration<'_> {
             values.insert(DISABLED, vec!["true".to_owned()]);
             next.add(default_name(DISABLED), "true");
         }
-        // Drop the removed values from the baseline. Otherwise the next run would take them for an
-        // admin's removals, and not set them again.
-        for (attribute, kept) in &values {
+        self.forget_removed(stored, &values, &mut next);
+        if cause == DeactivationCause::Orphaned {
+            next.add(ORPHANED, "");
+        }
+        self.object(kind, &stored.name, values, &next)
+    }
+
+    /// Drops the stored values that `new_values` removes from the baseline. Otherwise the next run
+    /// would take them for an admin's removals, and not set them again.
+    fn forget_removed(&self, stored: &StoredObject, new_values: &Values, next: &mut Baseline) {
+        for (attribute, kept) in new_values {
             for value in self.directory.values(stored, *attribute) {
                 if *attribute != DISABLED && !kept.contains(value) {
                     next.remove(default_name(*attribute), value);
                 }
             }
         }
-        if is_orphan {
-            next.add(ORPHANED, "");
-        }
-        self.object(kind, &stored.name, values, &next)
     }
 
     /// The attributes that differ from the stored ones after the merge.
@@ -198,7 +209,7 @@ impl Migration<'_> {
             let current =
                 stored.map_or(&[][..], |stored| self.directory.values(stored, row.number));
             let mut values = previous.merge(&row.name, from_source, current, row.values_max == 1);
-            // An empty list would allow all flows.
+            // An empty list would allow all flows, so use the source's instead.
             if row.number == CLIENT_FLOW && values.is_empty() && !current.is_empty() {
                 values = from_source.to_vec();
             }

@@ -64,7 +64,8 @@ pub(super) async fn references(
             }
         }
     }
-    // `directory` has no users, so collect their names, and look them up afterwards.
+    // `directory` has no users, so collect their names, each with the place of an entry that uses
+    // it, and look them up afterwards.
     let mut users = BTreeMap::new();
     for Spec { object, .. } in specs {
         let members = &object.members;
@@ -84,6 +85,7 @@ pub(super) async fn references(
             .attributes
             .get(directory.names.by_number(FOLLOWS_CLAIM));
         for claim in claims.into_iter().flatten() {
+            // The value starts with the provider's name and a colon.
             let Some((provider, _)) = claim.split_once(':') else {
                 continue;
             };
@@ -109,12 +111,14 @@ pub(super) async fn references(
             }
             users.insert(name, place);
         }
+        // A `Reference` names an account. If that is not a service, it must be a user.
         for name in values_with_syntax(AttributeSyntax::Reference) {
             if !exists(Kind::Service, name) {
                 users.insert(name, place);
             }
         }
     }
+    // Each lookup yields the name if the user does not exist and the file sets `whole`.
     let lookups = stream::iter(users).map(async |(name, place)| {
         let result = client
             .get_account(&AccountName::Login(name.clone()), Read::Linearizable)

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use quorid_api::{AccountName, Client, MemberName, Read};
 use quorid_directory::{AttributeNumber, DISABLED, ROLE, Role, provisioning::exceeds_threshold};
 
-use super::{Plan, Step};
+use super::{Plan, Step, is_owned};
 use crate::{
     Result,
     document::{
+        difference::Difference,
         directory::{Kind, StoredObject},
         members::{self, CurrentMembers, permanent_members},
     },
@@ -20,8 +21,10 @@ impl Plan<'_> {
     /// certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
         let mut dangers = self.mass_removals();
-        let before = self.admins(client, None).await?;
-        let after = self.admins(client, Some(&self.objects)).await?;
+        let before = self.admins_after(&[], &[], client).await?;
+        let after = self
+            .admins_after(&self.objects, &self.pruned, client)
+            .await?;
         if let Some(caller) = caller.filter(|name| before.contains(*name) && !after.contains(*name))
         {
             dangers.push(format!(
@@ -37,12 +40,13 @@ impl Plan<'_> {
         Ok(dangers)
     }
 
+    /// Warns if the run removes more than ten objects or memberships, and more than a fifth of them
+    /// (`exceeds_threshold`), or if it deletes all of several owned objects.
     fn mass_removals(&self) -> Vec<String> {
         let mut mass_removals = Vec::new();
-        let owner = self.document.managed_by.as_deref();
         let objects = self.directory.objects.values();
         let owned = objects
-            .filter(|stored| Some(self.directory.owner(stored)) == owner)
+            .filter(|stored| is_owned(self.document, &self.directory, stored))
             .count();
         let deleted = self.pruned.len();
         if exceeds_threshold(deleted as u64, owned as u64) || (deleted > 1 && deleted == owned) {
@@ -64,17 +68,18 @@ impl Plan<'_> {
         mass_removals
     }
 
-    /// The usernames of the admins: now if `steps` is `None`, or else after these steps and the
-    /// deletions.
-    async fn admins(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
-        // Planned deletions count only for the state after the run.
+    /// The usernames of the admins after these steps and deletions. Without any, the current ones.
+    async fn admins_after(
+        &self,
+        steps: &[Step],
+        pruned: &[(Kind, Difference)],
+        client: &Client,
+    ) -> Result<BTreeSet<String>> {
         let is_deleted = |kind, name: &str| {
-            steps.is_some()
-                && self.pruned.iter().any(|(pruned_kind, deletion)| {
-                    *pruned_kind == kind && name_key(&deletion.name) == name_key(name)
-                })
+            pruned.iter().any(|(pruned_kind, deletion)| {
+                *pruned_kind == kind && name_key(&deletion.name) == name_key(name)
+            })
         };
-        let steps = steps.unwrap_or_default();
         let stored_groups = self
             .directory
             .objects
@@ -84,8 +89,8 @@ impl Plan<'_> {
             .iter()
             .map(|step| &step.spec.object)
             .filter(|object| object.kind == Kind::Group);
-        // Start at the groups with the admin role, and walk down through their nested groups. Only
-        // memberships without an expiry count.
+        // Start at the groups with the admin role (`Role::Operator`), and walk down through their
+        // nested groups. Only memberships without an expiry count.
         let mut pending: Vec<_> = stored_groups
             .map(|(_, name)| name.clone())
             .chain(planned_groups.map(|group| name_key(&group.name)))
@@ -107,16 +112,17 @@ impl Plan<'_> {
             let mut groups: BTreeSet<_> = permanent_members(&current.groups).cloned().collect();
             // Apply the planned additions and removals to the current members.
             if let Some(step) = find_step(steps, Kind::Group, &group) {
-                for member in step.members.remove.iter().chain(&step.members.add) {
-                    let names = match member {
-                        MemberName::Account(_) => &mut accounts,
-                        MemberName::Group(_) => &mut groups,
+                for member in &step.members.remove {
+                    match member {
+                        MemberName::Account(_) => accounts.remove(&members::name(member)),
+                        MemberName::Group(_) => groups.remove(&members::name(member)),
                     };
-                    if step.members.add.contains(member) {
-                        names.insert(members::name(member));
-                    } else {
-                        names.remove(&members::name(member));
-                    }
+                }
+                for member in &step.members.add {
+                    match member {
+                        MemberName::Account(_) => accounts.insert(members::name(member)),
+                        MemberName::Group(_) => groups.insert(members::name(member)),
+                    };
                 }
             }
             admins.append(&mut accounts);
@@ -153,8 +159,8 @@ impl Plan<'_> {
         values.iter().any(|text| text == value)
     }
 
-    /// Whether one of these admins is not disabled. Only users are looked up, because `admins` has
-    /// already dropped the disabled services.
+    /// Whether one of these admins is not disabled. Only users are looked up, because
+    /// `admins_after` has already dropped the disabled services.
     async fn has_enabled(&self, names: &BTreeSet<String>, client: &Client) -> Result<bool> {
         for name in names {
             if self.directory.get(Kind::Service, name).is_some()

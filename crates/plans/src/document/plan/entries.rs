@@ -32,21 +32,28 @@ pub(super) struct Spec {
 }
 
 impl Spec {
-    /// The plan of its app, if it is one.
-    pub(super) fn app<'a>(&self, apps: &'a Batch) -> Option<&'a app::plan::Plan> {
-        apps.iter().find(|app| {
-            self.label == "app" && app.spec.name.eq_ignore_ascii_case(&self.object.name)
-        })
+    pub(super) fn is_app(&self) -> bool {
+        self.label == "app"
     }
 
-    /// Excludes the attributes that the app's own plan manages, and drops members who do not exist.
-    pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>) {
+    /// The plan of its app, if it is one.
+    pub(super) fn app<'a>(&self, apps: &'a Batch) -> Option<&'a app::plan::Plan> {
+        apps.iter()
+            .find(|app| self.is_app() && app.spec.name.eq_ignore_ascii_case(&self.object.name))
+    }
+
+    /// Leaves the attributes that the app's own plan manages to it: they never count as omitted.
+    pub(super) fn exclude_app_attributes(&mut self, apps: &Batch) {
         if let Some(app) = self.app(apps) {
             let names = Schema::builtin().rows().iter().map(builtin_name);
             self.object
                 .keyed
                 .extend(names.filter(|name| app.decides(name)));
         }
+    }
+
+    /// Drops the listed members who do not exist.
+    pub(super) fn drop_absent_users(&mut self, absent: &BTreeSet<String>) {
         if let Some(users) = &mut self.object.members.users {
             users.retain(|name| !absent.contains(name));
         }
@@ -140,6 +147,7 @@ impl Reader<'_> {
             _ => Kind::Service,
         };
         let mut object = Object::new(kind, name, place);
+        // An attribute with a key of its own in the entry is not allowed in its `attributes` table.
         let has_own_key = |row: &SchemaAttribute| match (label, builtin_name(row)) {
             ("app", name) => KEYED_ATTRIBUTES.contains(&name),
             ("provider", name) => has_provider_key(name),
@@ -173,6 +181,7 @@ impl Reader<'_> {
         let Some(owner) = self.owner else {
             return Ok(());
         };
+        // Empty if the object is new or unmanaged.
         let current_owner = object
             .stored(self.directory)
             .map_or("", |stored| self.directory.owner(stored));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorid_api::{Attribute, AttributeEdit, Client, GroupName, Read};
 
+use super::is_owned;
 use crate::{
     Change, Error, Result,
     document::{
@@ -29,6 +30,7 @@ pub(super) struct IdentityChange {
 }
 
 impl IdentityChange {
+    /// Restores the object, or else renames it. Only groups are renamed.
     pub(super) async fn execute(&self, client: &Client) -> Result {
         let Difference { name, action, .. } = &self.difference;
         let result = if *action == Action::Restore {
@@ -47,8 +49,9 @@ impl IdentityChange {
     }
 }
 
-/// Finds the groups to rename, and treats them as renamed. An owned group that is no longer listed
-/// gets its previous name back if the file lists that name, as after `git revert`.
+/// Finds the groups to rename, and renames them in the local copy `directory`. An owned group that
+/// is no longer listed gets its previous name back if the file lists that name, as after
+/// `git revert`.
 pub(super) async fn find_renames(
     document: &Document,
     directory: &mut Directory,
@@ -65,11 +68,10 @@ pub(super) async fn find_renames(
         return Ok(Vec::new());
     }
     // For each owned group that the file no longer lists: (name before its last rename, current
-    // name).
+    // name), both in lower case.
     let mut previous_names = Vec::new();
     for ((kind, name), stored) in &directory.objects {
-        let is_owned = Some(directory.owner(stored)) == document.managed_by.as_deref();
-        if *kind == Kind::Group && is_owned && !listed.contains(name) {
+        if *kind == Kind::Group && is_owned(document, directory, stored) && !listed.contains(name) {
             let history_of = kind.history(&stored.id);
             let history = client
                 .list_history(&history_of, CHANGES_MAX, "", Read::Linearizable)

@@ -60,7 +60,7 @@ impl Leftovers {
             Some(_) => 0,
             None => spec
                 .secret_count
-                .unwrap_or(directory.needs_secret(stored).into()),
+                .unwrap_or(usize::from(directory.needs_secret(stored))),
         };
         if secrets.generated.len() > allowed_count {
             changes.push(Change::between("secret", &secrets.generated, &[]));
@@ -98,26 +98,38 @@ impl Leftovers {
         directory: &Directory,
         client: &Client,
     ) -> Result {
-        if document.whole != Some(Whole::Directory) {
-            for (_, stored) in unlisted {
-                if !directory.values(stored, ROLE).is_empty() {
-                    let name = &stored.name;
-                    let remark = format!("the group `{name}` has a role, but is not in the file");
-                    self.remarks.push(remark);
-                }
-            }
-            let settings = client.settings().await?;
-            for setting in site::omitted_settings(document, &settings) {
-                let name = &setting.name;
-                let remark = format!("the setting {name} was changed, but is not in the file");
-                self.remarks.push(remark);
-            }
+        if document.whole == Some(Whole::Directory) {
+            self.add_surplus(document, unlisted, directory);
             return Ok(());
         }
+        // The file need not list everything, so only remark on roles and changed settings.
+        for (_, stored) in unlisted {
+            if !directory.values(stored, ROLE).is_empty() {
+                let name = &stored.name;
+                let remark = format!("the group `{name}` has a role, but is not in the file");
+                self.remarks.push(remark);
+            }
+        }
+        let settings = client.settings().await?;
+        for setting in site::omitted_settings(document, &settings) {
+            let name = &setting.name;
+            let remark = format!("the setting {name} was changed, but is not in the file");
+            self.remarks.push(remark);
+        }
+        Ok(())
+    }
+
+    /// Records the objects and custom attributes that a `Whole::Directory` file should have listed.
+    fn add_surplus(
+        &mut self,
+        document: &Document,
+        unlisted: &[(Kind, &StoredObject)],
+        directory: &Directory,
+    ) {
         for (kind, stored) in unlisted {
             let has_role = !directory.values(stored, ROLE).is_empty();
             // A group that an external system has provisioned need not be in the file, unless it
-            // has a role.
+            // has a role: one in Quorid (`ROLE`), or one from Keycloak (`SHARED_ROLE`).
             let is_provisioned = *kind == Kind::Group
                 && !directory.values(stored, EXTERNAL_ID).is_empty()
                 && directory.values(stored, SHARED_ROLE).is_empty();
@@ -138,11 +150,10 @@ impl Leftovers {
             .map(|entry| entry.value.name())
             .collect();
         let rows = directory.schema.custom_attributes().iter();
-        let surplus = rows.filter(|row| !listed.contains(&*row.name));
+        let unlisted_rows = rows.filter(|row| !listed.contains(&*row.name));
         self.differences.extend(
-            surplus.map(|row| Difference::one_sided(Action::Delete, "attribute", &row.name)),
+            unlisted_rows.map(|row| Difference::one_sided(Action::Delete, "attribute", &row.name)),
         );
-        Ok(())
     }
 }
 
