@@ -48,7 +48,7 @@ impl StrandedUsers {
     pub async fn find(issuer: &str, client: &Client) -> Result<Self> {
         let issuer =
             OidcIssuerUrl::normalize(issuer).map_err(|why| Error::invalid(why.to_string()))?;
-        let is_usable = |factor: &SecondFactor| factor.host == issuer.host();
+        let works_on_host = |factor: &SecondFactor| factor.host == issuer.host();
         let now = SystemClock.now();
         let names = Names::read(client, Read::Linearizable).await?;
         let passkey = SecondFactorKind::Passkey.as_str();
@@ -74,12 +74,12 @@ impl StrandedUsers {
                 values.first().map_or("", String::as_str)
             };
             let mut passkeys = mfa.factors.iter().filter(|factor| factor.kind == passkey);
-            if LoginBlock::evaluate(text, now).is_some() || passkeys.any(is_usable) {
+            let cannot_log_in_anyway = LoginBlock::evaluate(text, now).is_some();
+            if cannot_log_in_anyway || passkeys.any(works_on_host) {
                 continue;
             }
-            if mfa.recovery_codes_left > 0
-                || mfa.factors.iter().any(|factor| factor.kind != passkey)
-            {
+            let has_authenticator = mfa.factors.iter().any(|factor| factor.kind != passkey);
+            if has_authenticator || mfa.recovery_codes_left > 0 {
                 stranded.others += 1;
                 if !account.has_password {
                     stranded.without_password.push(account.login_name);
@@ -233,15 +233,14 @@ impl LockedOutUser {
         // The passkeys are gone, so a later run would not find this user. A failure is therefore
         // returned as `NotSent`, which names the user.
         let why = match client.send_invitations(&account, RESEND, None).await {
-            Ok(mut results) => results
-                .pop()
-                .filter(|result| !result.skipped.is_empty())
-                .map(|result| result.message),
-            Err(error) => Some(error.to_string()),
+            Ok(mut results) => match results.pop() {
+                // `skipped` has the reason why the server left the account out, if it did.
+                Some(result) if !result.skipped.is_empty() => result.message,
+                Some(_) | None => return Ok(Ok(())),
+            },
+            Err(error) => error.to_string(),
         };
-        Ok(why.map_or(Ok(()), |why| {
-            let username = self.login_name.clone();
-            Err(NotInvited::NotSent { username, why })
-        }))
+        let username = self.login_name.clone();
+        Ok(Err(NotInvited::NotSent { username, why }))
     }
 }

@@ -91,8 +91,8 @@ impl Error {
         self
     }
 
-    /// Whether an import continues after the error. See
-    /// [`Import::rejects_denied`](crate::import::Import::rejects_denied).
+    /// Whether an import rejects only the current line, and continues. For a permission error,
+    /// it does so only if `rejects_denied` is set.
     pub(crate) fn rejects_one_line(&self, rejects_denied: bool) -> bool {
         self.concerns_one_object() || (rejects_denied && self.is_denied())
     }
@@ -147,6 +147,7 @@ impl Error {
     }
 }
 
+/// Codes by which a server rejects the object of a request. Other requests may still succeed.
 const PER_OBJECT_CODES: [Code; 6] = [
     Code::NotFound,
     Code::InvalidArgument,

@@ -2,6 +2,12 @@
 //!
 //! Concurrency is limited, and results are reported in line order. An existing account that already
 //! matches its line counts as unchanged, so an interrupted import can be repeated.
+//!
+//! An import has three phases, so that lines may refer to each other in any order:
+//!
+//! 1. Accounts. A *line* is the record of one account in the file.
+//! 2. *References* that had to wait: attributes such as `manager`, which name another account.
+//! 3. Groups and memberships.
 
 mod accounts;
 mod derived_names;
@@ -77,8 +83,8 @@ impl Task {
 }
 
 impl Import {
-    /// Imports the accounts of a source, then their references and groups. `remainder` is the rest
-    /// of an LDIF source.
+    /// Imports the accounts of a source, then their references and groups. `remainder` is what an
+    /// LDIF source has besides accounts, such as its groups.
     pub async fn run<R: Report>(
         &self,
         lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
@@ -94,8 +100,8 @@ impl Import {
         Ok(())
     }
 
-    /// Like [`run`](Self::run), with a prepared importer. Returns the positions of the rejected
-    /// lines.
+    /// Like [`run`](Self::run), with an importer that a sync may have set up. Returns the positions
+    /// of the rejected lines.
     async fn run_with<R: Report>(
         &self,
         importer: AccountImporter,
@@ -141,18 +147,18 @@ async fn report_lines<R: Report>(
     let mut memberships = Memberships::default();
     let mut deferred_usernames = HashSet::new();
     while let Some((position, outcome)) = outcomes.next().await {
-        let (mut object, line, mut references) = match outcome {
-            LineOutcome::Done(object, line, references) => (object, line, references),
-            LineOutcome::Rejected(line) => {
+        let (mut result, line, mut references) = match outcome {
+            LineOutcome::Done(result, line, references) => (result, line, references),
+            LineOutcome::Rejected(rejection) => {
                 memberships.rejected.insert(position);
-                report.rejected(position, line)?;
+                report.rejected(position, rejection)?;
                 continue;
             }
             LineOutcome::Stopped(failure) => return Err(failure.into()),
         };
-        let username = object.name.clone();
+        let username = result.name.clone();
         report.accepted(&username);
-        for warning in [object.warning.as_deref(), line.warning()]
+        for warning in [result.warning.as_deref(), line.warning()]
             .into_iter()
             .flatten()
         {
@@ -171,25 +177,27 @@ async fn report_lines<R: Report>(
             });
             references.extend(line_references);
         }
-        // Whether an existing account changes is known only when its references are compared.
-        let mut unreported = None;
-        if references.is_empty() || object.effect == Effect::Created {
+        if references.is_empty() {
+            report.record(position, result)?;
+            continue;
+        }
+        let unreported = if result.effect == Effect::Created {
             for reference in &references {
-                object.add_field(&reference.name);
+                result.add_field(&reference.name);
             }
-            report.record(position, object)?;
+            report.record(position, result)?;
+            None
         } else {
-            unreported = Some(object);
-        }
-        if !references.is_empty() {
-            deferred_usernames.insert(username.clone());
-            deferred.push(DeferredReferences {
-                position,
-                login_name: username,
-                references,
-                unreported,
-            });
-        }
+            // Whether an existing account changes is known only when its references are compared.
+            Some(result)
+        };
+        deferred_usernames.insert(username.clone());
+        deferred.push(DeferredReferences {
+            position,
+            login_name: username,
+            references,
+            unreported,
+        });
     }
     Ok((deferred, memberships))
 }
@@ -239,11 +247,10 @@ async fn process(
     // Lines with the same username must not run concurrently.
     let _guard = locks.get(&line.login_name).lock().await;
     // A derived username (one that the file does not state) may be another user's, so an update
-    // must identify the account by other values. In a sync, which has a `writer`, the planner has
-    // done that.
+    // must identify the account by other values. In a sync, the planner has done that.
     if line.has_derived_name
         && importer.update
-        && importer.writer.is_none()
+        && !importer.is_sync()
         && let Err(error) = derived_names::identify(&importer, &mut line).await
     {
         return (position, importer.failed(line.login_name, error));

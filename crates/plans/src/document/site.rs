@@ -1,4 +1,8 @@
 //! The parts of a file that concern the whole directory: single sign-on, attributes and settings.
+//!
+//! Each function compares one part of the file with the directory, and returns the [`Step`]s that
+//! remove the differences. With [`Whole::Directory`], the file claims to be complete, so values
+//! that it omits are reset.
 
 mod operation;
 mod sources;
@@ -33,6 +37,7 @@ use crate::{
 pub(super) struct Step {
     pub(super) difference: Difference,
     pub(super) warnings: Vec<String>,
+    /// Location in the file, with which an error message begins.
     place: String,
     request: Request,
 }
@@ -78,13 +83,7 @@ impl Step {
 /// Compares single sign-on. Fails if the file needs it, and neither it nor the directory has an
 /// issuer.
 pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<Step>> {
-    let mut sources = document.source.iter();
-    let is_needed = document.sso.is_some()
-        || document.mail.is_some()
-        || document.backups.is_some()
-        || sources.any(|source| source.value.secret.is_some())
-        || document.app.len() + document.provider.len() + document.receiver.len() > 0;
-    if !is_needed {
+    if !needs_sso(document) {
         return Ok(None);
     }
     let stored = client.sso().await?;
@@ -93,12 +92,11 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         Some(sso) => (sso.place.as_str(), &sso.value),
         None => ("the file", &empty_entry),
     };
-    let issuer = entry
-        .issuer
-        .as_deref()
-        .map_or(stored.issuer.as_str(), |issuer| {
-            issuer.trim_end_matches('/')
-        });
+    // The stored issuer is empty until single sign-on is set up.
+    let issuer = match &entry.issuer {
+        Some(issuer) => issuer.trim_end_matches('/'),
+        None => stored.issuer.as_str(),
+    };
     if issuer.is_empty() {
         let failure = Error::input("single sign-on is not set up").context(place);
         return Err(
@@ -132,6 +130,19 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
     }))
 }
 
+/// Whether the file configures single sign-on, or has a part that depends on it. Storing a secret,
+/// such as a source's password, does.
+fn needs_sso(document: &Document) -> bool {
+    let mut sources = document.source.iter();
+    document.sso.is_some()
+        || document.mail.is_some()
+        || document.backups.is_some()
+        || sources.any(|source| source.value.secret.is_some())
+        || !document.app.is_empty()
+        || !document.provider.is_empty()
+        || !document.receiver.is_empty()
+}
+
 /// Returns the request that makes the `stored` configuration match `entry`, and the changes to
 /// display. `issuer` is the issuer after the run.
 fn compare_sso(
@@ -142,7 +153,7 @@ fn compare_sso(
     replaces_issuer: bool,
 ) -> (ChangeSsoRequest, Vec<Change>) {
     // The request has only the values that differ. If the file describes the whole directory, an
-    // omitted name, color or text is cleared.
+    // omitted name, color or text is cleared, by sending an empty string.
     let clear_if_whole = || (document.whole == Some(Whole::Directory)).then(String::new);
     let mut request = ChangeSsoRequest {
         issuer: if stored.issuer == issuer { "" } else { issuer }.to_owned(),
@@ -183,6 +194,7 @@ fn compare_sso(
             .as_ref()
             .map(|_| Change::without_values("dark_logo")),
     ];
+    // `SsoEntry::text` gives only mutable access, hence the copy.
     let mut entry = entry.clone();
     for text in SiteText::ALL {
         let name = text.as_str();
@@ -207,37 +219,31 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
     let mut steps = Vec::new();
     let mut schema = stored.clone();
     for entry in &document.attribute {
-        let row = AttributeDefinition::from(&entry.value);
-        let place = entry.place.clone();
-        let invalid =
-            |why: String| Error::input(format!("{place}: attribute `{}`: {why}", row.name));
-        let definition = schema::definition(row.clone()).map_err(|error| invalid(error.message))?;
-        match schema
-            .by_name(&row.name)
-            .ok()
-            .filter(|row| row.number.is_custom())
+        let attribute = AttributeDefinition::from(&entry.value);
+        let name = &attribute.name;
+        let place = &entry.place;
+        let invalid = |why: &str| Error::input(format!("{place}: attribute `{name}`: {why}"));
+        let definition =
+            schema::definition(attribute.clone()).map_err(|error| invalid(&error.message))?;
+        if let Ok(existing) = schema.by_name(name)
+            && existing.number.is_custom()
         {
-            Some(existing) if *existing == definition.clone().numbered(existing.number) => {}
-            Some(_) => {
-                return Err(invalid(
-                    "it already exists with a different definition, which cannot be changed"
-                        .to_owned(),
-                ));
+            if *existing == definition.numbered(existing.number) {
+                continue;
             }
-            None => {
-                // The number is provisional. Those of custom attributes start at 1000.
-                let numbers = schema.rows().iter().map(|row| row.number.0);
-                let last = numbers.fold(999, Ord::max);
-                schema = schema.with(definition.numbered(AttributeNumber(last + 1)));
-                let difference = Difference::one_sided(Action::Create, "attribute", &row.name);
-                steps.push(Step {
-                    difference,
-                    warnings: Vec::new(),
-                    place,
-                    request: Request::Attribute(row),
-                });
-            }
+            let why = "it already exists with a different definition, which cannot be changed";
+            return Err(invalid(why));
         }
+        // The number is provisional: it serves only to plan the rest of the file.
+        let numbers = schema.rows().iter().map(|row| row.number.0);
+        let highest = numbers.fold(AttributeNumber::FIRST_CUSTOM.0 - 1, Ord::max);
+        schema = schema.with(definition.numbered(AttributeNumber(highest + 1)));
+        steps.push(Step {
+            difference: Difference::one_sided(Action::Create, "attribute", name),
+            warnings: Vec::new(),
+            place: place.clone(),
+            request: Request::Attribute(attribute),
+        });
     }
     Ok((steps, schema))
 }
@@ -268,24 +274,15 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             value: Some(value),
         });
     };
+    // If the one request fails, its error points to the last changed setting in the loop below.
     let mut place = "the settings".to_owned();
     for (name, entry) in &document.settings {
         // Exports of earlier versions contain this setting, which no longer has an effect.
         if name == quorid_directory::DirectorySetting::Confirmations.as_str() {
             continue;
         }
-        let text = if let Values::Flag(flag) = entry.value {
-            u8::from(flag).to_string()
-        } else {
-            entry.value.texts().join(",")
-        };
-        let value =
-            settings::parse(name, &text, &stored).map_err(|error| error.context(&entry.place))?;
-        // Validate the value now, so that the run does not fail at its last steps.
-        if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
-            quorid_directory::SettingChange::new(setting, Some(value))
-                .map_err(|why| Error::input(why.to_string()).context(&entry.place))?;
-        }
+        let value = parse_setting(name, &entry.value, &stored)
+            .map_err(|error| error.context(&entry.place))?;
         if let Some(setting) = stored
             .iter()
             .find(|setting| setting.name == *name && setting.value != value)
@@ -308,6 +305,22 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
         place,
         request: Request::Settings(changes),
     }))
+}
+
+/// Converts a setting's value in the file to the number that the directory stores.
+fn parse_setting(name: &str, values: &Values, stored: &[Setting]) -> Result<u64> {
+    let text = if let Values::Flag(flag) = values {
+        u8::from(*flag).to_string()
+    } else {
+        values.texts().join(",")
+    };
+    let value = settings::parse(name, &text, stored)?;
+    // Validate the value now, so that the run does not fail at its last steps.
+    if let Ok(setting) = quorid_directory::DirectorySetting::parse(name) {
+        quorid_directory::SettingChange::new(setting, Some(value))
+            .map_err(|why| Error::input(why.to_string()))?;
+    }
+    Ok(value)
 }
 
 fn omission_warning(name: &str) -> String {

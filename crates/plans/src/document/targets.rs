@@ -1,4 +1,6 @@
 //! The provisioning targets of a file. Each consists of a few attributes of its app and a secret.
+//!
+//! A target is a SCIM server or a webhook endpoint. The file and the API call it a *receiver*.
 
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
@@ -20,9 +22,12 @@ use crate::{Change, Error, Result, names::builtin_row, provisioning::ScimOptions
 /// A target that is added, changed or removed.
 pub(super) struct Step {
     pub(super) difference: Difference,
+    /// The app, with only those attributes that store the target.
     app: Object,
     protocol: Protocol,
+    /// The secret to send. `None` keeps the stored one.
     secret: Option<Password>,
+    /// A webhook's HTTP header to send. `None` keeps the stored one.
     header: Option<Password>,
 }
 
@@ -46,52 +51,14 @@ impl Step {
             client_id: entry.client_id.clone(),
             scope: entry.scopes.clone(),
         };
-        let has_adopt_or_delete = entry.adopt.is_some() || entry.delete.is_some();
-        let (protocol, address) = match (&entry.scim, &entry.webhook) {
-            (Some(_), None) if entry.header_file.is_some() => {
-                return Err(Error::input("header_file applies only to webhooks"));
-            }
-            (Some(address), None) => (Protocol::Scim, address),
-            (None, Some(_)) if !has_adopt_or_delete && options != ScimOptions::default() => {
-                return Err(Error::input(
-                    "a webhook takes only secret_file and header_file",
-                ));
-            }
-            (None, Some(address)) if !has_adopt_or_delete => (Protocol::Webhook, address),
-            _ => {
-                return Err(Error::input(
-                    "it needs either scim or webhook; adopt and delete apply only to scim",
-                ));
-            }
-        };
+        let (protocol, address) = endpoint(entry, &options)?;
         let schema = &directory.schema;
         let app = object(schema, &entry.app, place, protocol, Some(address), &options)?;
         let stored = targets.iter().find(|target| {
             target.app.eq_ignore_ascii_case(&entry.app) && target.protocol == protocol.as_str()
         });
-        // The secret and the header are sent only if their fingerprints differ from the stored
-        // ones.
-        let fingerprint = stored.map_or("", |target| &target.secret_fingerprint);
-        let secret = entry.secret.clone();
-        match &secret {
-            Some(secret) => check_secret(protocol, secret.reveal())
-                .map_err(|why| Error::input(why.to_string()))?,
-            None if stored.is_none() => {
-                return Err(Error::input("it needs a secret_file"));
-            }
-            None => {}
-        }
-        let secret =
-            secret.filter(|secret| secret_fingerprint(secret.reveal().as_bytes()) != fingerprint);
-        let mut header = entry.header.clone();
-        if let Some(text) = &header {
-            let normal =
-                normalize_header(text.reveal()).map_err(|why| Error::input(why.to_string()))?;
-            let fingerprint = secret_fingerprint(normal.as_bytes());
-            if stored.is_some_and(|target| target.header_fingerprint == fingerprint) {
-                header = None;
-            }
-        }
+        let secret = changed_secret(entry, protocol, stored)?;
+        let header = changed_header(entry, stored)?;
         // A webhook URL often contains a secret, so hide its value.
         let mut changes = app.describe(schema, app.stored(directory));
         for change in &mut changes {
@@ -126,7 +93,8 @@ impl Step {
 
     pub(super) async fn execute(&self, client: &Client) -> Result {
         let result = async {
-            // An app may have two targets, so each needs the newest etag.
+            // An app may have two targets, so read it again: the other's step may have changed
+            // its etag.
             let directory = Directory::read(client).await?;
             let stored = self.app.stored(&directory);
             let stored = stored.ok_or_else(|| Error::input("its app no longer exists"))?;
@@ -148,6 +116,60 @@ impl Step {
             .await
             .map_err(|error: Error| error.context(&self.app.place))
     }
+}
+
+/// The protocol and URL of an entry. Fails if the entry has keys of the other protocol.
+fn endpoint<'a>(entry: &'a ReceiverEntry, options: &ScimOptions) -> Result<(Protocol, &'a String)> {
+    // `options` does not show these two keys if the file sets them to false.
+    let has_adopt_or_delete = entry.adopt.is_some() || entry.delete.is_some();
+    match (&entry.scim, &entry.webhook) {
+        (Some(address), None) => {
+            if entry.header_file.is_some() {
+                return Err(Error::input("header_file applies only to webhooks"));
+            }
+            Ok((Protocol::Scim, address))
+        }
+        (None, Some(address)) if !has_adopt_or_delete => {
+            if *options != ScimOptions::default() {
+                let why = "a webhook takes only secret_file and header_file";
+                return Err(Error::input(why));
+            }
+            Ok((Protocol::Webhook, address))
+        }
+        _ => Err(Error::input(
+            "it needs either scim or webhook; adopt and delete apply only to scim",
+        )),
+    }
+}
+
+/// Validates the entry's secret, and returns it unless it is already stored. A new target must
+/// have one.
+fn changed_secret(
+    entry: &ReceiverEntry,
+    protocol: Protocol,
+    stored: Option<&Receiver>,
+) -> Result<Option<Password>> {
+    let Some(secret) = &entry.secret else {
+        if stored.is_none() {
+            return Err(Error::input("it needs a secret_file"));
+        }
+        return Ok(None);
+    };
+    check_secret(protocol, secret.reveal()).map_err(|why| Error::input(why.to_string()))?;
+    let fingerprint = secret_fingerprint(secret.reveal().as_bytes());
+    let is_stored = stored.is_some_and(|target| target.secret_fingerprint == fingerprint);
+    Ok((!is_stored).then(|| secret.clone()))
+}
+
+/// Validates the entry's HTTP header, and returns it unless it is already stored.
+fn changed_header(entry: &ReceiverEntry, stored: Option<&Receiver>) -> Result<Option<Password>> {
+    let Some(header) = &entry.header else {
+        return Ok(None);
+    };
+    let normal = normalize_header(header.reveal()).map_err(|why| Error::input(why.to_string()))?;
+    let fingerprint = secret_fingerprint(normal.as_bytes());
+    let is_stored = stored.is_some_and(|target| target.header_fingerprint == fingerprint);
+    Ok((!is_stored).then(|| header.clone()))
 }
 
 /// The attributes in which an app stores a target. Without an `address`, the target is removed.

@@ -1,8 +1,15 @@
 //! Imports single lines: creates the account of a line, updates it, or finds it unchanged.
 //!
-//! A *reference* is an attribute that names another account, such as `manager`. A *sync* is an
-//! import that makes the directory follow a source; it has matched its lines to accounts in
-//! advance.
+//! A *line* is the record of one account in the file. A *reference* is an attribute that names
+//! another account, such as `manager`. A *sync* is an import that makes the directory follow a
+//! source; it has matched its lines to accounts in advance.
+//!
+//! A line passes through these methods, each of which adds one concern:
+//!
+//! 1. `import_account` sets aside references to missing accounts, and builds the result.
+//! 2. `write_with_mfa` keeps MFA in force.
+//! 3. `write` leaves out a password that is not acceptable.
+//! 4. `write_as_given` calls `create`, `update` or, in a sync, `update_partially`.
 
 mod mfa;
 mod partial;
@@ -70,7 +77,8 @@ pub(super) struct AccountImporter {
     pub(super) rejects_denied: bool,
     /// Rules of privileged groups. No change may make an existing account match one.
     pub(super) privileged_rules: PrivilegedRules,
-    /// Set during a sync. A line then has an id if and only if its account exists.
+    /// The rules by which a sync's source writes accounts; `None` in a plain import. In a sync, a
+    /// line has an id if and only if its account exists.
     pub(super) writer: Option<Writer>,
     /// The unique values that a sync has removed from their holders, so that others can get them.
     pub(super) released: ReleasedValues,
@@ -105,6 +113,10 @@ impl AccountImporter {
         }
     }
 
+    pub(super) fn is_sync(&self) -> bool {
+        self.writer.is_some()
+    }
+
     /// The outcome of a failed line. A failure that concerns more than this line stops the import,
     /// because other lines would fail too.
     pub(super) fn failed(&self, username: String, failure: Error) -> LineOutcome {
@@ -132,6 +144,7 @@ impl AccountImporter {
         // References to accounts that do not exist yet are set after all lines.
         let mut references = self.take_unknown_references(line).await?;
         let (mut effect, mut fields, account) = self.write_with_mfa(line).await?;
+        // A sync does not report the attributes in which it keeps its own state.
         if let Some(writer) = &self.writer {
             fields.retain(|field| !writer.is_bookkeeping(field));
             if fields.is_empty() {
@@ -153,19 +166,17 @@ impl AccountImporter {
             ..ImportResult::new(effect, account.login_name.clone(), fields)
         };
         // The plan of a sync has its own warnings.
-        if self.writer.is_none() {
+        if !self.is_sync() {
             result.warning = access_warning(&self.schema, line, &account.attributes);
         }
         if effect != Effect::Unchanged {
             // A dry run checks these attributes for conflicts between lines, so they include the
             // username, but not a POSIX number that the server chooses.
             result.attributes = account.attributes;
-            let is_assigned = |attribute: &Attribute| {
-                line.assign_posix_number && attribute.name == POSIX_NUMBER_NAME
-            };
-            result
-                .attributes
-                .retain(|attribute| !is_assigned(attribute));
+            if line.assign_posix_number {
+                let attributes = &mut result.attributes;
+                attributes.retain(|attribute| attribute.name != POSIX_NUMBER_NAME);
+            }
             let username = single_value("login_name", &account.login_name);
             result.attributes.push(username);
         }
@@ -180,13 +191,7 @@ impl AccountImporter {
                 .to_owned()
         } else {
             match self.write_as_given(line).await {
-                Err(error) if error.is_rejection(&Reason::WeakPassword) => error.message,
-                Err(error)
-                    if error.is_rejection(&Reason::InvalidPasswordHash)
-                        && self.writer.is_some() =>
-                {
-                    error.message
-                }
+                Err(error) if self.can_retry_without_password(&error) => error.message,
                 result => return result,
             }
         };
@@ -197,7 +202,7 @@ impl AccountImporter {
         }
         line.drop_password();
         let (effect, fields, account) = self.write_as_given(line).await?;
-        // Without `replaces_password`, an existing password would have been kept anyway.
+        // There is nothing to report if the account has a password that the line does not replace.
         if !account.has_password {
             line.left_out
                 .push(format!("the password was left out: {why}"));
@@ -207,6 +212,11 @@ impl AccountImporter {
             ));
         }
         Ok((effect, fields, account))
+    }
+
+    fn can_retry_without_password(&self, error: &Error) -> bool {
+        error.is_rejection(&Reason::WeakPassword)
+            || (self.is_sync() && error.is_rejection(&Reason::InvalidPasswordHash))
     }
 
     /// Writes a line with whatever password it has, in the way that the kind of import requires.
@@ -256,9 +266,9 @@ impl AccountImporter {
             .account(&AccountName::meant_by(&reference))
             .await?
             .is_some_and(|account| account.login_name == reference || account.id == reference);
-        self.valid_references
-            .lock()
-            .extend(exists.then_some(reference));
+        if exists {
+            self.valid_references.lock().insert(reference);
+        }
         Ok(exists)
     }
 
@@ -348,7 +358,7 @@ impl AccountImporter {
                             .preserving_holds(&self.schema, &account),
                     };
                     let mut fields = difference.fields();
-                    let needs_no_update = fields.is_empty();
+                    let needs_update_request = !fields.is_empty();
                     // Import MFA methods first, so that a new password never works without them.
                     if let Some(credentials) = &line.credentials
                         && (credentials.replace || !has_factor(&self.schema, &account))
@@ -360,13 +370,12 @@ impl AccountImporter {
                             account = self.client.import_credentials(&name, values).await?;
                         }
                     }
-                    if needs_no_update {
-                        let effect = if fields.is_empty() {
-                            Effect::Unchanged
-                        } else {
-                            Effect::Updated
-                        };
-                        return Ok((effect, fields, account));
+                    if fields.is_empty() {
+                        return Ok((Effect::Unchanged, fields, account));
+                    }
+                    if !needs_update_request {
+                        // Only the MFA methods have changed.
+                        return Ok((Effect::Updated, fields, account));
                     }
                     let change = self
                         .privileged_rules
@@ -394,17 +403,14 @@ impl AccountImporter {
     /// Returns true if the existing account is a user and the import line describes a service
     /// account, or the reverse. If the line of an update does not state a kind, it matches both.
     fn kind_differs(&self, account: &Account, line: &ParsedAccount) -> bool {
-        let is_service = account.kind == SERVICE;
-        match line.service {
-            None if self.update => false,
-            Some(_) | None => line.is_new_service() != is_service,
-        }
+        let matches_both = self.update && line.service.is_none();
+        !matches_both && line.is_new_service() != (account.kind == SERVICE)
     }
 
     /// Finds the account that a line of the import file describes, by its id, by its id at another
     /// server, or else by its username.
     async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>> {
-        if self.writer.is_some() {
+        if self.is_sync() {
             // The planner has already matched the line. Ignore an account that has taken the
             // username since.
             let Some(id) = line.id else { return Ok(None) };
@@ -449,12 +455,13 @@ impl AccountImporter {
     /// Rejects a record from another server if the account was not imported from it: anyone could
     /// have signed up there with the same username.
     fn check_subject(&self, line: &ParsedAccount, account: &Account) -> Result {
-        let attribute = self.schema.name(FORMER_SUBJECT).name;
-        let stored = values(&account.attributes, &attribute);
-        let subject = self.foreign_subject(line);
-        let Some(subject) = subject.filter(|subject| stored != [*subject]) else {
+        let Some(subject) = self.foreign_subject(line) else {
             return Ok(());
         };
+        let attribute = self.schema.name(FORMER_SUBJECT).name;
+        if values(&account.attributes, &attribute) == [subject] {
+            return Ok(());
+        }
         let why = format!(
             "the account `{}` does not come from the record `{subject}`; if you are sure that they \
              are the same user, set the account's {attribute} to that value",
@@ -482,8 +489,9 @@ impl AccountImporter {
         Err(Error::refused(Reason::LoginNameTaken, why))
     }
 
-    /// Marks group members as unknown if their usernames were rejected as belonging to other
-    /// accounts. `group.line.members` has the members to add, and `group.members` the unknown ones.
+    /// Keeps groups from getting the wrong user, where [`Self::check_spelling`] has rejected a
+    /// member's line. Moves such members from `group.line.members`, which are added, to
+    /// `group.members`, which are reported as unknown.
     pub(super) fn leave_out_namesakes(&self, groups: &mut [LdifGroup]) {
         let namesakes = self.namesakes.lock();
         if namesakes.is_empty() {

@@ -71,18 +71,6 @@ impl AccountDiff {
             .iter()
             .filter(|name| has_attribute(&account.attributes, name))
             .map(|name| AttributeEdit::clear(name));
-        let has_credentials = account.has_password || has_factor(schema, account);
-        let password = match (&line.password, &line.password_hash) {
-            _ if has_credentials && !line.replaces_password => PasswordChange::Keep,
-            (Some(password), _) => PasswordChange::Set(Password::from(password.as_str())),
-            (None, Some(hash)) => PasswordChange::SetHash(Password::from(hash.as_str())),
-            (None, None)
-                if account.has_password && cleared.iter().any(|name| name == "password") =>
-            {
-                PasswordChange::Remove
-            }
-            (None, None) => PasswordChange::Keep,
-        };
         Self {
             login_name: Some(&line.login_name)
                 .filter(|name| !name.is_empty() && !is_username(account, name))
@@ -93,7 +81,7 @@ impl AccountDiff {
                 .or_else(|| derived_full_name(account, line, cleared))
                 .filter(|name| !is_full_name(account, name)),
             edits: edits.chain(assigned).chain(removals).collect(),
-            password,
+            password: password_change(schema, account, line, cleared),
         }
     }
 
@@ -117,7 +105,7 @@ impl AccountDiff {
                 *edit = AttributeEdit::add(&holds, edit.values.clone());
                 return !edit.values.is_empty();
             }
-            // Keep an invalid flag, so that the server rejects it.
+            // Drop an edit of `disabled`, unless its value is invalid: the server must reject that.
             let is_invalid = |flag: &String| AttributeSyntax::Flag.parse(flag).is_err();
             edit.attribute != disabled || edit.values.iter().any(is_invalid)
         });
@@ -147,6 +135,27 @@ impl AccountDiff {
             password: self.password,
             ..UpdateAccount::of(AccountName::Login(account.login_name.clone()))
         }
+    }
+}
+
+/// What a line does to an account's password. See [`AccountDiff::new`] for the reasons.
+fn password_change(
+    schema: &Schema,
+    account: &Account,
+    line: &ParsedAccount,
+    cleared: &[String],
+) -> PasswordChange {
+    let has_credentials = account.has_password || has_factor(schema, account);
+    if has_credentials && !line.replaces_password {
+        PasswordChange::Keep
+    } else if let Some(password) = &line.password {
+        PasswordChange::Set(Password::from(password.as_str()))
+    } else if let Some(hash) = &line.password_hash {
+        PasswordChange::SetHash(Password::from(hash.as_str()))
+    } else if account.has_password && cleared.iter().any(|name| name == "password") {
+        PasswordChange::Remove
+    } else {
+        PasswordChange::Keep
     }
 }
 
@@ -237,6 +246,7 @@ pub(super) fn account_has(schema: &Schema, account: &Account, requested: &Attrib
 }
 
 /// Whether writing an attribute would change nothing, not even the case or the order of its values.
+/// References to accounts or groups are the exception: [`has_values`] compares them.
 pub(super) fn is_stored(
     schema: &Schema,
     stored: &[Attribute],
@@ -275,7 +285,8 @@ pub(super) fn value_key(row: &SchemaAttribute, text: &str) -> Option<Vec<u8>> {
     Some(row.syntax.folded_key(&row.syntax.parse(text).ok()?))
 }
 
-/// Whether an object has exactly the requested values of an attribute, in any order.
+/// Whether an object has exactly the requested values of an attribute, in any order. `referenced`
+/// has the ids and usernames of the accounts that the `stored` attributes refer to.
 pub(super) fn has_values(
     schema: &Schema,
     stored: &[Attribute],

@@ -32,7 +32,7 @@ use crate::{
 /// A group after its first request.
 struct SavedGroup {
     /// What the report will say about the group.
-    object: ImportResult,
+    result: ImportResult,
     /// The errors for rejected members.
     errors: Vec<Error>,
     /// The members that must wait until all groups exist.
@@ -87,16 +87,15 @@ impl Import {
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
         let groups = self.filter_importable(groups, report).await?;
-        let names = groups
+        let imported_groups = groups
             .iter()
             .map(|group| Member::group(&group.line.group_name));
-        let names: HashSet<_> = names.collect();
-        // Some members are deferred: groups from the same import source are added after all groups
-        // exist. A dry run validates neither these members nor accounts that the import would
-        // create.
+        let imported_groups: HashSet<_> = imported_groups.collect();
+        // Defer the members that may not exist yet: the groups of this import and, in a dry run,
+        // the accounts that it would have created. A dry run does not validate deferred members.
         let is_deferred = |member: &Member| match member {
             Member::Account(name) => report.would_create(name),
-            Member::Group(_) => names.contains(member),
+            Member::Group(_) => imported_groups.contains(member),
         };
         let groups = groups.into_iter().map(|group| {
             let accounts = group.line.members.iter().map(|name| Member::account(name));
@@ -114,7 +113,8 @@ impl Import {
         let mut imported = pin!(imported.buffered(self.in_flight));
         let mut saved_groups = Vec::new();
         while let Some((group, imported)) = imported.next().await {
-            // `group.members` has only the DNs that match no account or group.
+            // `group.members` has only the members that match no imported account or group. The
+            // others are in `group.line`.
             for dn in &group.members {
                 let why = format!(
                     "its member `{dn}` is not among the accounts and groups that were read"
@@ -130,31 +130,15 @@ impl Import {
 
         // Second pass: all groups exist, so add the deferred members, and report the results.
         let saved_groups = stream::iter(saved_groups).map(async |(group, saved)| {
-            let SavedGroup {
-                mut object,
-                mut errors,
-                deferred,
-            } = saved;
-            let requested = deferred.len();
-            let errors_before = errors.len();
-            if requested > 0 {
-                match self.add_deferred(&group.line, deferred).await {
-                    Ok(member_errors) => errors.extend(member_errors),
-                    Err(error) => errors.push(error),
-                }
-            }
-            let rejected = errors.len() - errors_before;
-            if rejected < requested {
-                object.add_field("members");
-            }
-            (group, object, errors)
+            let (result, errors) = self.complete_group(&group.line, saved).await;
+            (group, result, errors)
         });
         let mut saved_groups = pin!(saved_groups.buffered(self.in_flight));
-        while let Some((group, object, errors)) = saved_groups.next().await {
+        while let Some((group, result, errors)) = saved_groups.next().await {
             for error in errors {
                 self.reject_group(&group, error, report)?;
             }
-            report.record(group.position, object)?;
+            report.record(group.position, result)?;
         }
         Ok(())
     }
@@ -169,6 +153,25 @@ impl Import {
         let name = report_name(&group.line);
         let rejection = Rejection::from_error(name, error, self.rejects_denied)?;
         report.rejected(group.position, rejection)
+    }
+
+    /// Adds the deferred members of a group. Returns its final result, and the errors of both
+    /// passes.
+    async fn complete_group(
+        &self,
+        line: &ParsedGroup,
+        mut saved: SavedGroup,
+    ) -> (ImportResult, Vec<Error>) {
+        let requested = saved.deferred.len();
+        if requested > 0 {
+            let added = self.add_deferred(line, saved.deferred).await;
+            let errors = added.unwrap_or_else(|error| vec![error]);
+            if errors.len() < requested {
+                saved.result.add_field("members");
+            }
+            saved.errors.extend(errors);
+        }
+        (saved.result, saved.errors)
     }
 
     /// Adds the members that had to wait for other lines. Returns the errors for rejected ones.
@@ -259,7 +262,7 @@ impl Import {
             (Some(_), false) => Effect::Updated,
             (Some(_), true) => Effect::Unchanged,
         };
-        let mut object = ImportResult {
+        let mut result = ImportResult {
             members: line.members.len() + line.member_groups.len(),
             content: content_hash(line),
             ..ImportResult::new(effect, report_name(line), fields)
@@ -267,15 +270,15 @@ impl Import {
         let requested = members.add.len();
         let (changed, errors) = self.save_group(request, members).await?;
         if errors.len() < requested {
-            object.add_field("members");
+            result.add_field("members");
         }
         if let Some(group) = changed {
-            object.attributes = group.attributes;
+            result.attributes = group.attributes;
             let name = single_value("group_name", &group.group_name);
-            object.attributes.push(name);
+            result.attributes.push(name);
         }
         Ok(SavedGroup {
-            object,
+            result,
             errors,
             deferred,
         })
@@ -332,10 +335,12 @@ impl Import {
         request: GroupRequest,
         members: MemberChanges,
     ) -> Result<(Option<Group>, Vec<Error>)> {
+        // The first accepted request carries the attributes. Later ones only add members.
         let mut next_request = request;
         let mut group = None;
         let mut errors = Vec::new();
         for part in parts(members, NAMES_BYTES_MAX) {
+            // `parts` yields one empty part if there are no members.
             let is_empty = part == MemberChanges::default();
             if is_empty && !next_request.changes_attributes() {
                 break;
@@ -348,6 +353,7 @@ impl Import {
                 // Either a member or the group itself was rejected. To find out which, retry
                 // without members, and then with one member at a time.
                 Err(_) => {
+                    // `group.is_none()` matters in a dry run, which repeats a create request.
                     if next_request.changes_attributes() && group.is_none() {
                         group = Some(
                             self.send_group(&next_request, MemberChanges::default())

@@ -66,71 +66,15 @@ impl Ledger {
         line: u64,
         mut object: ImportResult,
     ) -> Result<ImportResult, Rejection> {
-        let taken_error = |reason: Reason, subject: String, holder: &str, other_line: u64| {
-            let kind = if holder.starts_with(GROUP) {
-                "group"
-            } else {
-                "account"
-            };
-            let why = format!("{subject} would belong to the {kind} on line {other_line}");
-            Rejection {
-                login_name: object.name.clone(),
-                error: Error::refused(reason, why),
-            }
-        };
         // Group names are case-insensitive, so compare them in lower case.
-        let key_name = if object.name.starts_with(GROUP) {
+        let key_name = if is_group(&object.name) {
             object.name.to_ascii_lowercase()
         } else {
             object.name.clone()
         };
-        let mut effect = object.effect;
-        if effect == Effect::Created {
-            match self.created.get(&key_name) {
-                Some(earlier) if earlier.content_hash == object.content => {
-                    effect = Effect::Unchanged;
-                }
-                Some(_) if self.update || object.name.starts_with(GROUP) => {
-                    effect = Effect::Updated
-                }
-                Some(earlier) => {
-                    let subject = format!("username `{}`", object.name);
-                    let reason = Reason::LoginNameTaken;
-                    return Err(taken_error(reason, subject, &object.name, earlier.line));
-                }
-                None => {}
-            }
-        }
+        let effect = self.corrected_effect(&object, &key_name)?;
         // Check all unique values before recording any, so that a rejected line takes none.
-        let mut keys = Vec::new();
-        for Attribute { name, values } in &object.attributes {
-            let Ok(row) = self.schema.by_name(name) else {
-                continue;
-            };
-            // Check only changed attributes. The server has already validated the others, and two
-            // existing accounts may hold different spellings of one value.
-            let is_new = row.unique && object.fields.contains(name);
-            if !is_new {
-                continue;
-            }
-            for value in values.iter().filter_map(|text| row.syntax.parse(text).ok()) {
-                let key = UniqueValueKey {
-                    attribute: row.number,
-                    key: row.syntax.folded_key(&value),
-                };
-                if let Some((holder, other_line)) = self.values.get(&key)
-                    && *holder != key_name
-                {
-                    let reason = match row.number {
-                        LOGIN_NAME => Reason::LoginNameTaken,
-                        _ => Reason::ValueTaken,
-                    };
-                    let subject = format!("{} `{value}`", self.schema.name(row.number));
-                    return Err(taken_error(reason, subject, holder, *other_line));
-                }
-                keys.push(key);
-            }
-        }
+        let keys = self.check_unique_values(&object, &key_name)?;
         let holder = |key| (key, (key_name.clone(), line));
         self.values.extend(keys.into_iter().map(holder));
         if effect == Effect::Created {
@@ -147,6 +91,80 @@ impl Ledger {
             object.fields.clear();
         }
         Ok(object)
+    }
+
+    /// The effect that a line would have after the earlier lines. The server reports a creation
+    /// for each line of a new account or group, but only the first one would create it.
+    fn corrected_effect(&self, object: &ImportResult, key_name: &str) -> Result<Effect, Rejection> {
+        if object.effect != Effect::Created {
+            return Ok(object.effect);
+        }
+        match self.created.get(key_name) {
+            None => Ok(Effect::Created),
+            Some(earlier) if earlier.content_hash == object.content => Ok(Effect::Unchanged),
+            Some(_) if self.update || is_group(&object.name) => Ok(Effect::Updated),
+            Some(earlier) => {
+                let subject = format!("username `{}`", object.name);
+                let why = taken_message(&subject, &object.name, earlier.line);
+                Err(rejection(object, Reason::LoginNameTaken, why))
+            }
+        }
+    }
+
+    /// Returns the unique values that a line sets. Fails if an earlier line would give one of them
+    /// to another account or group.
+    fn check_unique_values(
+        &self,
+        object: &ImportResult,
+        key_name: &str,
+    ) -> Result<Vec<UniqueValueKey>, Rejection> {
+        let mut keys = Vec::new();
+        for Attribute { name, values } in &object.attributes {
+            let Ok(row) = self.schema.by_name(name) else {
+                continue;
+            };
+            // Check only changed attributes. The server has already validated the others, and two
+            // existing accounts may hold different spellings of one value.
+            if !row.unique || !object.fields.contains(name) {
+                continue;
+            }
+            for value in values.iter().filter_map(|text| row.syntax.parse(text).ok()) {
+                let key = UniqueValueKey {
+                    attribute: row.number,
+                    key: row.syntax.folded_key(&value),
+                };
+                if let Some((holder, other_line)) = self.values.get(&key)
+                    && holder != key_name
+                {
+                    let reason = match row.number {
+                        LOGIN_NAME => Reason::LoginNameTaken,
+                        _ => Reason::ValueTaken,
+                    };
+                    let subject = format!("{} `{value}`", self.schema.name(row.number));
+                    let why = taken_message(&subject, holder, *other_line);
+                    return Err(rejection(object, reason, why));
+                }
+                keys.push(key);
+            }
+        }
+        Ok(keys)
+    }
+}
+
+/// Whether the name in an [`ImportResult`] is a group's. Otherwise it is a username.
+fn is_group(name: &str) -> bool {
+    name.starts_with(GROUP)
+}
+
+fn taken_message(subject: &str, holder: &str, line: u64) -> String {
+    let kind = if is_group(holder) { "group" } else { "account" };
+    format!("{subject} would belong to the {kind} on line {line}")
+}
+
+fn rejection(object: &ImportResult, reason: Reason, why: String) -> Rejection {
+    Rejection {
+        login_name: object.name.clone(),
+        error: Error::refused(reason, why),
     }
 }
 

@@ -23,9 +23,11 @@ use crate::{Result, names::values};
 /// Memberships that are added when all accounts exist.
 #[derive(Default)]
 pub(super) struct Memberships {
-    /// Groups with their new members, by the group's name in lower case.
+    /// Groups with their new members, by the group's name in lower case. The group import takes
+    /// an [`LdifGroup`] for every format; only its `position` and `line` are used here.
     groups: BTreeMap<String, LdifGroup>,
-    /// Positions of the rejected lines. Their usernames may belong to other users.
+    /// Positions of the rejected lines. Their usernames may belong to other users, so they get no
+    /// primary group.
     pub(super) rejected: HashSet<FilePosition>,
 }
 

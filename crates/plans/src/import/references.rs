@@ -50,7 +50,8 @@ pub(super) async fn set_all<R: Report>(
             value.clone_from(username);
         }
     }
-    // A dry run creates nothing, so find the referenced accounts that it would have created.
+    // A dry run creates nothing, so find the referenced accounts that it would have created. Do so
+    // up front, because `report` is written to while the requests run.
     let planned = |line: &DeferredReferences| -> Vec<String> {
         let values = line
             .references
@@ -91,7 +92,7 @@ pub(super) async fn set_all<R: Report>(
     Ok(())
 }
 
-/// Returns the usernames for the references that are employee numbers or email addresses.
+/// Maps each alias among the references to the username of its account, if there is one.
 async fn resolve_aliases<R: Report>(
     importer: &AccountImporter,
     deferred: &[DeferredReferences],
@@ -168,10 +169,9 @@ impl DeferredReferences {
             Some(_) | None => AccountName::Login(self.login_name.clone()),
         };
         let mut references = std::mem::take(&mut self.references);
+        let existed_before = self.unreported.is_some();
         let mut stored = Vec::new();
-        if self.unreported.is_some()
-            && let Some(account) = importer.account(&name).await?
-        {
+        if existed_before && let Some(account) = importer.account(&name).await? {
             references.retain(|reference| !account_has(&importer.schema, &account, reference));
             // Equal references were just dropped, so any stored value is a different one.
             let has_different_value =
@@ -192,9 +192,9 @@ impl DeferredReferences {
                     messages.push(left_out(&name, &value, "there is no such account"))
                 }
             }
-            // In a sync, which is when `writer` is set, the stored reference is removed even if the
-            // new one is invalid, because the source has replaced it.
-            let is_outdated = importer.writer.is_some() && has_attribute(&stored, &name);
+            // A sync removes the stored reference even if the new one is invalid, because the
+            // source has replaced it.
+            let is_outdated = importer.is_sync() && has_attribute(&stored, &name);
             if !valid_values.is_empty() || is_outdated {
                 if let Some(object) = &mut self.unreported {
                     object.add_field(&name);
@@ -204,7 +204,7 @@ impl DeferredReferences {
         }
         // A dry run cannot validate a change that needs accounts which it has not created.
         let is_unverifiable =
-            importer.client.is_dry_run() && (self.unreported.is_none() || !planned.is_empty());
+            importer.client.is_dry_run() && (!existed_before || !planned.is_empty());
         if !edits.is_empty() {
             let change = account_update(name, edits);
             let client = if is_unverifiable {

@@ -14,6 +14,7 @@ pub(super) type ReleasedValues = HashSet<(String, String)>;
 
 /// The value to which a rejection refers.
 pub(super) struct RefusedValue {
+    /// Name of the attribute; `login_name` for a username.
     pub(super) attribute: String,
     /// `None` if the attribute is rejected as a whole.
     value: Option<String>,
@@ -52,11 +53,14 @@ impl RefusedValue {
 
     /// Whether the value is rejected only because a dry run has not released it.
     pub(super) fn is_dry_run_artifact(&self, client: &Client, released: &ReleasedValues) -> bool {
+        // A value without a holder gets an empty id, which matches no release.
         let holder = self.holder.clone().unwrap_or_default();
         client.is_dry_run() && released.contains(&(self.attribute.clone(), holder))
     }
 
     /// Removes the value from the attributes of a request, and returns it if it was among them.
+    /// If the rejection names no value, or one that cannot be parsed, removes all values of the
+    /// attribute, and returns them separated by commas.
     pub(super) fn remove_from(
         &self,
         schema: &Schema,
@@ -82,6 +86,7 @@ impl RefusedValue {
         if let Some(name) = deleted.get(id) {
             return format!("it belongs to the deleted account `{name}`, until you purge that");
         }
+        // The id is an account's or a group's.
         let account = AccountName::meant_by(id);
         if let Ok(account) = client.get_account(&account, Read::Linearizable).await {
             let name = account.login_name;

@@ -17,7 +17,7 @@ use crate::{
         difference::Difference,
         file::{BackupsEntry, Document, MailEntry, Whole},
     },
-    entry::non_default,
+    entry::{Entry, non_default},
 };
 
 const NO_RECIPIENTS_WARNING: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
@@ -35,44 +35,61 @@ pub(in crate::document) async fn email_and_backups(
     let stored = client.site().await?;
     let mut steps = Vec::new();
     if document.mail.is_some() || is_whole {
-        let entry = document.mail.as_ref();
         let before = stored.mail.unwrap_or_default();
-        let after = entry
-            .map(|entry| email_settings(&entry.value, &before))
-            .unwrap_or_default();
-        let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let mut changes = compare(&email_entry(before), &email_entry(after.clone()));
-        changes.extend(new_secret(secret, &stored.mail_secret_fingerprint));
-        let request = ChangeSiteRequest {
-            mail: Some(after),
-            mail_secret: reveal(secret),
-            ..ChangeSiteRequest::default()
-        };
-        let place = entry.map(|entry| &entry.place);
-        steps.extend(step("mail", place, changes, request));
+        let fingerprint = &stored.mail_secret_fingerprint;
+        steps.extend(email_step(document.mail.as_ref(), before, fingerprint));
     }
     if document.backups.is_some() || is_whole {
-        let entry = document.backups.as_ref();
         let before = stored.backups.unwrap_or_default();
-        let after = entry
-            .map(|entry| backup_settings(&entry.value, &before))
-            .unwrap_or_default();
-        let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let drops_recipients = after.recipients.is_empty() && !before.recipients.is_empty();
-        let mut changes = compare(&backups_entry(before), &backups_entry(after.clone()));
-        changes.extend(new_secret(secret, &stored.bucket_secret_fingerprint));
-        let request = ChangeSiteRequest {
-            backups: Some(after),
-            bucket_secret: reveal(secret),
-            ..ChangeSiteRequest::default()
-        };
-        let mut step = step("backups", entry.map(|entry| &entry.place), changes, request);
-        if drops_recipients && let Some(step) = &mut step {
-            step.warnings.push(NO_RECIPIENTS_WARNING.to_owned());
-        }
-        steps.extend(step);
+        let fingerprint = &stored.bucket_secret_fingerprint;
+        steps.extend(backups_step(document.backups.as_ref(), before, fingerprint));
     }
     Ok(steps)
+}
+
+/// Compares the table `[mail]` with the stored settings and the stored secret's `fingerprint`.
+fn email_step(
+    entry: Option<&Entry<MailEntry>>,
+    before: MailSettings,
+    fingerprint: &str,
+) -> Option<Step> {
+    let after = entry
+        .map(|entry| email_settings(&entry.value, &before))
+        .unwrap_or_default();
+    let secret = entry.and_then(|entry| entry.value.secret.as_ref());
+    let mut changes = compare(&email_entry(before), &email_entry(after.clone()));
+    changes.extend(new_secret(secret, fingerprint));
+    let request = ChangeSiteRequest {
+        mail: Some(after),
+        mail_secret: reveal(secret),
+        ..ChangeSiteRequest::default()
+    };
+    step("mail", entry.map(|entry| &entry.place), changes, request)
+}
+
+/// Like [`email_step`], for the table `[backups]`.
+fn backups_step(
+    entry: Option<&Entry<BackupsEntry>>,
+    before: BackupSettings,
+    fingerprint: &str,
+) -> Option<Step> {
+    let after = entry
+        .map(|entry| backup_settings(&entry.value, &before))
+        .unwrap_or_default();
+    let secret = entry.and_then(|entry| entry.value.secret.as_ref());
+    let drops_recipients = after.recipients.is_empty() && !before.recipients.is_empty();
+    let mut changes = compare(&backups_entry(before), &backups_entry(after.clone()));
+    changes.extend(new_secret(secret, fingerprint));
+    let request = ChangeSiteRequest {
+        backups: Some(after),
+        bucket_secret: reveal(secret),
+        ..ChangeSiteRequest::default()
+    };
+    let mut step = step("backups", entry.map(|entry| &entry.place), changes, request)?;
+    if drops_recipients {
+        step.warnings.push(NO_RECIPIENTS_WARNING.to_owned());
+    }
+    Some(step)
 }
 
 /// Adds the stored settings to a document, without their secrets.
@@ -105,7 +122,8 @@ fn step(
     })
 }
 
-/// Compares two entries by their keys in a file.
+/// Returns a change for each key whose value differs. The entries are serialized, so that the keys
+/// have the names that they have in a file.
 pub(super) fn compare<T: Serialize>(old: &T, new: &T) -> Vec<Change> {
     fn texts(value: &Value) -> Vec<String> {
         match value {
@@ -140,6 +158,7 @@ fn reveal(secret: Option<&Password>) -> String {
 /// The settings that an entry asks for. Omitted keys are reset, unless `keeps_omitted` is set, as
 /// it is for an export of another cluster.
 fn email_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
+    // The values for the keys that the entry omits.
     let base = if !entry.keeps_omitted {
         MailSettings::default()
     } else if entry.server == stored.server {
@@ -199,21 +218,19 @@ fn backup_settings(entry: &BackupsEntry, stored: &BackupSettings) -> BackupSetti
             ..stored.clone()
         }
     };
+    // An access key and a role replace each other: naming either drops the stored pair.
+    let (access_key, role) = match (entry.access_key.clone(), entry.role.clone()) {
+        (None, None) => (base.access_key, base.role),
+        (key, role) => (key.unwrap_or_default(), role.unwrap_or_default()),
+    };
     BackupSettings {
         recipients: non_default(entry.recipients.clone()).unwrap_or(base.recipients),
         every_minutes: entry.every_minutes.unwrap_or(base.every_minutes),
         keep: entry.keep.unwrap_or(base.keep),
         bucket: entry.bucket.clone().unwrap_or(base.bucket),
         region: entry.region.clone().unwrap_or(base.region),
-        // An access key and a role replace each other.
-        access_key: match (&entry.access_key, &entry.role) {
-            (None, None) => base.access_key,
-            (key, _) => key.clone().unwrap_or_default(),
-        },
-        role: match (&entry.access_key, &entry.role) {
-            (None, None) => base.role,
-            (_, role) => role.clone().unwrap_or_default(),
-        },
+        access_key,
+        role,
         virtual_hosted: entry.virtual_hosted.unwrap_or(base.virtual_hosted),
     }
 }

@@ -23,7 +23,8 @@ use crate::{
 #[derive(Default)]
 pub(in crate::document) struct Sources {
     pub(in crate::document) steps: Vec<Step>,
-    /// Stored sources that a file with `whole = "directory"` does not list.
+    /// Stored sources that a file with `whole = "directory"` does not list. They are only
+    /// reported.
     pub(in crate::document) surplus: Vec<Difference>,
 }
 
@@ -91,6 +92,7 @@ impl Sources {
     }
 }
 
+/// The step that creates or changes a source. `None` if the `stored` one matches the entry.
 fn step(
     entry: &Entry<SourceSpec>,
     stored: Option<&Source>,
@@ -99,8 +101,8 @@ fn step(
     let spec = &entry.value;
     let request = spec.file_request(stored, files)?;
     let before = stored.and_then(|source| source.settings.clone());
-    let [old, new] = [before, request.settings.clone()]
-        .map(|settings| SourceSpec::from(settings.unwrap_or_default()));
+    let old = SourceSpec::from(before.unwrap_or_default());
+    let new = SourceSpec::from(request.settings.clone().unwrap_or_default());
     let mut changes = compare(&old, &new);
     // Certificates are too long to show.
     if let Some(change) = changes.iter_mut().find(|change| change.name == "ca") {

@@ -33,9 +33,11 @@ impl AccountImporter {
         &self,
         line: &mut ParsedAccount,
     ) -> Result<AccountImportResult> {
+        if self.client.is_dry_run() {
+            return self.write(line).await;
+        }
         match &self.mfa_group {
-            _ if self.client.is_dry_run() => self.write(line).await,
-            MfaGroup::Realm(group) => self.write_in_order(line, group.as_deref()).await,
+            MfaGroup::Realm(group) => self.write_realm_user(line, group.as_deref()).await,
             MfaGroup::Shared(exists) => {
                 let (effect, fields, account) = self.write(line).await?;
                 // Join even without a password: a later file may set one.
@@ -48,9 +50,9 @@ impl AccountImporter {
         }
     }
 
-    /// Writes in an order in which neither an interruption nor a rejection admits a user whom the
-    /// source denies.
-    async fn write_in_order(
+    /// Writes a user of a Keycloak realm. The requests are ordered so that, even if the import is
+    /// interrupted or a request is rejected, nobody can log in here whom the realm would deny.
+    async fn write_realm_user(
         &self,
         line: &mut ParsedAccount,
         group: Option<&str>,
@@ -66,13 +68,15 @@ impl AccountImporter {
                 let why = "the group for users who require MFA is left out";
                 Error::new(ErrorKind::InvalidLine, why)
             })?;
+            // A realm is imported as a sync, so a line without an id has no account yet.
             let Some(id) = line.id else {
                 return self.create_in_group(line, group).await;
             };
             self.join(group, &id.to_string()).await?;
         }
         let result = self.write(line).await;
-        // The old password must stop working even if the update is rejected.
+        // The old password must stop working even if the update is rejected. The update's error is
+        // returned, unless the removal fails in a way that stops the whole import.
         if line.replaces_password
             && result.is_err()
             && let Err(error) = self.write(&mut without_password(line)).await
@@ -107,6 +111,8 @@ impl AccountImporter {
         Ok((Effect::Created, fields, account))
     }
 
+    /// Creates the shared group unless it exists. Fails if an existing one does not require MFA.
+    /// The lock on `exists` keeps concurrent lines from creating it twice.
     async fn create_shared_group(&self, exists: &Mutex<bool>) -> Result {
         let mut exists = exists.lock().await;
         if *exists {
