@@ -67,7 +67,7 @@ pub trait Report {
         Ok(())
     }
 
-    /// A sync has added a group to another one, or removed it.
+    /// A sync has added the group `inner` to the group `outer`, or removed it from there.
     fn nests(&mut self, _inner: &str, _outer: &str, _is_added: bool) {}
 }
 
@@ -92,6 +92,8 @@ pub struct Gain {
 /// Wraps a [`Report`]. In a dry run, checks each result for conflicts with earlier lines first.
 pub struct Recorder<R> {
     report: R,
+    /// What the earlier lines would have written. Only a dry run needs this, because its requests
+    /// store nothing that the server could check later lines against.
     ledger: Option<Ledger>,
     /// Gains to report if their lines are imported.
     gains: HashMap<FilePosition, Gain>,
@@ -279,7 +281,7 @@ impl Rejection {
     }
 
     /// Turns the error of a line's request into its rejection. Returns the error if it must stop
-    /// the whole import.
+    /// the whole import. With `rejects_denied`, a denied request fails only its own line.
     pub(super) fn from_error(username: String, error: Error, rejects_denied: bool) -> Result<Self> {
         if error.rejects_one_line(rejects_denied) {
             Ok(Self {

@@ -69,7 +69,7 @@ impl Planner {
         for row in 0..self.rows.len() {
             self.complete_record(row);
         }
-        let numbers = self.groups.numbers(&self.writer);
+        let numbers = self.groups.plan_numbers(&self.writer);
         let taken = self.assign_values(numbers, absence, withdrawals);
         self.groups.assign_numbers(taken);
         // A record that has lost values may now equal its account, so compare it again.
@@ -84,13 +84,14 @@ impl Planner {
         swaps
     }
 
-    /// Points each username in a file's references at the row that keeps or gets it, if any.
+    /// Points each username in `reference_rows` at the row that keeps or gets it, if any. So far,
+    /// it pointed at a row that only wanted it.
     fn retarget_references(&mut self) {
         for (row_index, row) in self.rows.iter().enumerate() {
             let name = row.name.as_str();
             let is_holder =
                 || row.account.is_some() && row.account.as_ref() == self.snapshot.by_name.get(name);
-            if let Some(target) = self.names.get_mut(name)
+            if let Some(target) = self.reference_rows.get_mut(name)
                 && (row.is_accepted() || is_holder())
             {
                 *target = row_index;
@@ -157,39 +158,21 @@ impl Planner {
     }
 
     /// Sort key: rows with an account come before new ones, and current users before leavers.
+    /// The user's key at the source breaks ties, so that record order does not.
     fn rank_for_username(&self, row: usize) -> impl Ord + use<> {
         let row = &self.rows[row];
-        let attributes = row.record().map_or(&[][..], |record| &record.attributes);
-        let key = self.writer.key(attributes);
+        let key = self.writer.key(row.attributes());
         (row.account.is_none(), row.has_left, key)
     }
 
-    /// Denies a username to all but the first of the rows that want it.
+    /// Denies a username to all but the first of the rows that want it, which are sorted by rank.
+    /// A row with an account keeps its old username, and a new user is rejected.
     fn reject_namesakes(&mut self, rows: &[usize]) {
         let is_file = self.writer.source.mode == Mode::Sync;
-        let why = |planner: &Self, other: usize| {
-            let other = &planner.rows[other];
-            match (other.account, other.record()) {
-                (Some(index), _) => format!(
-                    "`{}` is renamed to the same username",
-                    planner.snapshot.account(index).login_name
-                ),
-                (None, Some(record)) if record.has_derived_name => format!(
-                    "line {} has the same derived username; give one of them a username",
-                    other.position.line
-                ),
-                (None, _) if is_file => {
-                    format!("line {} has the same username", other.position.line)
-                }
-                (None, record) => format!(
-                    "the entry of {} has the same username; rename one of them",
-                    record.map(ParsedAccount::new_full_name).unwrap_or_default()
-                ),
-            }
-        };
-        let for_first = why(self, rows[1]);
-        let for_others = why(self, rows[0]);
-        // Reject both new employees: an invitation or a later row could refer to either.
+        let for_first = self.namesake_message(rows[1]);
+        let for_others = self.namesake_message(rows[0]);
+        // In a file, even the first row is rejected if it is a new user: an invitation or a later
+        // row could refer to either user.
         if is_file && self.rows[rows[0]].account.is_none() {
             self.rows[rows[0]].action = Action::Reject(for_first);
         }
@@ -199,6 +182,28 @@ impl Planner {
             } else {
                 self.rows[row].action = Action::Reject(for_others.clone());
             }
+        }
+    }
+
+    /// Tells a row that the row `other` wants the same username.
+    fn namesake_message(&self, other: usize) -> String {
+        let other = &self.rows[other];
+        let line = other.position.line;
+        match (other.account, other.record()) {
+            (Some(index), _) => {
+                let name = self.snapshot.account(index).login_name;
+                format!("`{name}` is renamed to the same username")
+            }
+            (None, Some(record)) if record.has_derived_name => {
+                format!("line {line} has the same derived username; give one of them a username")
+            }
+            (None, _) if self.writer.source.mode == Mode::Sync => {
+                format!("line {line} has the same username")
+            }
+            (None, record) => format!(
+                "the entry of {} has the same username; rename one of them",
+                record.map(ParsedAccount::new_full_name).unwrap_or_default()
+            ),
         }
     }
 
@@ -222,7 +227,8 @@ impl Planner {
         }
     }
 
-    /// Adapts a record to the final usernames: its own, and those in its references.
+    /// Adapts a record to the final usernames: drops the POSIX number if the user's name is not a
+    /// valid POSIX name, and resolves references to other users.
     fn complete_record(&mut self, row: usize) {
         // `Reread` is only a placeholder while the action is borrowed.
         let mut action = replace(&mut self.rows[row].action, Action::Reread);
@@ -230,6 +236,7 @@ impl Planner {
             if !is_posix_name(&self.rows[row].name, FeatureLevel::SUPPORTED) {
                 let mut numbers =
                     remove_values(&mut record.attributes, POSIX_NUMBER_NAME, |_| true);
+                // A request for the next free number is dropped and reported too.
                 if std::mem::take(&mut record.assign_posix_number) {
                     numbers.push("auto".to_owned());
                 }
@@ -251,6 +258,7 @@ impl Planner {
     /// Resolves references to the source's users, regardless of who has their usernames in Quorid.
     fn resolve_source_references(&self, attribute: &mut Attribute, messages: &mut Vec<String>) {
         attribute.values.retain_mut(|value| {
+            // A reference by employee number becomes the id of the account that has it.
             let key = value
                 .strip_prefix(BY_EMPLOYEE_NUMBER)
                 .map(str::to_ascii_lowercase);
@@ -259,7 +267,7 @@ impl Planner {
             }
             // A value that names no row stays as it is. Otherwise it becomes the id of the row's
             // account, or the username of a new one.
-            let Some(&target) = self.names.get(stored_username(value).as_str()) else {
+            let Some(&target) = self.reference_rows.get(stored_username(value).as_str()) else {
                 return true;
             };
             let target = &self.rows[target];
@@ -282,45 +290,17 @@ impl Planner {
         absence: &Absence,
         withdrawals: &mut Withdrawals,
     ) -> HashMap<u64, String> {
-        // Each claim is the key of a value and the row that wants it. The best-ranked row wins.
-        let mut claims = Vec::new();
-        for (index, row) in self.rows.iter().enumerate() {
-            let attributes = row.record().map_or(&[][..], |record| &record.attributes);
-            claims.extend(self.unique_values(attributes).map(|(key, ..)| (key, index)));
-        }
-        let rank = |row: usize| {
-            let row = &self.rows[row];
-            // The shorter name is usually the everyday account: `jsmith`, not `adm-jsmith`.
-            (row.has_left, row.name.len(), &row.name)
-        };
-        claims.sort_unstable_by(|(key, row), (other_key, other_row)| {
-            key.cmp(other_key)
-                .then_with(|| rank(*row).cmp(&rank(*other_row)))
-        });
+        let claims = self.ranked_claims();
         let mut winners = HashMap::new();
         for &(key, row) in &claims {
             winners.entry(key).or_insert(row);
         }
         let is_requested = |key: &u64| winners.contains_key(key) || numbers.requested.contains(key);
-        // Wanted values that their current holders keep, with the holders' indexes. There can be
-        // several, because two accounts can hold different spellings of one value.
-        let mut kept = HashMap::<_, Vec<_>>::new();
-        if !claims.is_empty() || !numbers.requested.is_empty() {
-            for index in 0..self.snapshot.entries.len() {
-                let account = self.snapshot.account(index);
-                let requested = self
-                    .unique_values(&account.attributes)
-                    .filter(|(key, ..)| is_requested(key));
-                for (key, attribute, value) in requested {
-                    if self.releases_value(index, &account, attribute, key, absence) {
-                        let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
-                        withdrawals.release(self, index, edit);
-                    } else {
-                        kept.entry(key).or_default().push(index);
-                    }
-                }
-            }
-        }
+        let kept = if claims.is_empty() && numbers.requested.is_empty() {
+            HashMap::new()
+        } else {
+            self.settle_holders(is_requested, absence, withdrawals)
+        };
         // Current holders come first, then groups that keep their POSIX numbers, then the winners.
         let why_taken = |planner: &Self, key: u64| match (kept.get(&key), numbers.kept.get(&key)) {
             (Some(holders), _) => Some(belongs_to(&planner.final_name(holders[0]))),
@@ -341,6 +321,51 @@ impl Planner {
         let keys = numbers.requested.iter();
         keys.filter_map(|key| Some((*key, why_taken(self, *key)?)))
             .collect()
+    }
+
+    /// The [`claim_key`] of each unique value in a changed record, with the row that wants it. The
+    /// claims to one value are sorted by rank, best first.
+    fn ranked_claims(&self) -> Vec<(u64, usize)> {
+        let mut claims = Vec::new();
+        for (row_index, row) in self.rows.iter().enumerate() {
+            let wanted = self.unique_values(row.attributes());
+            claims.extend(wanted.map(|(key, ..)| (key, row_index)));
+        }
+        let rank = |row: usize| {
+            let row = &self.rows[row];
+            // The shorter name is usually the everyday account: `jsmith`, not `adm-jsmith`.
+            (row.has_left, row.name.len(), &row.name)
+        };
+        claims.sort_unstable_by(|(key, row), (other_key, other_row)| {
+            key.cmp(other_key)
+                .then_with(|| rank(*row).cmp(&rank(*other_row)))
+        });
+        claims
+    }
+
+    /// Releases the requested values that their holders give up. Returns the others by their
+    /// [`claim_key`], each with the indexes of its holders. There can be several, because two
+    /// accounts can hold different spellings of one value.
+    fn settle_holders(
+        &self,
+        is_requested: impl Fn(&u64) -> bool,
+        absence: &Absence,
+        withdrawals: &mut Withdrawals,
+    ) -> HashMap<u64, Vec<usize>> {
+        let mut kept = HashMap::<_, Vec<_>>::new();
+        for index in 0..self.snapshot.entries.len() {
+            let account = self.snapshot.account(index);
+            let held = self.unique_values(&account.attributes);
+            for (key, attribute, value) in held.filter(|(key, ..)| is_requested(key)) {
+                if self.releases_value(index, &account, attribute, key, absence) {
+                    let edit = AttributeEdit::remove(&attribute.name, [value.to_owned()]);
+                    withdrawals.release(self, index, edit);
+                } else {
+                    kept.entry(key).or_default().push(index);
+                }
+            }
+        }
+        kept
     }
 
     /// The unique values among these attributes that a record can do without, each with its
@@ -374,14 +399,11 @@ impl Planner {
         absence: &Absence,
     ) -> bool {
         let Some(row) = self.row_of[index] else {
-            let owned = self
-                .writer
-                .owned_names(&account.attributes)
-                .unwrap_or_default();
-            // A leaver's POSIX number may still own files.
+            let owned = self.writer.owned_names(&account.attributes);
+            // A `never_reused` value stays: a leaver's POSIX number may still own files.
             return self.is_missing(absence, index)
                 && !self.unreadable.contains(&index)
-                && owned.contains(&&*attribute.name)
+                && owned.is_some_and(|owned| owned.contains(&&*attribute.name))
                 && !attribute.never_reused;
         };
         let (Action::Write(record) | Action::Restrict(Some(record), _)) = &self.rows[row].action

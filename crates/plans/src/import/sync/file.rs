@@ -17,8 +17,8 @@ use super::{
 use crate::{Error, Result, names::values};
 
 /// Attributes that an empty field does not remove, because they identify or restrict a user.
-const KEPT: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
-const UNTERMINATED: &str = "it would rename its user or extend their access, but the file ends without a line \
+const NEVER_CLEARED: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
+const MAY_BE_CUT_OFF: &str = "it would rename its user or extend their access, but the file ends without a line \
      break and may be cut off; if it is complete, add one";
 
 /// What the last field of a file decides. Without a final line break, that field may be cut off.
@@ -62,7 +62,7 @@ impl Planner {
                 clear_empty(&self.writer.schema, record, &columns);
             }
             let truncated = reader.unterminated.and_then(TruncatedField::from_field);
-            self.unterminated = truncated.map(|field| (self.rows.len(), field));
+            self.truncated = truncated.map(|field| (self.rows.len(), field));
             self.add(line);
         }
         if self.rows.is_empty() {
@@ -74,10 +74,10 @@ impl Planner {
         Ok(())
     }
 
-    /// Prevents a row whose last field may be truncated from renaming its user or extending their
-    /// access.
+    /// Rejects a row whose last field may be truncated, if it would rename its user or extend their
+    /// access. Its revocations still apply.
     fn restrict_truncated_values(&mut self) {
-        let Some((last, TruncatedField::Access)) = self.unterminated else {
+        let Some((last, TruncatedField::Access)) = self.truncated else {
             return;
         };
         let row = &self.rows[last];
@@ -85,18 +85,20 @@ impl Planner {
             return;
         };
         let (account, after) = self.before_and_after(index, record);
-        if row.name != account.login_name
-            || Expiry::from_attributes(&after) > Expiry::from_attributes(&account.attributes)
-            || self.gains.get(&last).is_some_and(|gain| gain.is_enabled)
-        {
-            self.rows[last].restrict(UNTERMINATED.to_owned());
+        let is_renamed = row.name != account.login_name;
+        let expires_later =
+            Expiry::from_attributes(&after) > Expiry::from_attributes(&account.attributes);
+        let is_enabled = self.gains.get(&last).is_some_and(|gain| gain.is_enabled);
+        if is_renamed || expires_later || is_enabled {
+            self.rows[last].restrict(MAY_BE_CUT_OFF.to_owned());
         }
     }
 
-    /// Prevents the user of a possibly truncated row from joining a group whose name is a prefix of
-    /// another group's name.
+    /// Rejects a possibly truncated row if its existing user would join a group whose name is a
+    /// prefix of another's: `sales` may be what is left of `sales-interns`. Its revocations still
+    /// apply.
     pub(super) fn restrict_truncated_groups(&mut self, members: &Members) {
-        let Some((last, TruncatedField::Groups)) = self.unterminated else {
+        let Some((last, TruncatedField::Groups)) = self.truncated else {
             return;
         };
         let is_last_row = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if *row == last);
@@ -112,7 +114,7 @@ impl Planner {
                 .any(|other| other.name != *name && other.name.starts_with(name))
         });
         if is_ambiguous && self.rows[last].account.is_some() {
-            self.rows[last].restrict(UNTERMINATED.to_owned());
+            self.rows[last].restrict(MAY_BE_CUT_OFF.to_owned());
         }
     }
 }
@@ -129,7 +131,7 @@ fn clear_empty(schema: &Schema, record: &mut ParsedAccount, columns: &[&str]) {
         let is_listed = |names: &[String]| names.iter().any(|listed| listed == name);
         if values(&record.attributes, name).is_empty()
             && schema.by_name(name).is_ok_and(MemberRule::may_name)
-            && !KEPT.contains(&name)
+            && !NEVER_CLEARED.contains(&name)
             && !is_listed(&record.invalid_attributes)
             && !is_listed(&record.cleared)
         {

@@ -70,7 +70,7 @@ pub(super) struct PlannedGroup {
     pub(super) stored: Option<Group>,
     /// `None` until the group exists.
     pub(super) id: Option<String>,
-    /// `None` if the source does not have the group.
+    /// `None` if the source neither has the group nor names it in a record.
     pub(super) entry: Option<Entry>,
 }
 
@@ -141,7 +141,8 @@ impl Groups {
     /// Returns the indexes of the groups that a record names or that list its `handle` as a member,
     /// and notes that this member has a record.
     pub(super) fn assign(&mut self, handle: &str, record: &ParsedAccount) -> Box<[usize]> {
-        let mut groups: Vec<_> = record.groups.iter().map(|name| self.index(name)).collect();
+        let names = record.groups.iter();
+        let mut groups: Vec<_> = names.map(|name| self.get_or_add(name)).collect();
         if let Some(memberships) = self.memberships.get_mut(handle) {
             memberships.has_record = true;
             groups.extend(&memberships.groups);
@@ -149,9 +150,9 @@ impl Groups {
         groups.into()
     }
 
-    /// Prevents an unreadable entry's groups from being given to a local account with the same
-    /// username.
-    pub(super) fn forget_member(&mut self, username: &str) {
+    /// Notes that a member has a record, although an unreadable one. Otherwise a migration would
+    /// give its groups to a local account with the same username.
+    pub(super) fn note_unreadable(&mut self, username: &str) {
         if let Some(memberships) = self.memberships.get_mut(username) {
             memberships.has_record = true;
         }
@@ -163,7 +164,7 @@ impl Groups {
     }
 
     /// The index of the group with this name, which is added if it does not exist.
-    fn index(&mut self, name: &str) -> usize {
+    fn get_or_add(&mut self, name: &str) -> usize {
         if let Some(&index) = self.by_spelling.get(name) {
             return index;
         }
@@ -207,6 +208,7 @@ impl Planner {
             // Only one-time imports report unknown members. A live source would repeat the error on
             // every sync, and its admin cannot fix the server's data.
             if !is_live {
+                // The reader has moved the members that it could resolve to `entry.line`.
                 for dn in &entry.members {
                     group.reject(unknown_member(dn));
                 }
@@ -250,7 +252,7 @@ impl Planner {
                 attributes.push(attribute);
             }
         }
-        // The next run finds the group by `link`, even if its entry was renamed.
+        // The next run finds the group by this value, `SOURCE:ID`, even if its entry was renamed.
         let link = format!("{}:{}", source.id, group.key);
         let attribute = |number, values| Attribute {
             name: schema.name(number).name.into_owned(),
@@ -260,7 +262,8 @@ impl Planner {
             attributes.push(attribute(MANAGED_BY, vec![source.id.clone()]));
             attributes.push(attribute(SOURCE_ID, vec![link]));
         } else if !group.key.is_empty() {
-            // Other tools store their ids in the same attribute.
+            // Other tools store their ids in the same attribute, so keep those: the entry's, or
+            // else the stored ones.
             let name = schema.name(EXTERNAL_ID).name;
             let mut ids = remove_values(&mut attributes, &name, |_| true);
             if ids.is_empty()
@@ -282,8 +285,9 @@ impl Planner {
         }
     }
 
-    /// Creates entries for the groups that appear only in accepted records. A file source claims
-    /// these groups, so that a later file that omits them still empties them.
+    /// Creates entries for the groups that appear only in accepted records. A file source sets
+    /// `managed_by` in those that have neither that nor a rule, so that a later file that omits
+    /// them still empties them.
     pub(super) fn add_named_groups(&mut self) {
         let Writer { schema, source, .. } = &self.writer;
         if source.mode == Mode::Realm {
@@ -305,11 +309,11 @@ impl Planner {
                 let is_unmanaged = [MANAGED_BY, MEMBER_RULE]
                     .iter()
                     .all(|number| text(schema, stored, *number).is_empty());
-                let claim = (source.mode == Mode::Sync && is_unmanaged)
+                let managed_by = (source.mode == Mode::Sync && is_unmanaged)
                     .then(|| single_value(&schema.name(MANAGED_BY).name, &source.id));
                 group.entry = Some(Entry {
                     position: row.position,
-                    attributes: claim.into_iter().collect(),
+                    attributes: managed_by.into_iter().collect(),
                     ..Entry::default()
                 });
             }
@@ -336,9 +340,10 @@ impl Planner {
             });
             for index in memberships.groups {
                 let group = &mut self.groups.list[index];
-                match (account, &mut group.entry) {
-                    (Some(account), Some(entry)) => drop(entry.accounts.insert(account)),
-                    (None, _) | (_, None) => group.reject(unknown_member(&name)),
+                if let (Some(account), Some(entry)) = (account, &mut group.entry) {
+                    entry.accounts.insert(account);
+                } else {
+                    group.reject(unknown_member(&name));
                 }
             }
         }

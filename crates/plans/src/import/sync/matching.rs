@@ -72,6 +72,7 @@ pub(super) fn find(
         account: snapshot.account(index),
         is_by_name: by_identifier.is_none(),
     };
+
     let account = &matched.account;
     let name = account.login_name.clone();
     let stored_key = source.key(schema, &account.attributes);
@@ -96,11 +97,12 @@ pub(super) fn find(
     }
     if matches!(source.mode, Mode::Sync | Mode::Realm) {
         let owner = text(schema, &account.attributes, MANAGED_BY);
-        if !["", &source.id].contains(&owner) {
+        if !owner.is_empty() && owner != source.id {
             let owner = owner.to_owned();
             return Err(RecordError::OtherOwner { name, owner });
         }
     }
+
     // The remaining checks decide whether the username alone can be trusted.
     if !matched.is_by_name {
         return Ok(Some(matched));
@@ -110,8 +112,7 @@ pub(super) fn find(
         return Err(RecordError::DifferentKey { name, key_name });
     }
     // An account of another source would keep that source's groups, and that source could no longer
-    // disable it.
-    // The value has the form `SOURCE:ID`.
+    // disable it. A live source stores its key in `password_source`, as `SOURCE:ID`.
     let link = text(schema, &account.attributes, PASSWORD_SOURCE).split_once(':');
     if source.mode == Mode::Live
         && let Some((other, _)) = link
@@ -134,8 +135,9 @@ pub(super) fn is_same_number(one: &str, other: &str) -> bool {
     one.trim_start_matches('0') == other.trim_start_matches('0')
 }
 
-/// Replaces the employee number or email address of an account's current manager by that user's id,
-/// so that the record compares as unchanged.
+/// A record may refer to another user, such as the manager, by employee number or email address,
+/// whereas the account stores an id. If both mean the same user, puts that id into the record, so
+/// that it compares as unchanged.
 pub(super) fn keep_references(
     snapshot: &Snapshot,
     schema: &Schema,
@@ -154,12 +156,7 @@ pub(super) fn keep_references(
         // Find the attribute by which `alias` names the user. A username needs no replacement.
         let (attribute, value) = match alias.strip_prefix(BY_EMPLOYEE_NUMBER) {
             Some(number) => (EMPLOYEE_NUMBER.into(), number),
-            None if snapshot
-                .by_name
-                .contains_key(stored_username(alias).as_str()) =>
-            {
-                continue;
-            }
+            None if snapshot.by_name.contains_key(&*stored_username(alias)) => continue,
             None => (schema.name(MAIL).name, alias.as_str()),
         };
         let Some(&index) = id.parse().ok().and_then(|id: Uuid| snapshot.by_id.get(&id)) else {

@@ -11,7 +11,7 @@
 mod send;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     pin::pin,
 };
 
@@ -22,14 +22,18 @@ use quorid_api::{
 use quorid_directory::{MANAGED_BY, MEMBER_RULE, Schema};
 use uuid::Uuid;
 
-use super::{Mode, Planner, Writer, plan::Absence, text};
+use super::{
+    Mode, Planner, Writer,
+    plan::{Absence, GroupsLeft},
+    text,
+};
 use crate::Result;
 
 #[derive(Default)]
 pub(super) struct Members {
     pub(super) changes: Vec<GroupChange>,
     /// Rows whose new attributes take them out of a dynamic group. They join their other groups
-    /// first.
+    /// before those attributes are written, so that they keep an app that both groups grant.
     movers: HashSet<usize>,
 }
 
@@ -45,6 +49,7 @@ pub(super) struct GroupChange {
     pub(super) marker_edit: Option<AttributeEdit>,
 }
 
+/// A new member. Rows and groups are given by their indexes.
 pub(super) enum Joiner {
     Row(usize),
     /// An account without a row.
@@ -70,6 +75,13 @@ struct MissingMembers {
     groups: BTreeSet<usize>,
 }
 
+impl MissingMembers {
+    /// Removes a current member, who need not be added. Returns whether the source lists them.
+    fn mark_found(&mut self, account: usize, row: Option<usize>) -> bool {
+        row.is_some_and(|row| self.rows.remove(&row)) || self.accounts.remove(&account)
+    }
+}
+
 /// A group that the source adds to another, unless that forms a cycle.
 struct NewNesting {
     /// Index of the outer group's change in `Members::changes`.
@@ -89,13 +101,13 @@ struct Comparison<'a> {
 
 impl Members {
     /// Finds who joins and leaves each group. A source removes any permanent member from its own
-    /// groups, but from other groups only the members that it added. `movers` has the indexes of
-    /// the accounts that leave a dynamic group.
+    /// groups, but from other groups only the members that it added. A nesting that would form a
+    /// cycle is rejected.
     pub(super) async fn compare(
         planner: &mut Planner,
         client: &Client,
         absence: &Absence,
-        movers: &BTreeMap<usize, BTreeSet<String>>,
+        groups_left: &GroupsLeft,
     ) -> Result<Self> {
         let mut members = Self::default();
         if planner.writer.source.mode == Mode::Realm || !planner.has_groups {
@@ -105,9 +117,10 @@ impl Members {
         let mut missing: Vec<_> = groups.iter().map(|_| MissingMembers::default()).collect();
         let rows = planner.rows.iter().enumerate();
         for (row_index, row) in rows.filter(|(_, row)| row.is_accepted()) {
-            let is_mover = row.record().is_some()
-                && row.account.is_some_and(|index| movers.contains_key(&index));
-            if is_mover {
+            if let Some(index) = row.account
+                && row.record().is_some()
+                && groups_left.contains_key(&index)
+            {
                 members.movers.insert(row_index);
             }
             for &group in &row.groups {
@@ -156,17 +169,14 @@ impl Members {
         // is rejected.
         nestings.sort_by_key(|nesting| (&groups[nesting.outer].name, &groups[nesting.inner].name));
         let mut cycles = Vec::new();
-        for NewNesting {
-            change,
-            outer,
-            inner,
-        } in nestings
-        {
-            if comparison.contains(inner, outer) {
+        for nesting in nestings {
+            let NewNesting { outer, inner, .. } = nesting;
+            if comparison.forms_cycle(outer, inner) {
                 cycles.push((outer, groups[inner].name.clone()));
             } else {
                 comparison.nesting.entry(outer).or_default().push(inner);
-                members.changes[change].joiners.push(Joiner::Group(inner));
+                let change = &mut members.changes[nesting.change];
+                change.joiners.push(Joiner::Group(inner));
             }
         }
         for (outer, inner) in cycles {
@@ -200,19 +210,22 @@ impl Comparison<'_> {
             return Ok(group.entry.is_some().then_some(change));
         };
         let owner = text(schema, &stored.attributes, MANAGED_BY);
-        // The source also owns a group that it takes over in this run.
+        // Which unlisted users the source removes from a group without a rule:
+        // - from a group that it owns, or takes over in this run: any permanent member;
+        // - from a mirrored group: any member;
+        // - from other groups: the members that have the source's origin.
         let is_owned = match source.mode {
             Mode::Sync => owner == source.id || (owner.is_empty() && group.entry.is_some()),
             Mode::Live => owner == source.id || group.entry.is_some(),
             Mode::Migration | Mode::Realm => false,
         };
-        // A migration that deletes what it does not have also makes the members equal to its list.
+        // A migration that deletes missing users mirrors the groups whose members it lists in full.
         let is_mirrored =
             planner.deletes_missing && group.entry.as_ref().is_some_and(|entry| entry.is_complete);
         // Whether a member may have been added by this source, although it does not own the group.
         let may_have_origin = !owner.is_empty() || source.mode == Mode::Migration;
-        let may_remove = !has_rule(schema, stored) && (is_owned || may_have_origin);
-        if !may_remove && group.entry.is_none() {
+        let may_remove_users = !has_rule(schema, stored) && (is_owned || may_have_origin);
+        if !may_remove_users && group.entry.is_none() {
             return Ok(None);
         }
         change.removes_all_origins = is_owned || is_mirrored;
@@ -229,24 +242,14 @@ impl Comparison<'_> {
             let Some(&account) = id.and_then(|id| planner.snapshot.by_id.get(&id)) else {
                 continue;
             };
-            let row = planner.row_of[account];
-            // `remove` is true if the source lists the member, who then need not be added.
-            let must_stay = row.is_some_and(|row| missing.rows.remove(&row))
-                || missing.accounts.remove(&account);
-            // Whether the source says that the user is not a member. A row that is rejected
-            // outright says nothing about groups.
-            let is_unlisted = match row.map(|row| &planner.rows[row]) {
-                Some(row) => row.lists_groups() && !row.groups.contains(&index),
-                None if source.mode == Mode::Migration => true,
-                None => planner.is_missing(self.absence, account),
-            };
+            let is_listed = missing.mark_found(account, planner.row_of[account]);
             // A membership with an end time stays, even in the source's own groups.
             let is_removable = if is_owned {
                 member.end_time.is_none()
             } else {
                 is_mirrored || has_origin
             };
-            if !must_stay && is_unlisted && may_remove && is_removable {
+            if !is_listed && self.is_excluded(account, index) && may_remove_users && is_removable {
                 change.leavers.push(Leaver {
                     member: MemberName::Account(AccountName::meant_by(&member.id)),
                     // A member with another origin stays in a group that the source does not own,
@@ -258,6 +261,17 @@ impl Comparison<'_> {
             }
         }
         Ok(Some(change))
+    }
+
+    /// Whether the source says that an account is not a member of a group, as opposed to saying
+    /// nothing about it. A row that is rejected outright says nothing about groups.
+    fn is_excluded(&self, account: usize, group: usize) -> bool {
+        let planner = self.planner;
+        match planner.row_of[account].map(|row| &planner.rows[row]) {
+            Some(row) => row.lists_groups() && !row.groups.contains(&group),
+            None if planner.writer.source.mode == Mode::Migration => true,
+            None => planner.is_missing(self.absence, account),
+        }
     }
 
     /// Returns a nested group as a leaver if it must be removed. Groups nested by an admin stay.
@@ -281,15 +295,16 @@ impl Comparison<'_> {
         })
     }
 
-    /// Whether `outer` is `inner`, or contains it at any depth.
-    fn contains(&self, outer: usize, inner: usize) -> bool {
-        let mut seen = HashSet::from([outer]);
-        let mut pending = vec![outer];
+    /// Whether adding `inner` to `outer` forms a cycle, because `inner` is `outer` or contains it
+    /// at any depth.
+    fn forms_cycle(&self, outer: usize, inner: usize) -> bool {
+        let mut seen = HashSet::from([inner]);
+        let mut pending = vec![inner];
         while let Some(group) = pending.pop() {
             let nested = self.nesting.get(&group).into_iter().flatten();
             pending.extend(nested.filter(|nested| seen.insert(**nested)));
         }
-        seen.contains(&inner)
+        seen.contains(&outer)
     }
 }
 

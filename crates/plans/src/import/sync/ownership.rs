@@ -65,10 +65,9 @@ impl Writer {
     }
 
     fn is_one_of(&self, numbers: &[AttributeNumber], name: &str) -> bool {
-        let mut rows = numbers
-            .iter()
-            .flat_map(|number| self.schema.by_number(*number));
-        rows.any(|row| row.name == name)
+        let definition = |number: &AttributeNumber| self.schema.by_number(*number);
+        let mut definitions = numbers.iter().filter_map(definition);
+        definitions.any(|definition| definition.name == name)
     }
 
     /// Drops the optional values that the server would refuse, with a message for each.
@@ -137,13 +136,15 @@ impl Writer {
     /// Compares the values of a record with its account, including those that the source has
     /// removed.
     pub(super) fn diff_values(&self, account: &Account, record: &ParsedAccount) -> AccountDiff {
-        // The record of a realm has no profile unless that has changed.
+        // The record of a realm omits an unchanged profile, including the full name. The omitted
+        // attributes must not count as removed.
         if self.source.mode == Mode::Realm && record.real_name.is_none() {
             return AccountDiff::new(&self.schema, account, record);
         }
         let provided = self.provided_by(record);
         let owned = self.owned_names(&account.attributes);
-        // An LDAP reader can only guess which attributes were removed, so prefer the tracked list.
+        // An LDAP reader can only guess which attributes were removed, so ignore its list if the
+        // account tracks what the source has written.
         let explicitly_cleared = match owned {
             Some(_) if self.source.mode.is_ldap() => &[][..],
             Some(_) | None => &record.cleared,
@@ -177,23 +178,23 @@ impl Writer {
 /// Drops the invalid and surplus values of an attribute, and adds a message for each.
 pub(super) fn keep_valid(schema: &Schema, attribute: &mut Attribute, messages: &mut Vec<String>) {
     let Attribute { name, values } = attribute;
-    let Ok(row) = schema.by_name(name) else {
+    let Ok(definition) = schema.by_name(name) else {
         return;
     };
     // Readers check the descriptive values of users, and references may name later records.
-    let skips_check = (row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group))
-        || row.syntax.is_reference();
-    values.retain(|value| {
-        let error = if skips_check {
-            None
-        } else {
-            row.syntax.parse(value).err()
-        };
-        messages.extend(error.as_ref().map(|why| left_out(name, value, why)));
-        error.is_none()
-    });
-    for value in values.drain(row.values_max.min(values.len())..) {
-        let why = format!("at most {} values are allowed", row.values_max);
+    let is_prechecked =
+        definition.is_descriptive() && !definition.kinds.contains(&ObjectKind::Group);
+    if !is_prechecked && !definition.syntax.is_reference() {
+        values.retain(|value| {
+            let Err(why) = definition.syntax.parse(value) else {
+                return true;
+            };
+            messages.push(left_out(name, value, why));
+            false
+        });
+    }
+    for value in values.drain(definition.values_max.min(values.len())..) {
+        let why = format!("at most {} values are allowed", definition.values_max);
         messages.push(left_out(name, &value, why));
     }
 }

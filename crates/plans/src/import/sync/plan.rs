@@ -40,6 +40,9 @@ use crate::{
     rule,
 };
 
+/// The names of the dynamic groups that each account leaves, by its index in the snapshot.
+pub(super) type GroupsLeft = BTreeMap<usize, BTreeSet<String>>;
+
 /// The difference between a source and the directory.
 pub struct Plan {
     pub(super) writer: Writer,
@@ -61,7 +64,8 @@ pub struct Plan {
     pub(super) dynamic_losses: Vec<DynamicLoss>,
     /// The gains that wait until another LDAP replica confirms them (see `replicas`).
     pub(super) waiting: Vec<Regain>,
-    /// The value of `--approve` that approves the waiting gains.
+    /// The smallest value of `--approve` that releases the waiting gains: the number of users who
+    /// lose access, plus the number of gains that another replica has not confirmed.
     pub(super) approval: usize,
     /// False if a bad row keeps the missing users enabled.
     pub(super) is_complete: bool,
@@ -179,24 +183,27 @@ impl Planner {
         self.restrict_truncated_groups(&members);
         let mut lockouts = self.lockouts(&absence);
 
-        // A lagging replica may offer access that another replica has revoked. Such a gain has
-        // doubts, and waits unless `approved` covers all losses and all doubtful gains.
+        // A lagging LDAP replica may offer access that another replica has revoked. Such a gain has
+        // `doubts` until that replica confirms it. It waits meanwhile, unless `approved` covers all
+        // losses and all unconfirmed gains.
         let regains = self.regains(&rules, &members);
         let doubtful = regains.iter().filter(|regain| !regain.doubts.is_empty());
-        let approval = self.losses(&lockouts, &members, &dynamic_losses).len() + doubtful.count();
+        let loss_count = self.losses(&lockouts, &members, &dynamic_losses).len();
+        let approval_needed = loss_count + doubtful.count();
         let (allowed_regains, waiting): (Vec<_>, Vec<_>) = regains
             .into_iter()
-            .partition(|regain| regain.doubts.is_empty() || approval <= approved);
+            .partition(|regain| regain.doubts.is_empty() || approval_needed <= approved);
         for regain in &waiting {
             self.hold_back(regain, &mut members);
         }
         // These two steps depend on which rows are rejected, so they follow all checks above.
         self.release_usernames(&swaps, &mut withdrawals);
         self.restrict_rejected(&rules, &mut dynamic_losses, &mut withdrawals);
-        let movers = dynamic_losses.keys().copied().collect();
+        // Record which replica revokes access, for the check above in later runs.
+        let dynamic_leavers = dynamic_losses.keys().copied().collect();
         self.add_markers(
             &allowed_regains,
-            movers,
+            dynamic_leavers,
             &mut lockouts,
             &mut members,
             &mut withdrawals,
@@ -231,7 +238,7 @@ impl Planner {
             members,
             withdrawals,
             waiting,
-            approval,
+            approval: approval_needed,
             threshold_error,
         };
         Ok((plan, self.snapshot))
@@ -258,10 +265,11 @@ impl Planner {
         &self,
         lockouts: &[Lockout],
         members: &Members,
-        dynamic_losses: &BTreeMap<usize, BTreeSet<String>>,
+        dynamic_losses: &GroupsLeft,
     ) -> BTreeMap<String, Loss> {
         let mut losses = BTreeMap::<_, Loss>::new();
-        // A migration reports a termination as an update of the user's record.
+        // A migration reports a termination as an update of the user's record, so it counts only
+        // the lockouts that would wait for approval.
         let is_migration = self.writer.source.mode.is_migration();
         for lockout in lockouts {
             if lockout.is_loss && (lockout.needs_approval || !is_migration) {
@@ -286,6 +294,9 @@ impl Planner {
     /// Fails if many records of a migration have the username of an account with another key. Their
     /// accounts would all count as missing.
     fn check_replaced_keys(&self) -> Result {
+        if self.writer.source.mode != Mode::Migration {
+            return Ok(());
+        }
         let entries = &self.snapshot.entries;
         let rejected = self
             .rows
@@ -296,7 +307,7 @@ impl Planner {
             .filter(|index| entries[**index].is_claimed && self.row_of[**index].is_none())
             .count();
         let claimed = entries.iter().filter(|entry| entry.is_claimed).count();
-        if self.writer.source.mode != Mode::Migration || replaced <= threshold(claimed) {
+        if replaced <= threshold(claimed) {
             return Ok(());
         }
         let why = format!("{replaced} users have different IDs than in the last migration");
@@ -304,9 +315,9 @@ impl Planner {
             .hint("if this is a different or rebuilt server, give it a new name with --source"))
     }
 
-    /// Rejects the rows that would give a role through a rule. Returns the names of the dynamic
-    /// groups that each account leaves, by its index.
-    fn compare_rules(&mut self, rules: &Rules) -> BTreeMap<usize, BTreeSet<String>> {
+    /// Rejects the rows that would give a role through a rule. Returns the dynamic groups that
+    /// the other rows' users leave, unless those are disabled already.
+    fn compare_rules(&mut self, rules: &Rules) -> GroupsLeft {
         let mut dynamic_losses = BTreeMap::new();
         if rules.0.is_empty() {
             return dynamic_losses;
@@ -363,6 +374,7 @@ impl Planner {
 
     /// Decides whether the users without a row have left.
     pub(super) fn absence(&self) -> Absence {
+        // The accounts whose usernames are in rejected rows. Their users have not left.
         let mut protected = HashSet::new();
         // A source without any record is not taken to mean that everybody has left.
         if self.rows.is_empty() {
@@ -374,14 +386,13 @@ impl Planner {
             return Absence::Departure(protected);
         }
         for row in self.rows.iter().filter(|row| row.problem().is_some()) {
-            match self
-                .snapshot
-                .by_name
-                .get(stored_username(&row.name).as_str())
-            {
+            let username = stored_username(&row.name);
+            match self.snapshot.by_name.get(username.as_str()) {
                 // The row is another user's, so it does not protect the account with its username.
                 Some(_) if row.is_successor => {}
-                Some(&index) => drop(protected.insert(index)),
+                Some(&index) => {
+                    protected.insert(index);
+                }
                 // The row has a key or an explicit username, so it cannot be just anybody's.
                 None if row.is_identified => {}
                 None => return Absence::Unknown,
@@ -412,6 +423,8 @@ impl Planner {
                 status: status.clone(),
                 adopts: !entry.is_claimed && row.is_accepted(),
                 is_loss: true,
+                // A termination applies even in a plan that needs approval, except that of a user
+                // with a role whom the source has not claimed yet.
                 needs_approval: !entry.is_claimed && self.privileges.has_role(&name),
                 name,
             });
@@ -444,9 +457,13 @@ impl Planner {
         lockouts
     }
 
-    /// Fails if anyone would lose a role, or if more than two users and more than a tenth of all
-    /// would lose access, unless that many are approved. On failure, `lockouts` keeps only the
-    /// terminations that still apply.
+    /// Fails if more than `approved` users would lose access, and one of these holds:
+    ///
+    /// - One of them would lose a role.
+    /// - Users are missing, and the LDAP server has referred to another one.
+    /// - They are more than two, and more than a tenth of the source's active users.
+    ///
+    /// On failure, `lockouts` keeps only the terminations that apply without approval.
     ///
     /// This is stricter than the threshold of provisioning, because nothing else notices a file
     /// that is truncated at a row boundary.
@@ -468,7 +485,7 @@ impl Planner {
             .iter()
             .find(|(name, loss)| self.privileges.is_affected(name, loss));
         let is_unapproved_loss = |lockout: &Lockout| lockout.needs_approval && lockout.is_loss;
-        let reason = match privileged {
+        let mut reason = match privileged {
             Some((name, _)) => format!("`{name}` would lose a role"),
             None if self.has_referrals && lockouts.iter().any(is_unapproved_loss) => {
                 "users are missing, and may be on another server that an LDAP referral points \
@@ -484,12 +501,12 @@ impl Planner {
         if lockouts.len() > threshold.max(approved) && !mode.is_migration() {
             lockouts.clear();
         }
-        let reason = match privileged {
-            Some((name, _)) if lockouts.iter().any(|lockout| lockout.name == *name) => {
-                format!("the terminated user `{name}` has a role")
-            }
-            Some(_) | None => reason,
-        };
+        // If the user with a role is terminated anyway, the message must not say otherwise.
+        if let Some((name, _)) = privileged
+            && lockouts.iter().any(|lockout| lockout.name == *name)
+        {
+            reason = format!("the terminated user `{name}` has a role");
+        }
         let input = if mode == Mode::Sync { "file" } else { "source" };
         let hint = format!("review the list from --dry-run, then add --approve {count}");
         Err(Error::input(format!("{reason}: is the {input} complete?")).hint(hint))

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{Account, Read};
+use quorid_api::{Account, Attribute, Read};
 use quorid_directory::{LoginBlock, Username};
 use quorid_formats::{
     FilePosition, SERVICE,
@@ -45,7 +45,7 @@ pub struct Planner {
     /// The groups that grant a role, which a file must not add anyone to. Empty in other modes.
     pub(super) privileges: Privileges,
     /// For a live source, the groups that grant a role. It adopts neither them nor their members.
-    pub(super) staff: Privileges,
+    pub(super) live_privileges: Privileges,
     pub(super) rows: Vec<Row>,
     /// Whether the records decide the groups of their users.
     pub(super) has_groups: bool,
@@ -58,14 +58,16 @@ pub struct Planner {
     pub(crate) replica: Option<Replica>,
     /// The first row of each account, by its index in the snapshot.
     pub(super) row_of: Vec<Option<usize>>,
-    /// The row to which each username or handle in a reference refers.
-    pub(super) names: HashMap<Box<str>, usize>,
+    /// The row that a value of a reference attribute, such as the manager, refers to. The key is a
+    /// username, or for LDAP a [handle](Groups::handle).
+    pub(super) reference_rows: HashMap<Box<str>, usize>,
     /// The first row with each key that is new to the directory.
     new_keys: HashMap<String, usize>,
     /// The accounts whose LDAP entries could not be parsed.
     pub(super) unreadable: HashSet<usize>,
-    /// The last row of a file without a final line break, and the field that may be cut off.
-    pub(super) unterminated: Option<(usize, TruncatedField)>,
+    /// The index of the last row of a file without a final line break, and what its last field
+    /// decides. That field may be cut off.
+    pub(super) truncated: Option<(usize, TruncatedField)>,
     /// Explicit terminations by row. They apply even if the row is rejected.
     pub(super) terminations: BTreeMap<usize, Status>,
     /// Users who are enabled or adopted, by row.
@@ -94,14 +96,17 @@ pub(super) struct Row {
     pub(super) action: Action,
 }
 
+/// What the run does with a row.
 pub(super) enum Action {
     /// The account is up to date. The messages name the record's invalid values.
     Keep(Vec<String>),
+    /// The account is created or updated.
     Write(Box<ParsedAccount>),
     /// The record is accepted, and its reader provides it again during the run.
     Reread,
     /// The user has left and has no account.
     Skip,
+    /// The record is rejected for this reason, and none of its values is written.
     Reject(String),
     /// The record is rejected for what it grants, and only takes access away. The record is `None`
     /// if the account already has its values.
@@ -138,6 +143,7 @@ impl Row {
         )
     }
 
+    /// Why the row is rejected, if it is.
     pub(super) fn problem(&self) -> Option<&str> {
         match &self.action {
             Action::Reject(why) | Action::Restrict(_, why) | Action::Unreadable(why) => Some(why),
@@ -151,6 +157,11 @@ impl Row {
             return None;
         };
         record.invalid_date.is_none().then_some(record)
+    }
+
+    /// The attributes of [`record`](Self::record); empty without one.
+    pub(super) fn attributes(&self) -> &[Attribute] {
+        self.record().map_or(&[], |record| &record.attributes)
     }
 
     /// Rejects an accepted row, but still applies its revocations.
@@ -190,7 +201,7 @@ impl Planner {
         }
         let groups: Vec<_> = client.groups(Read::Linearizable).try_collect().await?;
         if mode == Mode::Live {
-            planner.staff = Privileges::read(client, &groups).await?;
+            planner.live_privileges = Privileges::read(client, &groups).await?;
         } else if mode == Mode::Sync {
             planner.privileges = Privileges::read(client, &groups).await?;
         }
@@ -207,15 +218,15 @@ impl Planner {
             groups: Groups::default(),
             replica: None,
             privileges: Privileges::default(),
-            staff: Privileges::default(),
+            live_privileges: Privileges::default(),
             rows: Vec::new(),
             has_groups: false,
             has_referrals: false,
             deletes_missing: false,
-            names: HashMap::new(),
+            reference_rows: HashMap::new(),
             new_keys: HashMap::new(),
             unreadable: HashSet::new(),
-            unterminated: None,
+            truncated: None,
             terminations: BTreeMap::new(),
             gains: BTreeMap::new(),
             warnings: BTreeSet::new(),
@@ -243,8 +254,9 @@ impl Planner {
                 .compare(&mut row, record)
                 .unwrap_or_else(|why| Action::Reject(why.to_string())),
             Err(invalid_line) => {
-                self.groups
-                    .forget_member(&stored_username(&invalid_line.login_name));
+                let username = stored_username(&invalid_line.login_name);
+                self.groups.note_unreadable(&username);
+                // Find the account by its stored key, which has the form `PREFIX:ID`.
                 let prefix = self.writer.source.key_prefix();
                 let key = format!("{prefix}:{}", invalid_line.source_id);
                 let account = self.snapshot.by_key.get(&*key.to_ascii_lowercase());
@@ -267,7 +279,7 @@ impl Planner {
         row.groups = self.groups.assign(&handle, &record);
         self.has_groups |= !record.groups.is_empty();
         if mode.is_ldap() {
-            self.names.insert(handle.into(), self.rows.len());
+            self.reference_rows.insert(handle.into(), self.rows.len());
         }
         let status = self.writer.status(&record);
         row.has_left = status.has_left(&self.writer.schema);
@@ -298,21 +310,21 @@ impl Planner {
             self.writer.complete_new(&mut record);
             return Ok(Action::Write(Box::new(record)));
         };
+        self.compare_existing(row, record, &matched, key, &status)
+    }
+
+    /// The rest of [`compare`](Self::compare), for a record that has matched an account.
+    fn compare_existing(
+        &mut self,
+        row: &mut Row,
+        mut record: ParsedAccount,
+        matched: &Match,
+        key: Option<String>,
+        status: &Status,
+    ) -> Result<Action, RecordError> {
         let account = &matched.account;
-        // The account keeps its username unless the record states a valid one.
         let had_derived_name = record.has_derived_name;
-        let is_named = !had_derived_name && !row.name.is_empty();
-        let invalid_name = (is_named && row.name != account.login_name)
-            .then(|| Username::parse(&record.login_name).err())
-            .flatten();
-        if let Some(why) = &invalid_name {
-            record.left_out.push(left_out("login_name", &row.name, why));
-        }
-        if !is_named || invalid_name.is_some() {
-            row.name.clone_from(&account.login_name);
-            record.login_name.clone_from(&account.login_name);
-            record.has_derived_name = false;
-        }
+        settle_username(row, &mut record, account);
         record.id = Some(self.snapshot.entries[matched.index].id);
         // `record.service` states whether the account is a service account. The kind changes if
         // that is the opposite of what the account is now.
@@ -324,30 +336,30 @@ impl Planner {
         }
         // If only the username matches, a denied adoption ends here, before the row can affect the
         // account. Otherwise it is returned below, after `register` has recorded a termination.
-        let adoption = self.check_adoption(&matched);
+        let adoption = self.check_adoption(matched);
         if matched.is_by_name {
             adoption.clone()?;
         }
         row.account = Some(matched.index);
         row.id = record.id;
-        self.register(&matched, &status)?;
+        self.register(matched, status)?;
         self.check_new_key(key)?;
-        if mode == Mode::Sync && row.name != account.login_name {
-            self.names.insert(row.name.as_str().into(), self.rows.len());
+        // Other rows of a file may refer to a renamed user by the new username.
+        if self.writer.source.mode == Mode::Sync && row.name != account.login_name {
+            self.reference_rows
+                .insert(row.name.as_str().into(), self.rows.len());
         }
         let mut groups = record.groups.iter();
         let join_check =
             groups.try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
-        // A record that would join a privileged group is rejected, but still revokes access.
-        if let Err(why) = &join_check
-            && adoption.is_ok()
-        {
-            return Ok(Action::Restrict(Some(Box::new(record)), why.to_string()));
+        match (join_check, adoption) {
+            (Ok(()), Ok(())) => self.compare_values(matched, record, status, had_derived_name),
+            // A record that would join a privileged group is rejected, but still revokes access.
+            (Err(why), Ok(())) => Ok(Action::Restrict(Some(Box::new(record)), why.to_string())),
+            // The source must not adopt the account, so none of the record's values applies.
+            (Err(why), Err(_)) | (Ok(()), Err(why)) => Err(why),
         }
-        join_check?;
-        adoption?;
-        self.compare_values(&matched, record, &status, had_derived_name)
     }
 
     /// Whether a record with a new key has the username of an account with another key.
@@ -385,7 +397,7 @@ impl Planner {
             return Ok(());
         }
         let name = &matched.account.login_name;
-        if self.staff.has_role(name) {
+        if self.live_privileges.has_role(name) {
             return Err(RecordError::HasRole { name: name.clone() });
         }
         // Require `--adopt`: a live source replaces the password and may grant a role, and the
@@ -418,10 +430,10 @@ impl Planner {
             .rows
             .get(first_row)
             .is_none_or(|row| row.account.is_some());
-        // For a second row in a file, cancel the first row's termination unless this row also
-        // terminates, or may be cut off. In all other cases, record this row's termination.
         if first_row != current && !self.writer.source.mode.is_ldap() {
-            let may_be_cut_off = self.unterminated == Some((current, TruncatedField::Access));
+            // This is the user's second row in a file. It cancels the first row's termination,
+            // unless it terminates too, or may have lost its status by being cut off.
+            let may_be_cut_off = self.truncated == Some((current, TruncatedField::Access));
             if restriction.is_none() && !may_be_cut_off {
                 self.terminations.remove(&first_row);
             }
@@ -442,6 +454,8 @@ impl Planner {
         match status::login_block(&self.writer.schema, &account.attributes) {
             None => true,
             Some(LoginBlock::Disabled) => false,
+            // Another date takes nothing away, but disabling does: a restriction has a `presence`
+            // only if it disables.
             Some(LoginBlock::Expired | LoginBlock::NotYetValid) => restriction.presence.is_some(),
         }
     }
@@ -515,6 +529,24 @@ impl Planner {
         }
         Ok(Action::for_change(record, &diff))
     }
+}
+
+/// Puts the account's current username into a row and its record, unless the record states a valid
+/// one.
+fn settle_username(row: &mut Row, record: &mut ParsedAccount, account: &Account) {
+    let states_name = !record.has_derived_name && !row.name.is_empty();
+    if states_name {
+        if row.name == account.login_name {
+            return;
+        }
+        match Username::parse(&record.login_name) {
+            Ok(_) => return,
+            Err(why) => record.left_out.push(left_out("login_name", &row.name, why)),
+        }
+    }
+    row.name.clone_from(&account.login_name);
+    record.login_name.clone_from(&account.login_name);
+    record.has_derived_name = false;
 }
 
 #[cfg(test)]

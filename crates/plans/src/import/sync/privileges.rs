@@ -38,7 +38,8 @@ impl Privileges {
         Ok(Self(members))
     }
 
-    /// Rejects a line that would add an existing account to a privileged group.
+    /// Rejects a line that would add the existing account with this username to a privileged group.
+    /// Any other group passes, and so does an account that is a direct member already.
     pub(super) fn check_joining(&self, account: &str, group: &str) -> Result<(), RecordError> {
         let members = self.0.get(&name_key(group));
         if members.is_none_or(|members| members.contains(account)) {
@@ -92,9 +93,12 @@ impl Privileges {
 pub(in crate::import) struct PrivilegedRules(Vec<(String, MemberRule)>);
 
 impl PrivilegedRules {
-    /// Rejects a change that would make an account match another privileged rule, and pins any
-    /// other change to the checked version by its etag. The plan cannot decide this in advance: a
-    /// value may be dropped, and user managers keep editing during a run.
+    /// Rejects a change that would make an account match a privileged rule that it does not match
+    /// yet. Returns any other change with an etag, so that it fails if the account changes after
+    /// this check. A dry run is not checked.
+    ///
+    /// The plan cannot decide this in advance: a value may be dropped, and user managers keep
+    /// editing during a run.
     pub(in crate::import) async fn check(
         &self,
         client: &Client,

@@ -102,6 +102,7 @@ impl RealmPlanner {
             if owner == writer.source.id {
                 return None;
             }
+            // The `managed_by` of a realm's user is `KEYCLOAK_SOURCE` followed by the realm's name.
             if other.is_none() && !snapshot.restorable.contains(&index) {
                 other = owner.strip_prefix(KEYCLOAK_SOURCE).map(str::to_owned);
             }
@@ -130,6 +131,8 @@ impl RealmPlanner {
         let content = if user.subject.is_empty() {
             Err("it has no ID, so the file was not written by `kc.sh export`")
         } else if self.subjects.insert(content_hash(&user.subject)) {
+            // This is the first user with this ID. The digests in the account's `migrated_state`
+            // let the line omit the parts of the user that have not changed since the last run.
             let snapshot = &self.planner.snapshot;
             let index = snapshot.by_subject.get(user.subject.trim());
             let account = index.map(|index| snapshot.account(*index));

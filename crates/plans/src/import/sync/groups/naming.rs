@@ -30,7 +30,8 @@ struct Claim<'a> {
     /// Index of the entry.
     entry_index: usize,
     entry: &'a LdifGroup,
-    /// Its `cn` and its `sAMAccountName`, as far as they are valid.
+    /// The names to try, in this order: its `cn`, and its `sAMAccountName`, which is unique in a
+    /// domain. Invalid ones are omitted.
     names: Vec<String>,
     /// Index of the group that is already linked to the entry.
     linked: Option<usize>,
@@ -67,23 +68,16 @@ impl Planner {
             let is_first_copy = entry.key.is_empty()
                 || *first_with_key.entry(&entry.key).or_insert(entry_index) == entry_index;
             if is_first_copy {
-                let names =
-                    [&entry.line.group_name, &entry.sam_name].map(|name| GroupName::parse(name));
-                let names = names
-                    .into_iter()
-                    .flatten()
-                    .map(|name| name.to_string())
-                    .collect();
-                let linked = links.get(&entry.key).copied();
                 claims.push(Claim {
                     entry_index,
                     entry,
-                    names,
-                    linked,
+                    names: valid_names(entry),
+                    linked: links.get(&entry.key).copied(),
                 });
             }
         }
         claims.sort_by_cached_key(|claim| {
+            // An entry without a group yet counts as having its `sAMAccountName`.
             let current_name = claim
                 .linked
                 .map_or(&claim.entry.sam_name, |index| &self.groups.list[index].name);
@@ -95,13 +89,16 @@ impl Planner {
             claims.into_iter().partition(|claim| claim.linked.is_some());
         let linked_groups: HashSet<_> = linked.iter().filter_map(|claim| claim.linked).collect();
         let mut indexes = vec![None; entries.len()];
-        // Linked groups choose their names first. The other entries get what is left.
+
+        // Linked groups choose their names first. `taken` collects the `name_key` of each choice.
         let mut taken = HashSet::new();
         for (claim, name) in linked.iter().zip(self.new_names(&linked, &linked_groups)) {
             let index = self.attach(claim, claim.linked, name);
             taken.insert(name_key(&self.groups.list[index].name));
             indexes[claim.entry_index] = Some(index);
         }
+
+        // The other entries get what is left.
         let mut claims_per_name = HashMap::<_, usize>::new();
         for name in unlinked.iter().filter_map(|claim| claim.names.first()) {
             *claims_per_name.entry(name_key(name)).or_default() += 1;
@@ -159,9 +156,9 @@ impl Planner {
                 .linked
                 .map(|index| name_key(&self.groups.list[index].name))
         };
+        // A group is stuck if none of its names is free. It keeps its old name, which another group
+        // may have planned to take. So choose all names again until no more groups get stuck.
         let mut stuck = HashSet::new();
-        // A group that cannot be renamed keeps its old name, which another group may have planned
-        // to take. Repeat until no more groups get stuck.
         loop {
             let blocked = claims
                 .iter()
@@ -183,10 +180,11 @@ impl Planner {
                 } else {
                     claim.names.iter().find(is_free)
                 };
-                match name {
-                    Some(name) => taken.insert(name_key(name)),
-                    None => stuck.insert(claim.entry_index),
-                };
+                if let Some(name) = name {
+                    taken.insert(name_key(name));
+                } else {
+                    stuck.insert(claim.entry_index);
+                }
                 names.push(name.cloned());
             }
             if stuck.len() == stuck_before {
@@ -196,6 +194,7 @@ impl Planner {
     }
 
     /// For an unlinked entry, returns the existing group that it adopts, if any, and its name.
+    /// `claims_per_name` counts the unlinked entries by the `name_key` of their first choice.
     fn choose_group(
         &self,
         claim: &Claim<'_>,
@@ -211,6 +210,8 @@ impl Planner {
             if taken.contains(&key) {
                 continue;
             }
+            // `by_key` still has the old names. A linked group whose old name is not in `taken` has
+            // given it up.
             let holder = self.groups.by_key.get(&key);
             match holder.filter(|holder| !linked_groups.contains(holder)) {
                 None => return Ok((None, name.clone())),
@@ -238,10 +239,11 @@ impl Planner {
         if source.mode != Mode::Live {
             return Ok(());
         }
-        if self.staff.is_privileged(&group.group_name) {
+        if self.live_privileges.is_privileged(&group.group_name) {
             return Err(NamingError::GrantsRole);
         }
-        if !["", &source.id].contains(&text(MANAGED_BY)) {
+        let owner = text(MANAGED_BY);
+        if !owner.is_empty() && owner != source.id {
             return Err(NamingError::OtherSource);
         }
         if !source.adopts {
@@ -277,4 +279,10 @@ impl Planner {
         group.entry = Some(entry);
         index
     }
+}
+
+fn valid_names(entry: &LdifGroup) -> Vec<String> {
+    let parsed = [&entry.line.group_name, &entry.sam_name].map(|name| GroupName::parse(name));
+    let valid = parsed.into_iter().flatten();
+    valid.map(|name| name.to_string()).collect()
 }

@@ -28,8 +28,9 @@ pub(in crate::import::sync) struct Numbers {
 }
 
 impl Groups {
-    /// Finds out which numbers the groups keep, release and want.
-    pub(in crate::import::sync) fn numbers(&mut self, writer: &Writer) -> Numbers {
+    /// Returns the numbers that the groups keep and want, and marks the entries that release
+    /// theirs. An entry loses its number if its group has no valid POSIX name.
+    pub(in crate::import::sync) fn plan_numbers(&mut self, writer: &Writer) -> Numbers {
         let mut numbers = Numbers::default();
         for group in &mut self.list {
             let name = &group.name;
@@ -47,13 +48,14 @@ impl Groups {
                 // The group gives up its number if the source has another one, or has removed the
                 // one that it wrote.
                 if requested != current && (requested.is_some() || is_owned) {
-                    entry.releases_number = current.take().is_some();
+                    entry.releases_number = current.is_some();
+                    current = None;
                     numbers.requested.extend(requested);
                 }
             }
-            numbers
-                .kept
-                .extend(current.map(|number| (number, belongs_to_group(name))));
+            if let Some(number) = current {
+                numbers.kept.insert(number, belongs_to_group(name));
+            }
         }
         numbers
     }
@@ -61,6 +63,7 @@ impl Groups {
     /// Gives the groups the new numbers that they want. `taken` has the numbers that others hold
     /// after the run, each with the reason to report.
     pub(in crate::import::sync) fn assign_numbers(&mut self, mut taken: HashMap<u64, String>) {
+        // If several groups want a number, the first by name gets it, whatever the source's order.
         let mut groups: Vec<_> = self.list.iter_mut().collect();
         groups.sort_by(|a, b| a.name.cmp(&b.name));
         for group in groups {
@@ -68,9 +71,10 @@ impl Groups {
                 && let Some(number) = number_key(&entry.attributes)
                 && number_key(attributes_of(group.stored.as_ref())) != Some(number)
             {
-                match taken.get(&number) {
-                    Some(why) => entry.leave_out_number(why),
-                    None => drop(taken.insert(number, belongs_to_group(&group.name))),
+                if let Some(why) = taken.get(&number) {
+                    entry.leave_out_number(why);
+                } else {
+                    taken.insert(number, belongs_to_group(&group.name));
                 }
             }
         }
@@ -88,6 +92,6 @@ impl Entry {
 
 /// The [`claim_key`] of the POSIX number among these attributes.
 fn number_key(attributes: &[Attribute]) -> Option<u64> {
-    let row = Schema::builtin().by_number(POSIX_NUMBER)?;
-    claim_key(row, values(attributes, POSIX_NUMBER_NAME).first()?)
+    let definition = Schema::builtin().by_number(POSIX_NUMBER)?;
+    claim_key(definition, values(attributes, POSIX_NUMBER_NAME).first()?)
 }

@@ -34,6 +34,20 @@ impl Groups {
         writer: &Writer,
         released: &mut ReleasedValues,
     ) -> Result {
+        self.release(import, released).await?;
+        let saves: Vec<_> = self
+            .list
+            .iter_mut()
+            .map(|group| group.save(import, writer, released))
+            .collect();
+        stream::iter(saves)
+            .buffered(import.in_flight)
+            .try_collect()
+            .await
+    }
+
+    /// Clears the POSIX numbers that groups give up, and frees the names that other groups get.
+    async fn release(&mut self, import: &Import, released: &mut ReleasedValues) -> Result {
         for (index, group) in self.list.iter_mut().enumerate() {
             let (Some(stored), Some(entry)) = (&mut group.stored, &group.entry) else {
                 continue;
@@ -47,10 +61,8 @@ impl Groups {
             let successor = self.by_key.get(&name_key(&stored.group_name));
             if successor.is_some_and(|successor| *successor != index) {
                 stored.group_name = interim_name(&stored.id);
-                edits.push(AttributeEdit::replace(
-                    GROUP_NAME,
-                    [stored.group_name.clone()],
-                ));
+                let name = stored.group_name.clone();
+                edits.push(AttributeEdit::replace(GROUP_NAME, [name]));
             }
             for edit in &edits {
                 released.insert((edit.attribute.clone(), stored.id.clone()));
@@ -67,15 +79,7 @@ impl Groups {
                 }
             }
         }
-        let saves: Vec<_> = self
-            .list
-            .iter_mut()
-            .map(|group| group.save(import, writer, released))
-            .collect();
-        stream::iter(saves)
-            .buffered(import.in_flight)
-            .try_collect()
-            .await
+        Ok(())
     }
 
     /// Reports the entries that got no group, and then the result of each other entry, both in the
@@ -151,20 +155,21 @@ impl PlannedGroup {
                 entry.rejections.push(error);
                 return Ok(());
             };
+            // In a dry run, the old holder still has a released value. A real run would succeed.
             if refused.is_dry_run_artifact(client, released) {
                 break edits;
             }
             // Drop the value, or keep the old name, and try again.
-            let mut dropped = None;
-            if refused.attribute == GROUP_NAME {
-                if let Some(stored) = &self.stored
-                    && stored.group_name != self.name
-                {
-                    dropped = Some(replace(&mut self.name, stored.group_name.clone()));
-                }
-            } else if writer.is_optional(&refused.attribute) {
-                dropped = refused.remove_from(&writer.schema, &mut entry.attributes);
-            }
+            let dropped = if refused.attribute == GROUP_NAME
+                && let Some(stored) = &self.stored
+                && stored.group_name != self.name
+            {
+                Some(replace(&mut self.name, stored.group_name.clone()))
+            } else if refused.attribute != GROUP_NAME && writer.is_optional(&refused.attribute) {
+                refused.remove_from(&writer.schema, &mut entry.attributes)
+            } else {
+                None
+            };
             let Some(value) = dropped else {
                 entry.rejections.push(error);
                 return Ok(());
@@ -187,11 +192,8 @@ impl PlannedGroup {
 
     /// Whether members can be added: the group exists, or a dry run would have created it.
     pub(in crate::import::sync) fn is_saved(&self) -> bool {
-        let is_created = self
-            .entry
-            .as_ref()
-            .is_some_and(|entry| entry.result.is_some());
-        is_created || self.stored.is_some()
+        let entry = self.entry.as_ref();
+        self.stored.is_some() || entry.is_some_and(|entry| entry.result.is_some())
     }
 }
 

@@ -84,41 +84,56 @@ impl Plan {
         let client = &import.client;
         let mut refusal = self.set_markers(client).await?;
         for step in STEPS {
-            let is_nesting = matches!(step, Step::AddGroups | Step::RemoveGroups);
             let mut requests = Vec::new();
             for change in &self.members.changes {
                 requests.extend(self.request(step, change, rejected, client));
             }
             let results = self.send_requests(import, &requests).await?;
             for (request, errors) in requests.into_iter().zip(results) {
-                let group = &mut self.groups.list[request.group];
-                if errors.len() < request.members.len()
-                    && let Some(entry) = &mut group.entry
-                    && let Some(result) = &mut entry.result
-                {
-                    result.add_field("members");
-                }
-                for (index, RequestMember { name, .. }) in request.members.iter().enumerate() {
-                    if is_nesting && errors.iter().all(|(failed, _)| *failed != index) {
-                        report.nests(name, &group.name, request.is_added);
-                    }
-                }
-                for (index, error) in errors {
-                    let name = &request.members[index].name;
-                    if request.is_added {
-                        group.add_error(error.context(&format!("cannot add `{name}`")));
-                        continue;
-                    }
-                    let context = format!("cannot remove `{name}` from {}", group.name);
-                    refusal.get_or_insert(error.context(&context));
-                    // The user is still a member, so do not report the group as lost.
-                    if !is_nesting && let Some(loss) = self.losses.get_mut(name) {
-                        loss.groups.remove(&group.name);
-                    }
-                }
+                let failed_removal = self.record_results(step, &request, errors, report);
+                refusal = refusal.or(failed_removal);
             }
         }
         Ok(refusal)
+    }
+
+    /// Records what a request has changed. `errors` has the rejected members, by their indexes. A
+    /// failed addition is reported with its group, and the first failed removal is returned.
+    fn record_results<R: Report>(
+        &mut self,
+        step: Step,
+        request: &Request,
+        errors: Vec<(usize, Error)>,
+        report: &mut Recorder<R>,
+    ) -> Option<Error> {
+        let is_nesting = matches!(step, Step::AddGroups | Step::RemoveGroups);
+        let mut refusal = None;
+        let group = &mut self.groups.list[request.group];
+        if errors.len() < request.members.len()
+            && let Some(entry) = &mut group.entry
+            && let Some(result) = &mut entry.result
+        {
+            result.add_field("members");
+        }
+        for (index, RequestMember { name, .. }) in request.members.iter().enumerate() {
+            if is_nesting && errors.iter().all(|(failed, _)| *failed != index) {
+                report.nests(name, &group.name, request.is_added);
+            }
+        }
+        for (index, error) in errors {
+            let name = &request.members[index].name;
+            if request.is_added {
+                group.add_error(error.context(&format!("cannot add `{name}`")));
+                continue;
+            }
+            let context = format!("cannot remove `{name}` from {}", group.name);
+            refusal.get_or_insert(error.context(&context));
+            // The user is still a member, so do not report the group as lost.
+            if !is_nesting && let Some(loss) = self.losses.get_mut(name) {
+                loss.groups.remove(&group.name);
+            }
+        }
+        refusal
     }
 
     /// Stores in each group the marker that keeps a lagging LDAP replica from adding a removed
@@ -168,6 +183,8 @@ impl Plan {
         Request {
             group: change.group,
             is_added: false,
+            // A nested group loses other origins too only in a migration that deletes missing
+            // users. Otherwise a nesting that an admin has also made stays.
             removes_all_origins: change.removes_all_origins && (for_users || self.deletes_missing),
             members: leavers
                 .map(|leaver| RequestMember {
@@ -186,35 +203,29 @@ impl Plan {
     ) -> Request {
         let is_real_run = !client.is_dry_run();
         let members = change.joiners.iter().filter(|joiner| should_add(joiner));
-        let members = members.map(|joiner| match *joiner {
-            Joiner::Row(row) => {
-                let row = &self.rows[row];
-                // A new account has no id in the plan, and a dry run has not created it.
-                let new = is_real_run.then(|| AccountName::Login(row.name.clone()));
-                let account = row.id.map(AccountName::Id).or(new);
-                RequestMember {
-                    target: account.map(MemberName::Account),
-                    name: row.name.clone(),
+        let members = members.map(|joiner| {
+            let (target, name) = match *joiner {
+                Joiner::Row(row) => {
+                    let row = &self.rows[row];
+                    // A new account has no id in the plan, and a dry run has not created it.
+                    let new = is_real_run.then(|| AccountName::Login(row.name.clone()));
+                    let account = row.id.map(AccountName::Id).or(new);
+                    (account.map(MemberName::Account), row.name.clone())
                 }
-            }
-            Joiner::Account(id) => {
-                let member = MemberName::Account(AccountName::Id(id));
-                RequestMember {
-                    target: Some(member),
-                    name: id.to_string(),
+                Joiner::Account(id) => {
+                    let member = MemberName::Account(AccountName::Id(id));
+                    (Some(member), id.to_string())
                 }
-            }
-            Joiner::Group(inner) => {
-                let inner = &self.groups.list[inner];
-                let member = match &inner.id {
-                    Some(id) if is_real_run => Some(MemberName::Group(GroupName::meant_by(id))),
-                    Some(_) | None => None,
-                };
-                RequestMember {
-                    target: member,
-                    name: inner.name.clone(),
+                Joiner::Group(inner) => {
+                    let inner = &self.groups.list[inner];
+                    let member = match &inner.id {
+                        Some(id) if is_real_run => Some(MemberName::Group(GroupName::meant_by(id))),
+                        Some(_) | None => None,
+                    };
+                    (member, inner.name.clone())
                 }
-            }
+            };
+            RequestMember { target, name }
         });
         Request {
             group: change.group,
@@ -235,6 +246,7 @@ impl Plan {
         results.buffered(import.in_flight).try_collect().await
     }
 
+    /// Sends a request in batches. Sends nothing for a group that a dry run has not created.
     async fn send_request(
         &self,
         client: &Client,

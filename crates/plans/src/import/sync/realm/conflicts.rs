@@ -76,9 +76,11 @@ impl Claim {
     pub(super) fn freed_emails(&self, account: &Account, line: &ParsedAccount) -> Vec<String> {
         let is_replaced = !values(&line.attributes, EMAIL).is_empty()
             || line.cleared.iter().any(|name| name == EMAIL);
+        if !is_replaced {
+            return Vec::new();
+        }
         let mut addresses = values(&account.attributes, EMAIL).to_vec();
-        // If the line leaves the attribute alone, it frees nothing.
-        addresses.retain(|address| is_replaced && Some(email_key(address)) != self.email_key);
+        addresses.retain(|address| Some(email_key(address)) != self.email_key);
         addresses
     }
 }
@@ -122,11 +124,12 @@ impl Conflicts {
         }
         let claimant = account.map_or(Holder::Row(row), Holder::Account);
         // Takes a value if it is free. Otherwise returns who else has it.
-        let mut other_holder = |key| {
-            Some(*self.holders.entry(key).or_insert(claimant)).filter(|holder| *holder != claimant)
+        let mut take_if_free = |key| {
+            let holder = *self.holders.entry(key).or_insert(claimant);
+            (holder != claimant).then_some(holder)
         };
-        let name_holder = other_holder(name_key(&claim.username));
-        let email_holder = claim.email_key.and_then(other_holder);
+        let name_holder = take_if_free(name_key(&claim.username));
+        let email_holder = claim.email_key.and_then(take_if_free);
         if name_holder.is_some() || email_holder.is_some() {
             self.unresolved.push(Conflict {
                 row,
@@ -156,15 +159,15 @@ impl Conflicts {
                     self.holders.insert(key, Holder::Row(conflict.row));
                 }
                 // The conflict remains unless this row now holds the address.
-                conflict.email_holder =
-                    Some(self.holders[&key]).filter(|holder| *holder != Holder::Row(conflict.row));
+                let holder = self.holders[&key];
+                conflict.email_holder = (holder != Holder::Row(conflict.row)).then_some(holder);
             }
             if conflict.name_holder.is_none() && conflict.email_holder.is_none() {
                 continue;
             }
-            // Says who has the value. Returns `None` if the value is free, or if this run deletes
-            // its holder, which is then added to `predecessors`.
-            let mut conflict_message = |holder: Option<Holder>| {
+            // If this run deletes the holder, the user takes the value over, and the holder becomes
+            // a predecessor. If anybody else has the value, returns a message that names them.
+            let mut take_over_or_explain = |holder: Option<Holder>| {
                 if planner.deletes_missing
                     && let Some(leaver) = missing_holder(planner, holder)
                 {
@@ -177,8 +180,8 @@ impl Conflicts {
                 }))
             };
             let resolution = Resolution {
-                username_error: conflict_message(conflict.name_holder),
-                email_error: conflict_message(conflict.email_holder),
+                username_error: take_over_or_explain(conflict.name_holder),
+                email_error: take_over_or_explain(conflict.email_holder),
             };
             // A new user cannot be created without the username. An existing one keeps their old
             // username.
