@@ -84,7 +84,8 @@ impl TargetSpec {
     /// service account if it is missing.
     async fn prepare_app(&self, client: &Client) -> Result {
         let Self { app, protocol, .. } = self;
-        // An earlier run may have ended before it set the secret.
+        // A target without a secret does not count: an earlier `add` ended before its last step,
+        // and this one completes it.
         let is_complete = |target: &Receiver| {
             target.protocol == protocol.as_str() && target.state != State::NoSecret.as_str()
         };
@@ -146,6 +147,9 @@ pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
 /// The warning about accounts in the app that Quorid did not create. `None` if there are none.
 fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     let names = &findings.existing;
+    if names.is_empty() {
+        return None;
+    }
     let count = if findings.read_all {
         names.len().to_string()
     } else {
@@ -153,10 +157,8 @@ fn existing_users(findings: &TestReceiverResponse) -> Option<String> {
     };
     let named = names[..names.len().min(NAMED_MAX)].join(", ");
     let ellipsis = if names.len() > NAMED_MAX { ", ..." } else { "" };
-    (!names.is_empty()).then(|| {
-        format!(
-            "users whose account in the app was not created by Quorid: {count} \
-            ({named}{ellipsis}); Quorid takes over these accounts only if scim_adopts is set"
-        )
-    })
+    Some(format!(
+        "users whose account in the app was not created by Quorid: {count} \
+        ({named}{ellipsis}); Quorid takes over these accounts only if scim_adopts is set"
+    ))
 }

@@ -112,25 +112,22 @@ impl Impact {
     /// One warning for each consequence of the requirement that concerns somebody.
     pub fn warnings(&self) -> Vec<String> {
         let all: Vec<_> = self.users.iter().collect();
-        let without_factor = self.users.iter().filter(|user| !user.has_second_factor);
-        let without_factor: Vec<_> = without_factor.collect();
-        let (consequence, users) = match (self.requirement, self.is_for_app) {
-            (LoginRequirement::SecondFactor, false) => {
-                ("must set up MFA at the next browser login", &without_factor)
+        let mut users = all.clone();
+        // Only the users without an MFA method have to set one up.
+        if self.requirement == LoginRequirement::SecondFactor {
+            users.retain(|user| !user.has_second_factor);
+        }
+        let consequence = match (self.requirement, self.is_for_app) {
+            (LoginRequirement::SecondFactor, false) => "must set up MFA at the next browser login",
+            (LoginRequirement::SecondFactor, true) => "must set up MFA before opening the app",
+            (LoginRequirement::FreshLogin, false) => {
+                "must log in again to open an app, unless the last login was recent"
             }
-            (LoginRequirement::SecondFactor, true) => {
-                ("must set up MFA before opening the app", &without_factor)
+            (LoginRequirement::FreshLogin, true) => {
+                "must log in again to open the app, unless the last login was recent"
             }
-            (LoginRequirement::FreshLogin, false) => (
-                "must log in again to open an app, unless the last login was recent",
-                &all,
-            ),
-            (LoginRequirement::FreshLogin, true) => (
-                "must log in again to open the app, unless the last login was recent",
-                &all,
-            ),
         };
-        let mut warnings: Vec<_> = warning(consequence, users).into_iter().collect();
+        let mut warnings: Vec<_> = warning(consequence, &users).into_iter().collect();
         if self.need_tokens() {
             let tokens = "must use a token for LDAP, SCIM and the API, which reject a password alone, and tokens that were created with one";
             warnings.extend(warning(tokens, &all));
@@ -175,15 +172,16 @@ impl Warnings {
         // custom attribute has taken a default name, the built-in one's name still ends with it.
         let suffixes =
             LoginRequirement::ALL.map(|requirement| default_name(requirement.attribute()));
-        let is_requirement =
+        let may_be_requirement =
             |edit: &AttributeEdit| suffixes.iter().any(|name| edit.attribute.ends_with(name));
-        if !edits.iter().any(is_requirement) {
+        if !edits.iter().any(may_be_requirement) {
             return Self::default();
         }
         let names = match Names::read(client, Read::Linearizable).await {
             Ok(names) => names,
             Err(error) => return Self(vec![format!("cannot list the affected users: {error}")]),
         };
+        // If several edits concern the same requirement, the last one decides.
         let is_set = |requirement: LoginRequirement| {
             let name = names.by_number(requirement.attribute());
             let last = edits.iter().rfind(|edit| edit.attribute == name);
@@ -197,6 +195,7 @@ impl Warnings {
     /// Prepares the warnings for changes of the directory's settings. There are none unless a
     /// change sets a requirement.
     pub async fn for_settings(client: &Client, changes: &[SettingChange]) -> Self {
+        // The last change of a setting decides, and the value 1 turns it on.
         let is_set = |setting: DirectorySetting| {
             let last = changes
                 .iter()
@@ -307,7 +306,9 @@ async fn users_of_app(
     let app = client.get_account(app, Read::Linearizable).await?;
     let opens_app = |group: &Group| names.values(&group.attributes, OPENS_APP).contains(&app.id);
     let groups = groups_where(client, opens_app).await?;
-    match OpenTo::new(&names.values(&app.attributes, OPEN_TO).concat(), groups) {
+    // `open_to` has at most one value, so this is that value, or empty.
+    let open_to = names.values(&app.attributes, OPEN_TO).concat();
+    match OpenTo::new(&open_to, groups) {
         OpenTo::Everybody => all_users(client, names).await,
         OpenTo::Groups(groups) => users_among(client, names, groups).await,
     }

@@ -72,6 +72,7 @@ impl Plan {
                 continue;
             }
             let is_member = members.contains(&account.id);
+            // Without a rule, nobody joins or leaves.
             let matches = rule.as_ref().map_or(is_member, |rule| {
                 rule.matches(&numbered(&schema, &account.attributes))
             });
@@ -87,7 +88,8 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Rejects a plan that removes too many users, unless that many are approved.
+    /// Rejects a plan that removes more than ten users and more than a fifth of the group, unless
+    /// that many are approved.
     pub fn check_threshold(&self, approved: usize) -> Result {
         let count = self.leaving.len();
         let members = count + self.staying;
@@ -102,7 +104,8 @@ impl Plan {
         )))
     }
 
-    /// Adds the rule to the draft that collects the changes of a dry run. Sends nothing.
+    /// Adds the rule to the draft that collects the changes of a dry run. The drafting client notes
+    /// the request. It sends nothing, except to validate it if `client` makes dry runs.
     pub async fn draft(&self, client: &Client, draft: &Draft) -> Result {
         client
             .drafting(draft)

@@ -59,9 +59,9 @@ impl ScimOptions {
             })
         });
         let preset = preset.transpose()?;
-        if self.token_address.is_some() != self.client_id.is_some()
-            || (self.client_id.is_none() && !self.scope.is_empty())
-        {
+        let uses_oauth =
+            self.token_address.is_some() || self.client_id.is_some() || !self.scope.is_empty();
+        if uses_oauth && (self.token_address.is_none() || self.client_id.is_none()) {
             return Err(Error::invalid(
                 "OAuth needs both a token URL and a client ID",
             ));
@@ -71,6 +71,8 @@ impl ScimOptions {
             .user_name
             .as_deref()
             .or(needs_email.then(|| UserName::Mail.into()));
+        // The SCIM features that are never used: those that the preset, `--no-groups` or
+        // `--unsupported` rules out.
         let lacks = preset
             .into_iter()
             .flat_map(|preset| preset.lacks.iter().copied());

@@ -28,10 +28,11 @@ impl Aliases {
             return Ok(Self::default());
         }
         let mut domains = match read_domains(server).await {
+            Ok(domains) => domains,
+            Err(error) if matches!(error.kind, ErrorKind::Unreachable) => return Err(error),
             // If the bind account cannot read the domains, continue without them. A failed sync
             // would delay every user's loss of access.
-            Err(error) if !matches!(error.kind, ErrorKind::Unreachable) => Vec::new(),
-            read => read?,
+            Err(_) => Vec::new(),
         };
         domains.sort_by_key(|(dn, _)| Reverse(dn.parts().len()));
         let row = schema.by_number(LOGIN_ALIAS);
@@ -41,11 +42,15 @@ impl Aliases {
         })
     }
 
+    /// Adds the aliases to an entry if it is a user's.
     pub(super) fn add_to(&self, entry: &mut LdifEntry) {
-        let is_user = first_value(entry, "userAccountControl").is_some();
-        let (Some(attribute), true) = (&self.attribute, is_user) else {
+        let Some(attribute) = &self.attribute else {
             return;
         };
+        // An entry without `userAccountControl`, such as a group, is not a user.
+        if first_value(entry, "userAccountControl").is_none() {
+            return;
+        }
         // A UPN is free text, and must not be able to impersonate another user's `DOMAIN\user`.
         let upn = first_value(entry, "userPrincipalName");
         let upn = upn.filter(|upn| upn.contains('@') && !upn.contains('\\'));
@@ -70,6 +75,7 @@ impl Aliases {
 /// Reads the `crossRef` objects of the domains (MS-ADTS, 6.1.1.2.1.1).
 async fn read_domains(server: &mut LdapConnection) -> Result<Vec<(Dn, String)>> {
     const CONFIGURATION: &str = "configurationNamingContext";
+    // The empty DN is that of the root DSE.
     let root = server.read_entry("", &[CONFIGURATION]).await?;
     let Some(configuration) = root
         .as_ref()

@@ -1,5 +1,5 @@
 //! A server's client for stored LDAP sources: connects to the first replica that answers, tests
-//! settings, and checks passwords.
+//! settings, and checks passwords. A replica is one of the LDAP servers in the source's `urls`.
 //!
 //! `secret` is always the password of the source's service account, and `key` is the immutable ID
 //! of a user's entry.
@@ -60,7 +60,7 @@ impl Client {
     }
 
     /// Connects to the first replica that answers, and binds as the service account. Also returns
-    /// the replica's name.
+    /// the replica's name: the host name in its root DSE, or else its URL.
     pub(super) async fn connect(
         &self,
         source: &LdapSource,
@@ -100,12 +100,15 @@ impl Client {
         Err(Error::new(ErrorKind::Unreachable, causes.join("; ")))
     }
 
+    /// Connects to one replica, and binds as the service account if the source has one.
     async fn open(&self, source: &LdapSource, url: &str, secret: &str) -> Result<LdapConnection> {
         let address: LdapServerAddress = url.parse().map_err(Error::invalid)?;
-        let roots = match source.ca.as_str() {
-            _ if !address.needs_tls(source.without_tls) => None,
-            "" => Some(Arc::clone(&self.system_roots)),
-            pem => Some(Arc::new(parse_roots(pem).map_err(Error::invalid)?)),
+        let roots = if !address.needs_tls(source.without_tls) {
+            None
+        } else if source.ca.is_empty() {
+            Some(Arc::clone(&self.system_roots))
+        } else {
+            Some(Arc::new(parse_roots(&source.ca).map_err(Error::invalid)?))
         };
         let mut server = LdapConnection::open(&*self.network, &address, roots).await?;
         if !source.bind_dn.is_empty() {
@@ -114,6 +117,7 @@ impl Client {
         Ok(server)
     }
 
+    /// Checks that a replica accepts the bind and has users. Returns a line for the admin.
     async fn test_replica(&self, source: &LdapSource, url: &str, secret: &str) -> Result<String> {
         let mut server = self.open(source, url, secret).await?;
         let query = query(source)?;
@@ -131,7 +135,8 @@ impl Client {
         Ok(format!("{url}: {kind}, with users under {base}"))
     }
 
-    /// Returns a connection, and the DN of the user with this ID if there is one.
+    /// Looks up the user with this ID at one replica. Returns the connection, on which the password
+    /// can be checked, and the user's DN. `None` if the replica has no such user.
     async fn find_user(
         &self,
         source: &LdapSource,
@@ -236,6 +241,7 @@ impl SourceClient for Client {
             };
             // Do not try another replica from here on: each could count the wrong password toward a
             // lockout.
+            // `is_sent` tells the caller that the source may have seen the password.
             is_sent.store(true, Ordering::Relaxed);
             let url = server.name().to_owned();
             with_timeout(REPLICA_TIMEOUT, &url, server.check_password(&dn, password)).await
@@ -257,10 +263,12 @@ pub(super) fn columns<'a>(
     let mut ignored = vec!["userPassword".to_owned()];
     ignored.extend_from_slice(&source.ignored);
     let mappings = mappings.collect::<Result<_, _>>()?;
+    // `true`: like an import with `--update`, a sync updates existing accounts.
     let rules = ImportColumnRules::new(schema, mappings, ignored, true).map_err(Error::invalid)?;
     Ok(rules.ignoring_others(true))
 }
 
+/// The base DN and the filters of a source. An empty setting stands for its default.
 pub(super) fn query(source: &LdapSource) -> Result<Query> {
     let or_default =
         |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();

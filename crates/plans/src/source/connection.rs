@@ -123,8 +123,16 @@ pub struct LdapConnection {
     last_id: i32,
     /// Maximum number of entries, referrals and pages in the result of one search.
     entries_max: usize,
-    /// Number of results so far in the current search.
+    /// Number of entries, referrals and pages so far in the current search.
     result_count: usize,
+}
+
+/// The response to a bind request.
+enum BindReply {
+    /// The password has expired or must be changed, whatever the result code says.
+    PasswordExpired,
+    /// Any other result, successful or not.
+    Other(LdapResult),
 }
 
 /// The response to one search request.
@@ -186,7 +194,7 @@ impl LdapConnection {
         }
     }
 
-    /// Makes searches fail if they return more than `entries_max` entries.
+    /// Makes searches fail if they return more than `entries_max` entries, referrals and pages.
     pub(super) fn limit_entries(&mut self, entries_max: usize) {
         self.entries_max = entries_max;
     }
@@ -196,9 +204,9 @@ impl LdapConnection {
         &self.server
     }
 
-    /// Logs in.
+    /// Binds as the account that reads the directory. Any rejection is an error.
     pub async fn bind(&mut self, name: &str, password: &str) -> Result {
-        let Some(result) = self.try_bind(name, password).await? else {
+        let BindReply::Other(result) = self.try_bind(name, password).await? else {
             let why = format!(
                 "{} rejected the bind as `{name}`: its password has expired or must be changed",
                 self.server
@@ -210,13 +218,13 @@ impl LdapConnection {
         self.check(&result, &format!("the bind as `{name}`"))
     }
 
-    /// Binds as a user.
+    /// Binds as a user. A wrong or expired password is an outcome, not an error.
     pub(super) async fn check_password(&mut self, dn: &str, password: &str) -> Result<BindOutcome> {
         // Without a password, a bind succeeds as an anonymous one (RFC 4513, 5.1.2).
         if dn.is_empty() || password.is_empty() {
             return Ok(BindOutcome::Denied);
         }
-        let Some(result) = self.try_bind(dn, password).await? else {
+        let BindReply::Other(result) = self.try_bind(dn, password).await? else {
             return Ok(BindOutcome::PasswordExpired);
         };
         match result.code {
@@ -231,8 +239,8 @@ impl LdapConnection {
         }
     }
 
-    /// Returns the result of a bind; `None` if the password has expired or must be changed.
-    async fn try_bind(&mut self, dn: &str, password: &str) -> Result<Option<LdapResult>> {
+    /// Sends a simple bind, with the control that asks for password policy errors.
+    async fn try_bind(&mut self, dn: &str, password: &str) -> Result<BindReply> {
         let request = LdapOp::BindRequest(LdapBindRequest {
             version: 3,
             dn: dn.to_owned(),
@@ -243,11 +251,13 @@ impl LdapConnection {
         let LdapOp::BindResponse(response) = self.next().await?.op else {
             return Err(self.unexpected());
         };
-        let is_expired = self.wire.codec().is_expired(&response.res);
-        Ok((!is_expired).then_some(response.res))
+        if self.wire.codec().is_expired(&response.res) {
+            return Ok(BindReply::PasswordExpired);
+        }
+        Ok(BindReply::Other(response.res))
     }
 
-    /// The DNs of the first entries that match a filter.
+    /// The DNs of the entries that match a filter, from the first page of results only.
     pub(super) async fn find(&mut self, base: &str, filter: LdapFilter) -> Result<Vec<String>> {
         let mut dns = Vec::new();
         let request = search_request(base, filter, &[NO_ATTRIBUTES]);
@@ -318,12 +328,7 @@ impl LdapConnection {
             let mut first_dn = None;
             let dispatch = |raw_entry: LdapSearchResultEntry| {
                 first_dn.get_or_insert_with(|| raw_entry.dn.clone());
-                let mut ranges = raw_entry
-                    .attributes
-                    .iter()
-                    .map(|attribute| ValueRange::parse(&attribute.atype));
-                let is_complete = ranges.all(|range| range == Ok(None));
-                if is_complete {
+                if has_all_values(&raw_entry) {
                     on_entry(into_entry(raw_entry));
                 } else {
                     incomplete_entries.push(raw_entry);
@@ -404,7 +409,8 @@ impl LdapConnection {
             .hint("run the command again: the entry may have changed while it was read"))
     }
 
-    /// Sends one search request, and calls `on_entry` for each entry.
+    /// Sends one search request, and calls `on_entry` for each entry. `cookie` is that of the
+    /// previous page, or empty for the first. The caller checks the page's result code.
     async fn page(
         &mut self,
         request: LdapSearchRequest,
@@ -419,6 +425,7 @@ impl LdapConnection {
             size: PAGE_SIZE,
             cookie,
         };
+        // A search for one entry needs no paging.
         let controls = match request.scope {
             LdapSearchScope::Base => Vec::new(),
             LdapSearchScope::OneLevel | LdapSearchScope::Subtree | LdapSearchScope::Children => {
@@ -469,6 +476,7 @@ impl LdapConnection {
         loop {
             match timeout(RESPONSE_TIMEOUT, self.wire.next()).await {
                 Ok(Some(Ok(message))) if message.msgid == self.last_id => return Ok(message),
+                // A message with another ID does not answer the last request.
                 Ok(Some(Ok(_))) => {}
                 Ok(Some(Err(error))) => {
                     let why = format!("{} sent an invalid LDAP message: {error}", self.server);
@@ -533,6 +541,13 @@ fn unreachable_error(why: String) -> Error {
 fn timed_out(server: &str) -> Error {
     let seconds = RESPONSE_TIMEOUT.as_secs();
     unreachable_error(format!("{server} did not respond within {seconds} s"))
+}
+
+/// Whether no attribute has a `;range=` option. An invalid one counts too, so that
+/// [`LdapConnection::complete`] rejects it.
+fn has_all_values(raw_entry: &LdapSearchResultEntry) -> bool {
+    let mut attributes = raw_entry.attributes.iter();
+    attributes.all(|attribute| ValueRange::parse(&attribute.atype) == Ok(None))
 }
 
 fn into_entry(raw_entry: LdapSearchResultEntry) -> LdifEntry {

@@ -1,4 +1,5 @@
 //! Prevents a lagging replica of an LDAP source from restoring access that another has revoked.
+//! A replica is one of the source's LDAP servers here, not a Raft member.
 //!
 //! A user who loses access gets a *marker* in `source_revocations` with the time and the replica.
 //! So does a group that loses a nested group. A marked object gains nothing from another replica
@@ -52,12 +53,12 @@ pub(crate) struct Doubt {
     pub(crate) entry: String,
 }
 
-/// A marked object that would gain access.
+/// A user or group that would gain access, and has the marker of another replica.
 pub(super) struct Regain {
     target: Target,
     /// The username, or `group` and the name.
     pub(super) name: String,
-    /// Empty if the other replicas agree.
+    /// One for each of those replicas that has not agreed yet. Empty if the gain is confirmed.
     pub(super) doubts: Vec<Doubt>,
 }
 
@@ -86,6 +87,7 @@ impl Replica {
 }
 
 impl Planner {
+    /// The values of `source_revocations`.
     fn markers<'a>(&self, object: &'a [Attribute]) -> &'a [String] {
         values(object, &self.writer.schema.name(SOURCE_REVOCATIONS).name)
     }
@@ -113,23 +115,21 @@ impl Planner {
             })
         };
         let mut regains = Vec::new();
-        // A group gains access if it gets a nested group. A user does by joining a group, or
-        // through their attributes.
-        let mut joining_rows = HashSet::new();
+        // A group gains access if it gets a nested group.
         for change in &members.changes {
-            let mut has_new_group = false;
-            for joiner in &change.joiners {
-                match joiner {
-                    Joiner::Row(row) => drop(joining_rows.insert(*row)),
-                    Joiner::Group(_) => has_new_group = true,
-                    Joiner::Account(_) => {}
-                }
-            }
+            let has_new_group = change.joiners.iter().any(is_nested_group);
             let group = &self.groups.list[change.group];
             if has_new_group && let (Some(stored), Some(entry)) = (&group.stored, &group.entry) {
                 let name = format!("group {}", group.name);
                 let target = Target::Group(change.group);
                 regains.extend(regain(target, name, &stored.attributes, &entry.key));
+            }
+        }
+        // A user gains access by joining a group, or through their attributes.
+        let mut joining_rows = HashSet::new();
+        for joiner in members.changes.iter().flat_map(|change| &change.joiners) {
+            if let Joiner::Row(row) = joiner {
+                joining_rows.insert(*row);
             }
         }
         for (row_index, row) in self.rows.iter().enumerate() {
@@ -162,6 +162,7 @@ impl Planner {
 
     /// Whether `attributes` grant access that `baseline` does not, ignoring groups.
     fn grants_more_access(&self, attributes: &[Attribute], baseline: &[Attribute]) -> bool {
+        // The values that only `attributes` has.
         let extra_values = lost_values(&self.writer.schema, attributes, baseline);
         let holds = self.writer.schema.name(HOLDS).name;
         // A hold is the mark by which this source keeps a user disabled.
@@ -175,7 +176,8 @@ impl Planner {
             })
     }
 
-    /// Takes the doubtful gains out of the plan.
+    /// Takes a gain out of the plan. `regain` must have at least one doubt. A user's record still
+    /// revokes access, and a group still gets its new users.
     pub(super) fn hold_back(&mut self, regain: &Regain, members: &mut Members) {
         let why = format!(
             "its new access waits, because {} has revoked access and this replica may lag behind",
@@ -184,10 +186,9 @@ impl Planner {
         match regain.target {
             Target::Row(row) => self.rows[row].restrict(why),
             Target::Group(group) => {
-                let is_user = |joiner: &Joiner| !matches!(joiner, Joiner::Group(_));
                 for change in &mut members.changes {
                     if change.group == group {
-                        change.joiners.retain(is_user);
+                        change.joiners.retain(|joiner| !is_nested_group(joiner));
                     }
                 }
                 self.groups.list[group].reject(why);
@@ -195,8 +196,12 @@ impl Planner {
         }
     }
 
-    /// Plans this replica's marker for each user and group that loses access. Those in `allowed`,
-    /// whose gains are approved or confirmed, get it too, instead of the other replicas' markers.
+    /// Plans this replica's marker for each user and group that loses access, in addition to the
+    /// markers of other replicas.
+    ///
+    /// `allowed` has the gains that an admin has approved or the other replicas have confirmed. For
+    /// these, the marker replaces those of the other replicas, whose revocations are now outdated.
+    ///
     /// `accounts_to_mark` starts with the snapshot indexes of the users who leave a dynamic group.
     pub(super) fn add_markers(
         &self,
@@ -209,6 +214,7 @@ impl Planner {
         let Some(replica) = &self.replica else {
             return;
         };
+        // The cluster's feature level does not have `source_revocations` yet.
         if !self.writer.supports_bookkeeping {
             return;
         }
@@ -225,21 +231,23 @@ impl Planner {
             let name = self.writer.schema.name(SOURCE_REVOCATIONS).name;
             AttributeEdit::replace(&name, markers)
         };
+        // Mark the groups that lose a nested group, and collect the users who leave a group.
         for change in &mut members.changes {
-            // Mark the groups that lose a nested group, which is a leaver without an `account`, and
-            // the users who leave a group.
             let is_allowed = allowed.contains(&Target::Group(change.group));
+            let loses_nested_group = change.leavers.iter().any(|leaver| leaver.account.is_none());
             if let Some(stored) = &self.groups.list[change.group].stored
-                && (is_allowed || change.leavers.iter().any(|leaver| leaver.account.is_none()))
+                && (is_allowed || loses_nested_group)
             {
                 change.marker_edit = Some(marker_edit(&stored.attributes, is_allowed));
             }
             accounts_to_mark.extend(change.leavers.iter().filter_map(|leaver| leaver.account));
         }
+        // Collect the users who lose attribute values, and those whose gains are allowed.
         for (row_index, row) in self.rows.iter().enumerate() {
             let Some(index) = row.account else { continue };
             let loses_values = row.record().is_some_and(|record| {
                 let (account, after) = self.before_and_after(index, record);
+                // The user loses access if the old attributes grant more than the new ones.
                 self.grants_more_access(&account.attributes, &after)
             });
             if loses_values || withdrawals.has(index) || allowed.contains(&Target::Row(row_index)) {
@@ -262,4 +270,8 @@ impl Planner {
             withdrawals.add(self, index, account_edit(index));
         }
     }
+}
+
+fn is_nested_group(joiner: &Joiner) -> bool {
+    matches!(joiner, Joiner::Group(_))
 }

@@ -1,12 +1,11 @@
-//! Sends the changes of a plan: disable, add, remove.
+//! Sends the changes of a sync's plan: it locks users out first, then adds access, and removes
+//! memberships last.
 //!
-//! A *lockout* is the request that keeps one user from logging in. A *termination* is a lockout
-//! that the source states explicitly, whereas a missing user's is inferred. *Losses* and *gains*
-//! are the changes of access that the report lists. A *refusal* is the server's rejection of one
-//! request, after which the run continues.
+//! A *lockout* is the request that keeps one user from logging in. It is a *termination* if the
+//! source says that the user has left, rather than just no longer listing them.
 //!
-//! A *row* is a user's record after matching. *Withdrawals* are values that are removed from
-//! accounts before any record is written. A *dynamic group* gets its members from a rule.
+//! An `Err` interrupts the run. If the server only rejects one request, the run continues, and
+//! returns that error in [`Outcome::failure`].
 
 use std::mem::{replace, take};
 
@@ -44,6 +43,34 @@ pub struct Outcome {
     pub failure: Option<Error>,
 }
 
+/// The reasons why a run that was not interrupted has applied only a part of its plan.
+#[derive(Default)]
+struct Failures {
+    /// The server rejected a lockout.
+    lockout: Option<Error>,
+    /// The server rejected a change that takes members out of a group.
+    member_removal: Option<Error>,
+    /// The server rejected the removal of attribute values.
+    withdrawal: Option<Error>,
+    invalid_row: Option<Error>,
+    /// A user with a role stays locked out until an admin approves their return.
+    returning_user: Option<Error>,
+    /// New access waits until the source's LDAP servers agree.
+    waiting_gain: Option<Error>,
+}
+
+impl Failures {
+    /// The one error that the run returns. Access that could not be revoked takes precedence.
+    fn most_important(self) -> Option<Error> {
+        self.lockout
+            .or(self.member_removal)
+            .or(self.withdrawal)
+            .or(self.invalid_row)
+            .or(self.returning_user)
+            .or(self.waiting_gain)
+    }
+}
+
 impl Plan {
     /// Applies the plan. The users without a record are deleted last, if the source is to be the
     /// only one.
@@ -63,17 +90,20 @@ impl Plan {
             ),
             None => self.run_all(import, report).await?,
         };
-        // `approval` counts the losses and the gains that wait for another replica.
-        let waiting_gains = if self.waiting.is_empty() {
-            0
-        } else {
-            self.approval.saturating_sub(self.losses.len())
-        };
         Ok(Outcome {
             skipped,
-            held_back: self.writer.held_back.len() + waiting_gains,
+            held_back: self.writer.held_back.len() + self.waiting_gain_count(),
             failure,
         })
+    }
+
+    /// Number of users and groups whose new access waits until the source's LDAP servers agree.
+    fn waiting_gain_count(&self) -> usize {
+        if self.waiting.is_empty() {
+            return 0;
+        }
+        // `approval` is the number that `--approve` needs: the users who lose access, plus these.
+        self.approval.saturating_sub(self.losses.len())
     }
 
     /// Applies the whole plan, lockouts first. Returns the reason if a part was not applied.
@@ -82,51 +112,55 @@ impl Plan {
         import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>, R::Error> {
-        let refusal = self.disable(import, report).await?;
-        // An error in `written` is returned only after the losses are reported.
-        let written = self.write(import, report).await;
-        // After an interruption the removals from groups may not have happened, so only the
-        // lockouts are reported.
+        let mut failures = Failures {
+            lockout: self.disable(import, report).await?,
+            ..Failures::default()
+        };
+        let written = self.write(import, &mut failures, report).await;
+        // The lockouts have happened, so they are reported even after an interruption. The removals
+        // from groups may not have, so they are then left out.
         if written.is_err() {
-            self.losses
-                .values_mut()
-                .for_each(|loss| loss.groups.clear());
+            for loss in self.losses.values_mut() {
+                loss.groups.clear();
+            }
         }
         self.report_losses(report)?;
-        Ok(refusal.or(written?))
+        written?;
+        Ok(failures.most_important())
     }
 
-    /// Applies everything except the lockouts. Returns the reason if a part was not applied.
+    /// Applies everything except the lockouts, and notes in `failures` what was not applied.
     async fn write<R: Report>(
         &mut self,
         import: &Import,
+        failures: &mut Failures,
         report: &mut Recorder<R>,
-    ) -> Result<Option<Error>, R::Error> {
+    ) -> Result<(), R::Error> {
         let client = &import.client;
         // Values that move to another user must be free before any record is written.
-        let refusal = self.withdraw(import, report).await?;
-        let approval_error = self.hold_back_privileged(client).await?;
+        failures.withdrawal = self.withdraw(import, report).await?;
+        failures.returning_user = self.hold_back_privileged(client).await?;
         let deletions = if self.deletes_missing {
             Deletions::find(client, &take(&mut self.listed_names)).await?
         } else {
             Deletions::default()
         };
+        // `released` lists the unique values that were freed for a new holder. Saving the groups
+        // adds the names and POSIX numbers that they give up.
         let released = &mut self.withdrawals.released;
         self.groups.save(import, &self.writer, released).await?;
-        // Users join their new groups before their records take them out of a dynamic group, so
-        // that they keep access to an app that both grant.
+        // Users whose records take them out of a dynamic (rule-based) group join their new groups
+        // first, so that they keep access to an app that both grant.
         self.add_movers(import).await?;
-        let failure = refusal
-            .or(self.invalid_row_error(client.is_dry_run()))
-            .or(approval_error)
-            .or(self.waiting_error());
+        failures.invalid_row = self.invalid_row_error(client.is_dry_run());
+        failures.waiting_gain = self.waiting_error();
         self.report_warnings_and_gains(report);
         let importer = self.importer(import);
-        let tasks = self.rows.iter_mut().filter_map(task).map(Ok);
+        let tasks = self.rows.iter_mut().filter_map(take_task).map(Ok);
         let rejected = import
             .run_with(importer, stream::iter(tasks), None, report)
             .await?;
-        // A user whose record was rejected has not left the dynamic groups after all.
+        // A user whose record was rejected stays in their dynamic groups, so that is no loss.
         for DynamicLoss { row, name, groups } in take(&mut self.dynamic_losses) {
             if rejected.contains(&self.rows[row].position)
                 && let Some(loss) = self.losses.get_mut(&name)
@@ -134,15 +168,17 @@ impl Plan {
                 loss.groups.retain(|group| !groups.contains(group));
             }
         }
-        // The remaining changes of members, which include the removals, and the deletions come
-        // last.
-        let refusal = self.change_members(import, &rejected, report).await?;
+        // The removals from groups and the deletions come last.
+        failures.member_removal = self.change_members(import, &rejected, report).await?;
         self.groups.report(report)?;
         deletions.run(client, report).await?;
-        Ok(refusal.or(failure))
+        Ok(())
     }
 
-    /// Applies only the terminations of a plan that needs approval. A dry run lists the whole plan.
+    /// Applies only the terminations of a plan that exceeds the deletion threshold. The planner has
+    /// left no others in `lockouts`. A dry run lists the whole plan, for the admin to review.
+    ///
+    /// Returns `threshold_error`, extended by what was applied, or by a lockout that was rejected.
     pub(super) async fn run_terminations<R: Report>(
         &mut self,
         import: &Import,
@@ -224,7 +260,8 @@ impl Plan {
         Some(Error::input(message))
     }
 
-    /// The error for the gains that wait for another replica.
+    /// The error for access that one LDAP server (replica) of the source grants, but another has
+    /// revoked. It names the first such user or group, and a server that has not agreed yet.
     fn waiting_error(&self) -> Option<Error> {
         let first = self.waiting.first()?;
         let (name, replica) = (&first.name, &first.doubts[0].replica);
@@ -248,7 +285,7 @@ impl Plan {
         importer
     }
 
-    /// Locks out all leavers. Returns the server's first refusal, such as for the last admin.
+    /// Locks out all leavers. Returns the first rejection, such as for the last admin.
     pub(super) async fn disable<R: Report>(
         &mut self,
         import: &Import,
@@ -268,8 +305,10 @@ impl Plan {
                     if let Some(loss) = self.losses.get_mut(&lockout.name) {
                         loss.is_disabled = false;
                     }
-                    // A migration reports the user's record as rejected, if there is one.
-                    if !is_migration || lockout.needs_approval {
+                    // A migration reports a termination as a part of the user's record, unless it
+                    // is one that needs approval.
+                    let is_reported_with_record = is_migration && !lockout.needs_approval;
+                    if !is_reported_with_record {
                         refusal.get_or_insert(error);
                     }
                 }
@@ -278,17 +317,16 @@ impl Plan {
         Ok(refusal)
     }
 
-    /// Locks out one user. Group rules can depend on `expires` and `valid_from`, so if setting
-    /// those dates fails or might grant a role, the user is disabled instead until the full record
-    /// is written.
+    /// Locks out one user. If that fails, tries again by disabling them without setting any date:
+    /// group rules can depend on `expires` and `valid_from`, and `write_status` rejects a date that
+    /// would put the user in a privileged group.
     ///
-    /// The outer error stops the run. The inner result has the changed fields, or the server's
-    /// refusal.
+    /// The outer error stops the run. The inner result has the changed fields, or the rejection.
     async fn lock_out(&self, import: &Import, lockout: &Lockout) -> Result<Result<Vec<String>>> {
-        let mut result = self.restrict(import, lockout, &lockout.status).await;
+        let mut result = self.write_status(import, lockout, &lockout.status).await;
         if result.is_err() {
             result = self
-                .restrict(import, lockout, &lockout.status.disabled())
+                .write_status(import, lockout, &lockout.status.disabled())
                 .await;
         }
         match result.map_err(|error| error.context(&format!("cannot disable `{}`", lockout.name))) {
@@ -299,7 +337,7 @@ impl Plan {
 
     /// Gives the account of `lockout` this status, and returns the changed fields. Tries again if
     /// the account changes between the read and the write.
-    async fn restrict(
+    async fn write_status(
         &self,
         import: &Import,
         lockout: &Lockout,
@@ -313,10 +351,12 @@ impl Plan {
             tries += 1;
             let account = client.get_account(&name, Read::Linearizable).await?;
             let mut edits = self.writer.status_edits(&account, status);
+            // Notes which LDAP server has revoked the access, so that no lagging one restores it.
             edits.extend(lockout.marker_edit.clone());
             if edits.is_empty() {
                 return Ok(Vec::new());
             }
+            // A file takes over an account that it did not manage yet in the same request.
             if lockout.adopts && source.mode == Mode::Sync {
                 edits.push(set(schema, MANAGED_BY, &source.id));
             }
@@ -337,7 +377,8 @@ impl Plan {
 }
 
 /// Takes the record out of a row. For an unchanged user, it contains only what the report needs.
-fn task(row: &mut Row) -> Option<Task> {
+fn take_task(row: &mut Row) -> Option<Task> {
+    // A task with a known effect is only reported, not sent.
     let known_effect = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
     // `Reread` is only a placeholder for the action that is moved out.
     let content = match replace(&mut row.action, Action::Reread) {
@@ -346,6 +387,7 @@ fn task(row: &mut Row) -> Option<Task> {
             left_out,
             ..ParsedAccount::default()
         }),
+        // Memberships are sent separately, by `change_members`.
         Action::Write(record) => Ok(ParsedAccount {
             groups: Vec::new(),
             ..*record

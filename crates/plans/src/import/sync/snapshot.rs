@@ -34,14 +34,14 @@ pub(super) struct Snapshot {
     pub(super) by_subject: HashMap<Box<str>, usize>,
     /// Keys of the deleted accounts that can be restored.
     pub(super) deleted_keys: HashSet<String>,
-    /// Ids of these accounts, by username.
+    /// Ids of the deleted accounts that can be restored, by username.
     pub(super) deleted_names: HashMap<String, String>,
     /// Indexes of the accounts that a Keycloak migration has deleted. Unlike other deleted
     /// accounts, they are in `entries`.
     pub(super) restorable: HashSet<usize>,
     /// Ids of the identity providers.
     pub(super) providers: Vec<String>,
-    /// Whether the source has claimed an account before.
+    /// Whether any entry [is claimed](Entry::is_claimed), which shows that this is no first run.
     pub(super) has_run: bool,
 }
 
@@ -83,6 +83,8 @@ impl Snapshot {
             let Some(Object::Account(account)) = deleted.object else {
                 continue;
             };
+            // Only a Keycloak migration restores accounts, and only those that a migration has
+            // deleted. For other sources, the keys and names of deleted accounts are enough.
             if source.mode != Mode::Realm {
                 let key = source.key(schema, &account.attributes);
                 snapshot.deleted_keys.extend(key);

@@ -55,6 +55,9 @@ pub(super) enum Expiry {
 }
 
 /// A source's state for one user, stored as words in `migrated_state` (at most 64 bytes).
+///
+/// If an admin has set `expires` to June and the source then says March, the account gets March,
+/// `end` is March and `replaced` is June. If the source drops its date, June applies again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct SourceState {
     /// Why the source has disabled the user: `Inactive` or `Missing`.
@@ -117,7 +120,8 @@ impl Status {
         (restriction != Self::default()).then_some(restriction)
     }
 
-    /// A restriction that disables the user and sets no date.
+    /// For a [`restriction`](Self::restriction), the one that disables the user and sets no date.
+    /// If it had only dates, the user counts as missing, so that being listed enables them again.
     pub(super) fn disabled(&self) -> Self {
         Self {
             presence: self.presence.or(Some(Presence::Missing)),
@@ -173,36 +177,38 @@ impl Status {
         let is_disabled = is_true(text(schema, account, DISABLED));
         let holds_name = schema.name(HOLDS).name;
         let holds = values(account, &holds_name);
-        // A `disabled` flag that predates holds has no hold. The server verifies who really set it.
-        let is_disabled_by_source = holds.iter().any(|value| Some(value.as_str()) == hold)
-            || (holds.is_empty() && is_disabled && state.cause.is_some());
-        if presence.disables() {
-            // An account that cannot have holds gets the flag `disabled` instead.
-            let edit = match hold {
-                _ if is_disabled_by_source => None,
-                Some(hold) => Some(AttributeEdit::add(&holds_name, [hold.to_owned()])),
-                None => (!is_disabled).then(|| set(schema, DISABLED, "true")),
-            };
-            // If the source has already disabled the user, `Inactive` replaces `Missing`, but not
-            // the reverse: a terminated user who drops out of the source must still count as
-            // terminated.
-            if edit.is_some() || (is_disabled_by_source && presence == Presence::Inactive) {
+        let has_own_hold = holds.iter().any(|value| Some(value.as_str()) == hold);
+        // If `disabled` is set without any hold, only the state shows that the source has set it.
+        // The server verifies who really did.
+        let has_own_flag = holds.is_empty() && is_disabled && state.cause.is_some();
+        let is_disabled_by_source = has_own_hold || has_own_flag;
+        match (presence, is_disabled_by_source) {
+            (Presence::Inactive | Presence::Missing, false) => {
+                let edit = match hold {
+                    Some(hold) => AttributeEdit::add(&holds_name, [hold.to_owned()]),
+                    // An account that cannot have holds gets the flag `disabled` instead.
+                    None if !is_disabled => set(schema, DISABLED, "true"),
+                    None => return None,
+                };
                 state.cause = Some(presence);
+                Some(edit)
             }
-            return edit;
+            (Presence::Inactive, true) => {
+                state.cause = Some(Presence::Inactive);
+                None
+            }
+            // The cause stays: a terminated user who drops out of the source is still terminated.
+            (Presence::Missing, true) => None,
+            // Being listed again enables a user who was missing, but not one who was terminated.
+            (Presence::Listed, true) if state.cause != Some(Presence::Missing) => None,
+            (Presence::Active | Presence::Listed, _) => {
+                state.cause = None;
+                is_disabled_by_source.then(|| match hold {
+                    Some(hold) => AttributeEdit::remove(&holds_name, [hold.to_owned()]),
+                    None => AttributeEdit::clear(&schema.name(DISABLED).name),
+                })
+            }
         }
-        // Being listed again enables a user who was missing, but not one who was terminated.
-        if is_disabled_by_source
-            && presence == Presence::Listed
-            && state.cause != Some(Presence::Missing)
-        {
-            return None;
-        }
-        state.cause = None;
-        is_disabled_by_source.then(|| match hold {
-            Some(hold) => AttributeEdit::remove(&holds_name, [hold.to_owned()]),
-            None => AttributeEdit::clear(&schema.name(DISABLED).name),
-        })
     }
 
     /// Applies the earlier of the source's expiry and an admin's.
@@ -212,7 +218,8 @@ impl Status {
         // If the stored expiry is the one that the source wrote, the admin's is the one that it
         // replaced. Otherwise an admin has set the stored one. Without `state.end` (after an
         // upgrade, for example), an expiry that equals the source's is attributed to the source.
-        let admin_expiry = if *state.end.as_ref().unwrap_or(source_expiry) == stored {
+        let last_written = state.end.as_ref().unwrap_or(source_expiry);
+        let admin_expiry = if *last_written == stored {
             state.replaced.clone()
         } else {
             stored.clone()
@@ -228,8 +235,10 @@ impl Status {
             state.end = Some(Expiry::Never);
             state.replaced = Expiry::Never;
         }
+        if end == stored {
+            return None;
+        }
         match end {
-            _ if end == stored => None,
             Expiry::At(time) => Some(AttributeEdit::replace(EXPIRES, [time])),
             Expiry::Never => Some(AttributeEdit::clear(EXPIRES)),
         }
@@ -241,9 +250,10 @@ impl Status {
             return None;
         }
         let block = login_block(schema, account);
-        if block == Some(LoginBlock::Disabled) {
+        let is_disabled = block == Some(LoginBlock::Disabled);
+        if is_disabled {
             let holds = values(account, &schema.name(HOLDS).name).iter();
-            let holds = Hold::list(true, holds.map(String::as_str));
+            let holds = Hold::list(is_disabled, holds.map(String::as_str));
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
             let holds = holds.join(", ");
             return Some(format!(

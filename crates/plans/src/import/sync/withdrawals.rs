@@ -122,8 +122,8 @@ impl Planner {
         dynamic_losses: &mut BTreeMap<usize, BTreeSet<String>>,
         withdrawals: &mut Withdrawals,
     ) {
-        // Select the rows that have a record which is not written: it is restricted, or it has an
-        // invalid date.
+        // `record()` is `None` if a row's record cannot be written. The row still has it if it was
+        // rejected for what it grants (`Restrict`), or has an invalid date (`Write`).
         for row in self.rows.iter().filter(|row| row.record().is_none()) {
             let (Some(index), Action::Write(record) | Action::Restrict(Some(record), _)) =
                 (row.account, &row.action)
@@ -157,13 +157,14 @@ impl Planner {
         let (account, after) = self.before_and_after(index, record);
         let before = &account.attributes;
         let mut edits = Vec::new();
-        // Removals of values that group rules can depend on.
+        // Removals of values that group rules can depend on. They are applied all or none.
         let mut rule_edits = Vec::new();
-        let mut revokes_access = false;
+        // Whether one of those values also grants access by itself.
+        let mut revokes_directly = false;
         for (definition, lost) in lost_values(schema, before, &after) {
             let edit = AttributeEdit::remove(&definition.name, lost);
-            // The time of the last password change at the source gets its new value instead of
-            // being removed.
+            // The server learns from a new value of this time that the password has changed at the
+            // source, so it is replaced instead of removed.
             if definition.number == SOURCE_PASSWORD_TIME {
                 let time = values(&after, &definition.name).to_vec();
                 edits.push(AttributeEdit::replace(&definition.name, time));
@@ -171,7 +172,7 @@ impl Planner {
                 continue;
             } else if MemberRule::may_name(definition) {
                 rule_edits.push(edit);
-                revokes_access |= grants_access(definition);
+                revokes_directly |= grants_access(definition);
             } else if grants_access(definition) {
                 edits.push(edit);
             }
@@ -179,19 +180,21 @@ impl Planner {
         let reduced = status::apply_edits(before, &rule_edits);
         let groups_left = rules.groups_left(schema, before, &reduced);
         // A rule with `not` matches a user without the value, so a removal can be a gain.
-        let is_gain = !rules.groups_left(schema, &reduced, before).is_empty();
-        // Apply `rule_edits` only if they take access away and give none.
-        if is_gain || (groups_left.is_empty() && !revokes_access) {
+        let joins_group = !rules.groups_left(schema, &reduced, before).is_empty();
+        let revokes_access = revokes_directly || !groups_left.is_empty();
+        if joins_group || !revokes_access {
             return (edits, BTreeSet::new());
         }
         edits.extend(rule_edits);
         (edits, groups_left)
     }
 
-    /// Withdraws the values that a live source no longer has, from accounts that it wrote before
-    /// `source_attributes` began to record which attributes are the source's. Only the history
-    /// shows who wrote such a value. It does not tell a migration from the admin who ran it, so a
-    /// migration withdraws nothing. SSH keys of unknown origin cause a warning.
+    /// Withdraws the values that an LDAP source no longer has, from accounts that it wrote before
+    /// `source_attributes` began to record which attributes are the source's.
+    ///
+    /// Only an account's history shows who wrote such a value. A live source appears there under
+    /// its own name. A migration appears as the admin who ran it, so it withdraws nothing. For
+    /// both, SSH keys of unknown origin cause a warning.
     pub(super) async fn withdraw_unrecorded(
         &mut self,
         client: &Client,
@@ -207,9 +210,8 @@ impl Planner {
                 continue;
             };
             let account = self.snapshot.account(index);
-            if writer.owned_names(&account.attributes).is_some()
-                || !self.snapshot.entries[index].is_claimed
-            {
+            let is_recorded = writer.owned_names(&account.attributes).is_some();
+            if is_recorded || !self.snapshot.entries[index].is_claimed {
                 continue;
             }
             // The optional attributes that the account has, and the record does not.
@@ -221,6 +223,7 @@ impl Planner {
             if unlisted.is_empty() {
                 continue;
             }
+            // For a migration the history stays empty, so that no value has a known author.
             let mut history = Vec::new();
             if writer.source.mode == Mode::Live {
                 let object = HistoryOf::Account(AccountName::meant_by(&account.id));
@@ -228,6 +231,7 @@ impl Planner {
                 history = page.await?.changes;
             }
             for Attribute { name, mut values } in unlisted {
+                // The actors whose changes left the attribute with this value.
                 let authors = |value: &String| {
                     let changes = history.iter().filter(|change| {
                         let mut edits = change.attributes.iter();
@@ -280,6 +284,8 @@ impl Plan {
         Ok(refusal)
     }
 
+    /// Sends one withdrawal. A username that moves to another user is planned as an edit of
+    /// `login_name`, which the API takes as a field of its own.
     async fn send(&self, client: &Client, withdrawal: &Withdrawal) -> Result {
         let schema = &self.writer.schema;
         let mut change = UpdateAccount::of(AccountName::Id(withdrawal.id));

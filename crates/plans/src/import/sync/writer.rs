@@ -55,10 +55,12 @@ impl Writer {
             Mode::Sync | Mode::Live | Mode::Realm => source.id.clone(),
             Mode::Migration => format!("migrate:{}", source.id),
         };
+        // The feature level is probed by a dry run with an example value.
+        let supports_bookkeeping =
+            level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?;
         Ok(Self {
             origin,
-            supports_bookkeeping: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample")
-                .await?,
+            supports_bookkeeping,
             deleted: HashMap::new(),
             held_back: HashSet::new(),
             schema: schema.clone(),
@@ -89,6 +91,7 @@ impl Writer {
                 .flat_map(|attribute| attribute.values)
                 .collect::<Vec<_>>()
         };
+        // The sync keeps its own notes in these, so a record must not forge them.
         for number in [HOLDS, SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS] {
             take(number);
         }
@@ -106,6 +109,7 @@ impl Writer {
                 take(MANAGED_BY);
                 (MANAGED_BY, vec![self.source.id.clone()])
             }
+            // The key becomes `SOURCE:KEY`, and joins the record's other external ids.
             Mode::Migration => {
                 let keys = take(SOURCE_ID).into_iter();
                 let keys = keys.map(|key| format!("{}:{key}", self.source.id));
@@ -167,6 +171,7 @@ impl Writer {
     pub(in crate::import) fn diff(&self, account: &Account, record: &ParsedAccount) -> AccountDiff {
         let mut diff = self.diff_values(account, record);
         let external_id = self.schema.name(EXTERNAL_ID).name;
+        // Two kinds of edits need a correction: that of the source's key, and those of the status.
         diff.edits.retain_mut(|edit| {
             // Other tools store their ids in the same attribute, so add the key instead of
             // replacing them, and only if the account does not have one yet.
@@ -190,7 +195,8 @@ impl Writer {
     pub(in crate::import) fn retry_next_time(&self, record: &mut ParsedAccount) {
         let name = self.schema.name(MIGRATED_STATE).name;
         let mut attributes = record.attributes.iter_mut();
-        // The first word is a digest of the profile, and `-` matches no real one.
+        // A realm's `migrated_state` is one value: digests, separated by spaces. The first is that
+        // of the profile. It is replaced with `-`, which matches no real one.
         if self.source.mode == Mode::Realm
             && let Some(state) = attributes.find(|attribute| attribute.name == name)
             && let Some((_, rest)) = state.values.concat().split_once(' ')
@@ -210,28 +216,29 @@ impl Writer {
         let stored_state = text(schema, attributes, MIGRATED_STATE);
         // Service accounts have no holds.
         let hold = (account.kind != SERVICE).then_some(self.origin.as_str());
-        // `migrated_state` belongs to whoever manages the account. A file source ignores it until
-        // it has claimed the account, and an LDAP source leaves it alone if `managed_by` is set. A
-        // realm only reads it here, because its reader writes it.
-        let (reads_state, writes_state) = match source.mode {
+        let has_owner = || !values(attributes, &schema.name(MANAGED_BY).name).is_empty();
+        // `migrated_state` belongs to whoever manages the account.
+        let mut state = match source.mode {
+            // A realm only reads it here, because its reader writes it.
             Mode::Realm => {
                 let mut state = SourceState::from_flag(keycloak::was_disabled(stored_state));
                 return status.edits(schema, hold, attributes, &mut state);
             }
-            Mode::Sync => (is_claimed, true),
-            Mode::Migration | Mode::Live => {
-                let is_unmanaged = values(attributes, &schema.name(MANAGED_BY).name).is_empty();
-                (is_unmanaged, is_unmanaged)
+            // An LDAP source neither reads nor writes it if `managed_by` is set.
+            Mode::Migration | Mode::Live if has_owner() => {
+                return status.edits(schema, hold, attributes, &mut SourceState::default());
             }
+            // A file that is only now claiming the account overwrites it.
+            Mode::Sync if !is_claimed => SourceState::default(),
+            Mode::Sync | Mode::Migration | Mode::Live => SourceState::parse(stored_state),
         };
-        let mut state = SourceState::parse(if reads_state { stored_state } else { "" });
         let mut edits = status.edits(schema, hold, attributes, &mut state);
         // The source is claiming the account now. Record that it has seen the expiry, so that later
         // runs attribute any that it did not write to an admin.
         if !is_claimed && status.end.is_some() {
             state.track_expiry();
         }
-        if writes_state && account.kind != SERVICE && state.to_string() != stored_state {
+        if account.kind != SERVICE && state.to_string() != stored_state {
             edits.push(state.edit(schema));
         }
         edits

@@ -2,7 +2,8 @@
 //! then `write` creates and updates users. The caller changes groups and apps between the two.
 //!
 //! An `index` is that of an account in the snapshot of the directory, and a `row` is the number of
-//! a user in the export. A *restorable* account is one that an earlier run has deleted.
+//! a user in the export. The snapshot also has the accounts that an earlier run has deleted, as
+//! `restorable`, because their users may be back in the export.
 //!
 //! The attribute `migrated_state` has digests of a user as of the last run, by which this run
 //! recognizes an unchanged user.
@@ -51,9 +52,9 @@ impl RealmPlan {
                 ..Outcome::default()
             });
         }
-        let refusal = self.plan.disable(import, report).await?;
+        let lockout_failure = self.plan.disable(import, report).await?;
         self.plan.report_losses(report)?;
-        let refusal = refusal.or(self.plan.withdraw(import, report).await?);
+        let withdrawal_failure = self.plan.withdraw(import, report).await?;
         if self.deletes {
             self.delete_missing(&import.client, report).await?;
         }
@@ -63,12 +64,13 @@ impl RealmPlan {
                 restored.map_err(Error::from)?;
             }
         }
-        // A restored user has their groups back, so roles are known only now.
+        // A returning user with a role needs approval. This is checked last, because a restored
+        // user has their groups, and so their roles, only now.
         let approval_error = self.plan.hold_back_privileged(&import.client).await?;
         Ok(Outcome {
             skipped: 0,
             held_back: self.plan.writer.held_back.len(),
-            failure: refusal.or(approval_error),
+            failure: lockout_failure.or(withdrawal_failure).or(approval_error),
         })
     }
 
@@ -80,7 +82,7 @@ impl RealmPlan {
         for (name, index) in self.missing() {
             match self.delete(index, client).await.map_err(Error::from) {
                 // An earlier run has already deleted and reported this account.
-                Ok(()) if self.snapshot.restorable.contains(&index) => {}
+                Ok(()) if self.was_deleted(index) => {}
                 Ok(()) => report.deleted(&name)?,
                 Err(error) if error.concerns_one_object() => {
                     let why = format!("the account was not deleted: {error}");
@@ -137,21 +139,17 @@ impl RealmPlan {
             return Ok(Task::new(position, Err(invalid), None));
         }
         let index = self.snapshot.by_subject.get(user.subject.trim()).copied();
-        if planned
-            .account
-            .is_some_and(|planned_index| index != Some(planned_index))
-        {
+        if planned.account.is_some() && planned.account != index {
             return Err(export_changed_error());
         }
+        // If another user has the email address or the username, this one goes without it.
         let resolution = self.resolutions.get(&row);
         if let Some(why) = resolution.and_then(|resolution| resolution.email_error.as_ref()) {
             user.drop_email(why);
         }
-        // A dry run cannot validate a record that waits for a deletion or a restore. A resolution
-        // without errors means that the user takes over a value of an account that the run deletes.
-        let needs_earlier_step = resolution == Some(&Resolution::default())
-            || index.is_some_and(|index| self.snapshot.restorable.contains(&index));
-        let assumes_success = is_dry_run && needs_earlier_step;
+        // A dry run has neither deleted nor restored anything, so it cannot validate a record that
+        // depends on that. A task with a `known_effect` is reported without writing its record.
+        let assumes_success = is_dry_run && self.depends_on_restrict(row, index);
         let writer = &self.plan.writer;
         let Some(index) = index else {
             let mut record = user.into_line(rules, None);
@@ -175,7 +173,6 @@ impl RealmPlan {
             record.login_name.clone_from(&account.login_name);
         }
         let status = writer.status(&record);
-        // With a `known_effect`, the result is reported without writing the record.
         let known_effect = if is_unchanged && writer.status_edits(&account, &status).is_empty() {
             Some(Effect::Unchanged)
         } else {
@@ -184,15 +181,27 @@ impl RealmPlan {
         Ok(Task::new(position, Ok(record), known_effect))
     }
 
-    /// The usernames and indexes of the accounts that the export no longer has, sorted. An already
-    /// deleted account is included only if it must release a value.
+    /// Whether the user in `row` can be written only after [`restrict`](Self::restrict) has
+    /// restored their account, or deleted another one whose username or email address they get.
+    fn depends_on_restrict(&self, row: usize, index: Option<usize>) -> bool {
+        // A conflict that is resolved without errors is a takeover.
+        let takes_over = self.resolutions.get(&row) == Some(&Resolution::default());
+        takes_over || index.is_some_and(|index| self.was_deleted(index))
+    }
+
+    /// Whether an earlier run has deleted this account.
+    fn was_deleted(&self, index: usize) -> bool {
+        self.snapshot.restorable.contains(&index)
+    }
+
+    /// The usernames and indexes of the accounts that came from this realm and are no longer in its
+    /// export, sorted. One that is already deleted is included only if another user takes over its
+    /// username or email address.
     fn missing(&self) -> Vec<(String, usize)> {
         let snapshot = &self.snapshot;
         let mut missing: Vec<_> = (0..snapshot.entries.len())
             .filter(|index| snapshot.entries[*index].is_claimed && self.row_of[*index].is_none())
-            .filter(|index| {
-                !snapshot.restorable.contains(index) || self.predecessors.contains(index)
-            })
+            .filter(|index| !self.was_deleted(*index) || self.predecessors.contains(index))
             .map(|index| (snapshot.account(index).login_name, index))
             .collect();
         missing.sort();
@@ -206,7 +215,7 @@ impl RealmPlan {
         let account = self.snapshot.account(index);
         let id = self.snapshot.entries[index].id;
         // A predecessor that is already deleted must be restored before it can be edited.
-        if self.snapshot.restorable.contains(&index) {
+        if self.was_deleted(index) {
             if client.is_dry_run() {
                 return Ok(());
             }
@@ -225,6 +234,7 @@ impl RealmPlan {
             change.edits.push(AttributeEdit::clear(&email));
         }
         client.update_account(change).await?;
+        // After the rename, the old username is still reserved.
         if is_predecessor && !client.is_dry_run() {
             reserved::free(client, &account.login_name).await?;
         }
