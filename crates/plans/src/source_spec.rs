@@ -58,8 +58,8 @@ pub struct SourceSpec {
 }
 
 impl SourceSpec {
-    /// Builds the request that stores this spec. It asks for a test only if the LDAP settings or
-    /// the password change, so that a source can be paused while its servers are down.
+    /// Builds the request that stores this spec. The server is asked to test the source only if the
+    /// LDAP settings or the password change, so that it can be paused while its replicas are down.
     pub fn request(&self, stored: Option<&Source>, files: &dyn Files) -> Result<SetSourceRequest> {
         for text in self.user_filter.iter().chain(&self.group_filter) {
             filter::reject_quotes(text)?;
@@ -75,6 +75,7 @@ impl SourceSpec {
         files: &dyn Files,
     ) -> Result<SetSourceRequest> {
         let stored_settings = stored.and_then(|source| source.settings.as_ref());
+        // The values for the settings that the spec omits.
         let fallback = match stored_settings {
             Some(settings) if self.keeps_omitted => settings.clone(),
             _ => SourceSettings::default(),
@@ -87,11 +88,11 @@ impl SourceSpec {
             paused: self.paused.unwrap_or(fallback.paused),
             ldap: self.ldap(fallback.ldap.unwrap_or_default(), files)?,
         };
-        let is_unchanged = stored_settings.is_some_and(|stored| stored.ldap == settings.ldap);
+        let is_same_ldap = stored_settings.is_some_and(|stored| stored.ldap == settings.ldap);
         Ok(SetSourceRequest {
             settings: Some(settings),
             bind_password: self.secret.as_ref().map_or("", Password::reveal).to_owned(),
-            skip_test: is_unchanged && !self.has_new_secret(stored),
+            skip_test: is_same_ldap && !self.has_new_secret(stored),
             test_only: false,
         })
     }
@@ -125,14 +126,18 @@ impl SourceSpec {
         if self.secret.is_some() && ldap.bind_dn.is_empty() {
             return Err(Error::invalid("a bind password needs a bind DN"));
         }
-        match non_default(ldap) {
-            Some(ldap) if ldap.urls.is_empty() => Err(Error::invalid(
-                "a source without URLs is a file source, and cannot have LDAP settings",
-            )),
-            ldap => Ok(ldap),
+        if ldap == LdapSourceSettings::default() {
+            return Ok(None);
         }
+        if ldap.urls.is_empty() {
+            return Err(Error::invalid(
+                "a source without URLs is a file source, and cannot have LDAP settings",
+            ));
+        }
+        Ok(Some(ldap))
     }
 
+    /// The PEM text of `ca` or `ca_file`. `None` if the spec has neither.
     fn read_ca(&self, files: &dyn Files) -> Result<Option<String>> {
         let Some(path) = &self.ca_file else {
             return Ok(self.ca.clone());
@@ -195,17 +200,19 @@ pub fn format_interval(minutes: u32) -> String {
     }
 }
 
+/// Parses an interval such as `6h` into minutes.
 fn parse_interval(text: &str) -> Result<u32> {
-    let seconds = humantime::parse_duration(text).map_or(0, |span| span.as_secs());
     let allowed = 1..=quorid_directory::SourceSettings::EVERY_MINUTES_MAX;
-    let minutes = u32::try_from(seconds / 60).ok();
-    minutes
-        .filter(|minutes| seconds.is_multiple_of(60) && allowed.contains(minutes))
-        .ok_or_else(|| {
-            Error::invalid(format!(
-                "invalid interval `{text}`: use whole minutes up to a year, such as 15m, 6h or 7d"
-            ))
-        })
+    if let Ok(span) = humantime::parse_duration(text)
+        && span.as_secs().is_multiple_of(60)
+        && let Ok(minutes) = u32::try_from(span.as_secs() / 60)
+        && allowed.contains(&minutes)
+    {
+        return Ok(minutes);
+    }
+    Err(Error::invalid(format!(
+        "invalid interval `{text}`: use whole minutes up to a year, such as 15m, 6h or 7d"
+    )))
 }
 
 #[cfg(test)]

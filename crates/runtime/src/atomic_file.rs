@@ -28,6 +28,7 @@ pub struct AtomicFileWriter {
     partial: PathBuf,
     /// Writer of the partial file. The file is locked, so that two processes cannot write it.
     writer: BufWriter<File>,
+    /// Whether the partial file has been renamed, so that there is nothing to delete.
     in_place: bool,
 }
 
@@ -77,7 +78,8 @@ impl AtomicFileWriter {
         };
         // `target` is `None` for an open file of a process, such as `/dev/stdout`.
         let target = resolve_links(path).map_err(io_error)?;
-        // Like a regular file, a block device has content that could be lost.
+        // Like a regular file, a block device has content that could be lost. It is reported as
+        // `Exists`, because a caller may respond to `Special` by writing to the path directly.
         let has_content = |file_type: fs::FileType| {
             file_type.is_block_device() || (file_type.is_file() && target.is_some())
         };
@@ -91,29 +93,8 @@ impl AtomicFileWriter {
             return Err(AtomicFileError::Special(path_text()));
         };
         let partial = partial_of(&target);
-        let file = loop {
-            let file = OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create(true)
-                .truncate(false)
-                .mode(0o600)
-                .custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed())
-                .open(&partial)
-                .map_err(io_error)?;
-            match file.try_lock() {
-                Ok(()) => {}
-                Err(TryLockError::WouldBlock) => return Err(AtomicFileError::Busy(path_text())),
-                Err(TryLockError::Error(error)) => return Err(io_error(error)),
-            }
-            // The process that held the lock before may have renamed this partial file before
-            // releasing the lock. Then a new partial file is needed.
-            let named =
-                fs::symlink_metadata(&partial).map(|metadata| (metadata.dev(), metadata.ino()));
-            let opened = file.metadata().map_err(io_error)?;
-            if named.is_ok_and(|named| named == (opened.dev(), opened.ino())) {
-                break file;
-            }
+        let Some(file) = lock_partial(&partial).map_err(io_error)? else {
+            return Err(AtomicFileError::Busy(path_text()));
         };
         // Deletes the content that an interrupted process may have left in the partial file.
         file.set_len(0).map_err(io_error)?;
@@ -154,7 +135,35 @@ impl AtomicFileWriter {
         self.sync()?;
         fs::rename(&self.partial, &self.target)?;
         self.in_place = true;
+        // The rename is durable only once the folder is synced.
         File::open(folder_of(&self.target))?.sync_all()
+    }
+}
+
+/// Opens or creates a partial file, and locks it. Returns `None` if another writer has the lock.
+fn lock_partial(partial: &Path) -> io::Result<Option<File>> {
+    loop {
+        // Do not truncate it yet: another process may be writing it.
+        let file = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .mode(0o600)
+            .custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed())
+            .open(partial)?;
+        match file.try_lock() {
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) => return Ok(None),
+            Err(TryLockError::Error(error)) => return Err(error),
+        }
+        // Between the open and the lock, the previous writer may have renamed this file to its
+        // final name. Then the path no longer leads to it, and a new partial file is needed.
+        let at_path = fs::symlink_metadata(partial);
+        let locked = file.metadata()?;
+        if at_path.is_ok_and(|found| (found.dev(), found.ino()) == (locked.dev(), locked.ino())) {
+            return Ok(Some(file));
+        }
     }
 }
 
@@ -174,13 +183,13 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     if is_shared && old.uid() != new.metadata()?.uid() {
         return Ok(());
     }
-    let chowned = fchown(new, Some(old.uid()), Some(old.gid()))
-        .or_else(|_| fchown(new, None, Some(old.gid())));
+    let keeps_group = fchown(new, Some(old.uid()), Some(old.gid())).is_ok()
+        || fchown(new, None, Some(old.gid())).is_ok();
     let mut mode = old.mode() & 0o777;
-    if chowned.is_err() {
+    if !keeps_group {
         mode &= !GROUP_PERMISSIONS;
     }
-    // File systems without modes, such as FAT, refuse every change.
+    // File systems without modes, such as FAT, reject every change, so try only a needed one.
     if new.metadata()?.mode() & 0o777 == mode {
         Ok(())
     } else {

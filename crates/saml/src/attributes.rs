@@ -18,8 +18,9 @@ const PREFIXES: [&str; 5] = [
     "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/",
 ];
 
-/// Each value with its names, which are separated by spaces. `SCOPE` stands for the app's scope.
-const VALUES: [(&str, &str); 10] = [
+/// Pairs of a template for the value, and the attribute names that get it, separated by spaces.
+/// In a template, `{claim}` stands for a claim of the user, and `SCOPE` for the app's scope.
+const TEMPLATES: [(&str, &str); 10] = [
     (
         "{email}",
         "0.9.2342.19200300.100.1.3 1.2.840.113549.1.9.1 mail email emailAddress",
@@ -44,16 +45,17 @@ const VALUES: [(&str, &str); 10] = [
     ("SCOPE", "1.3.6.1.4.1.25178.1.2.9 schacHomeOrganization"),
 ];
 
-/// The value of a well-known attribute, with its claim in braces. `None` if the attribute is
-/// unknown, or needs a scope and `scope` is empty.
+/// The template for the value of a well-known attribute, such as `{email}` for `mail`, with the
+/// scope filled in. `None` if the attribute is unknown, or needs a scope and `scope` is empty.
 pub fn default_value(name: &str, scope: &str) -> Option<String> {
-    let short = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
-    let is_named = |known: &str| known.eq_ignore_ascii_case(short.unwrap_or(name));
-    let (value, _) = VALUES
+    let stripped = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
+    let name = stripped.unwrap_or(name);
+    let is_match = |known: &str| known.eq_ignore_ascii_case(name);
+    let (template, _) = TEMPLATES
         .iter()
-        .find(|(_, names)| names.split(' ').any(is_named))?;
-    if scope.is_empty() && value.contains("SCOPE") {
+        .find(|(_, names)| names.split(' ').any(is_match))?;
+    if scope.is_empty() && template.contains("SCOPE") {
         return None;
     }
-    Some(value.replace("SCOPE", scope))
+    Some(template.replace("SCOPE", scope))
 }

@@ -1,6 +1,8 @@
 //! The messages of the Single Logout profile (SAML Core, section 3.7), and the signature of a query
 //! (SAML Bindings, section 3.4.4.1).
 
+use std::borrow::Cow;
+
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use form_urlencoded::Serializer;
 use jiff::Timestamp;
@@ -9,7 +11,7 @@ use miniz_oxide::deflate::compress_to_vec;
 use crate::{
     Certificate, ForbiddenCharacter, NameFormat, PROTOCOL,
     reader::{Error, children, parse, text},
-    request::{KIB_MAX, decode, identify},
+    request::{KIB_MAX, decode, identify, is_saml2, repair_base64},
     response::{RSA_SHA256, message, signed, status_code, time},
     writer::{Element, SAML, SAMLP},
 };
@@ -48,9 +50,7 @@ impl LogoutRequest {
     pub(crate) fn parse(xml: &str) -> Result<Self, Error> {
         let document = parse(xml, KIB_MAX)?;
         let request = document.root_element();
-        if !request.has_tag_name((PROTOCOL, "LogoutRequest"))
-            || request.attribute("Version") != Some("2.0")
-        {
+        if !is_saml2(request, "LogoutRequest") {
             return Err(Error::Content("it is not a SAML 2.0 LogoutRequest"));
         }
         let (id, issuer) = identify(request)?;
@@ -79,20 +79,18 @@ impl LogoutRequest {
 
     /// Checks that a signed request is recent, and was meant for this URL.
     pub fn check(&self, url: &str, now_ms: u64) -> Result<(), &'static str> {
-        let is_recent = |issued_ms: u64| issued_ms.abs_diff(now_ms) <= LIFETIME_MS;
         if self.destination.as_deref() != Some(url) {
-            Err("its Destination is not this endpoint")
-        } else if self.has_invalid_expiry {
-            Err("its NotOnOrAfter is not a valid time")
-        } else if !self.issued_at_ms.is_some_and(is_recent)
-            || self
-                .expires_at_ms
-                .is_some_and(|expiry_ms| expiry_ms <= now_ms)
-        {
-            Err("it has expired, or the app's clock is wrong")
-        } else {
-            Ok(())
+            return Err("its Destination is not this endpoint");
         }
+        if self.has_invalid_expiry {
+            return Err("its NotOnOrAfter is not a valid time");
+        }
+        let is_recent = |issued_ms: u64| issued_ms.abs_diff(now_ms) <= LIFETIME_MS;
+        let has_passed = |expiry_ms: u64| expiry_ms <= now_ms;
+        if !self.issued_at_ms.is_some_and(is_recent) || self.expires_at_ms.is_some_and(has_passed) {
+            return Err("it has expired, or the app's clock is wrong");
+        }
+        Ok(())
     }
 }
 
@@ -104,7 +102,7 @@ pub fn reports_logout(parameter: &str) -> bool {
         let codes = document
             .descendants()
             .filter(|node| node.has_tag_name((PROTOCOL, "StatusCode")));
-        // A nested status code, such as `PartialLogout`, makes the result false.
+        // `Success` must be the only code: a nested one, such as `PartialLogout`, qualifies it.
         codes
             .map(|code| code.attribute("Value"))
             .eq([Some(SUCCESS)])
@@ -137,41 +135,51 @@ impl QuerySignature {
     /// Returns `None` if the query is not signed, or uses another algorithm. Fails if a parameter
     /// is repeated, because the signed value might then not be the one that is read.
     pub fn find(query: &str) -> Result<Option<Self>, Error> {
-        // Each parameter is found as a pair: its `name=value` text in the query, which is what the
-        // app has signed, and its decoded value.
-        let [request, relay_state, algorithm, signature] =
-            ["SAMLRequest", "RelayState", "SigAlg", "Signature"].map(|name| {
-                let mut pairs = query.split('&').filter_map(|pair| {
-                    let (key, value) = form_urlencoded::parse(pair.as_bytes()).next()?;
-                    (key == name).then_some((pair, value))
-                });
-                match (pairs.next(), pairs.next()) {
-                    (first, None) => Ok(first),
-                    (_, Some(_)) => Err(Error::Content("it has a duplicate parameter")),
-                }
-            });
-        let relay_state = relay_state?;
-        let (Some(request), Some(algorithm), Some((_, signature))) =
-            (request?, algorithm?, signature?)
+        let request = Parameter::find(query, "SAMLRequest")?;
+        let relay_state = Parameter::find(query, "RelayState")?;
+        let algorithm = Parameter::find(query, "SigAlg")?;
+        let signature = Parameter::find(query, "Signature")?;
+        let (Some(request), Some(algorithm), Some(signature)) = (request, algorithm, signature)
         else {
             return Ok(None);
         };
-        let (_, algorithm_uri) = &algorithm;
-        let signature_algorithm = match &**algorithm_uri {
+        let signature_algorithm = match &*algorithm.value {
             RSA_SHA256 => SignatureAlgorithm::RsaSha256,
             RSA_SHA384 => SignatureAlgorithm::RsaSha384,
             RSA_SHA512 => SignatureAlgorithm::RsaSha512,
             _ => return Ok(None),
         };
-        // Tolerate wrapped base64, and an unescaped `+`, which was decoded as a space.
-        let signature = signature.replace(['\r', '\n'], "").replace(' ', "+");
+        let signature = repair_base64(&signature.value);
+        // The app signs the parameters in this order, whatever their order in the query.
         let parts = [Some(request), relay_state, Some(algorithm)].into_iter();
-        let parts: Vec<_> = parts.flatten().map(|(pair, _)| pair).collect();
+        let parts: Vec<_> = parts.flatten().map(|parameter| parameter.raw).collect();
         Ok(Some(Self {
             message: parts.join("&"),
             algorithm: signature_algorithm,
+            // Invalid Base64 becomes an empty signature, which cannot be valid.
             signature: BASE64_STANDARD.decode(signature).unwrap_or_default(),
         }))
+    }
+}
+
+/// A parameter of a query.
+struct Parameter<'a> {
+    /// Its `name=value` text, still URL-encoded. This is what the app has signed.
+    raw: &'a str,
+    value: Cow<'a, str>,
+}
+
+impl<'a> Parameter<'a> {
+    /// Fails if the query has the parameter more than once.
+    fn find(query: &'a str, name: &str) -> Result<Option<Self>, Error> {
+        let mut found = query.split('&').filter_map(|raw| {
+            let (key, value) = form_urlencoded::parse(raw.as_bytes()).next()?;
+            (key == name).then_some(Self { raw, value })
+        });
+        match (found.next(), found.next()) {
+            (first, None) => Ok(first),
+            (_, Some(_)) => Err(Error::Content("it has a duplicate parameter")),
+        }
     }
 }
 
@@ -255,8 +263,7 @@ impl LogoutMessage {
             Content::Request { .. } => ("SAMLRequest", String::new()),
             Content::Response { relay_state, .. } => ("SAMLResponse", relay_state),
         };
-        // HTTP-POST signs the XML. HTTP-Redirect compresses unsigned XML, and signs the query
-        // below.
+        // HTTP-POST signs the XML. HTTP-Redirect compresses unsigned XML, and signs the query.
         let encoded = match self.binding {
             Binding::Post => signed(element, &id, certificate, &sign)?
                 .canonical()?
@@ -266,16 +273,13 @@ impl LogoutMessage {
             }
         };
         let mut fields = vec![(parameter, BASE64_STANDARD.encode(encoded))];
-        fields.extend((!relay_state.is_empty()).then_some(("RelayState", relay_state)));
+        if !relay_state.is_empty() {
+            fields.push(("RelayState", relay_state));
+        }
         if self.binding == Binding::Post {
             return Ok(SignedMessage::Form(self.destination, fields));
         }
-        fields.push(("SigAlg", RSA_SHA256.to_owned()));
-        let query = Serializer::new(String::new()).extend_pairs(fields).finish();
-        let signature = BASE64_STANDARD.encode(sign(query.as_bytes()));
-        let query = Serializer::for_suffix(query, 0)
-            .append_pair("Signature", &signature)
-            .finish();
+        let query = signed_query(fields, sign);
         let separator = if self.destination.contains('?') {
             '&'
         } else {
@@ -323,6 +327,16 @@ impl LogoutMessage {
             }
         }
     }
+}
+
+/// Encodes the query for HTTP-Redirect: the fields, `SigAlg`, and the `Signature` over both.
+fn signed_query(mut fields: Vec<(&str, String)>, sign: impl Fn(&[u8]) -> Vec<u8>) -> String {
+    fields.push(("SigAlg", RSA_SHA256.to_owned()));
+    let query = Serializer::new(String::new()).extend_pairs(fields).finish();
+    let signature = BASE64_STANDARD.encode(sign(query.as_bytes()));
+    Serializer::for_suffix(query, 0)
+        .append_pair("Signature", &signature)
+        .finish()
 }
 
 #[cfg(test)]

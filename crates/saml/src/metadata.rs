@@ -77,57 +77,23 @@ impl ServiceProvider {
         let entity_id = provider
             .parent()
             .and_then(|node| node.attribute("entityID"));
-        let consumers = children(provider, (METADATA, "AssertionConsumerService"));
-        let mut consumers: Vec<_> = consumers
-            .filter(|consumer| consumer.attribute("Binding") == Some(POST_BINDING))
-            .collect();
-        // `isDefault="true"` comes first, then no such attribute, then `isDefault="false"`.
-        consumers.sort_by_key(|consumer| {
-            (
-                !flag(*consumer, "isDefault"),
-                consumer.has_attribute("isDefault"),
-            )
-        });
-        let indexes: Vec<_> = consumers
-            .iter()
-            .filter_map(|consumer| {
-                let index = consumer.attribute("index")?.trim().parse().ok()?;
-                Some((index, consumer.attribute("Location")?.trim().to_owned()))
-            })
-            .collect();
-        // Take the first service that is marked as the default, or else the first of all.
-        let service = children(provider, (METADATA, "AttributeConsumingService"))
-            .min_by_key(|service| !flag(*service, "isDefault"));
-        let attributes = service
-            .into_iter()
-            .flat_map(|service| children(service, (METADATA, "RequestedAttribute")))
-            .filter_map(|attribute| {
-                Some(RequestedAttribute {
-                    name: attribute.attribute("Name")?.trim().to_owned(),
-                    friendly_name: attribute
-                        .attribute("FriendlyName")
-                        .unwrap_or_default()
-                        .to_owned(),
-                    is_required: flag(attribute, "isRequired"),
-                })
-            });
-        let consumers: Vec<_> = consumers
-            .iter()
-            .filter_map(|consumer| Some(consumer.attribute("Location")?.trim().to_owned()))
-            .collect();
+        let services = consumer_services(provider);
+        let consumers: Vec<_> = services.iter().filter_map(location).collect();
         if consumers.is_empty() {
             return Err(Error::Content(
                 "it has no AssertionConsumerService with the HTTP-POST binding",
             ));
         }
+        let indexes = services.iter().filter_map(|service| {
+            let index = service.attribute("index")?.trim().parse().ok()?;
+            Some((index, location(service)?))
+        });
+        let entity_id = entity_id.ok_or(Error::Content("it has no entityID"))?;
         Ok(Self {
-            entity_id: entity_id
-                .ok_or(Error::Content("it has no entityID"))?
-                .trim()
-                .to_owned(),
+            entity_id: entity_id.trim().to_owned(),
             consumers,
-            indexes,
-            attributes: attributes.collect(),
+            indexes: indexes.collect(),
+            attributes: requested_attributes(provider),
             logout: logout_endpoint(provider),
             signing_keys: signing_keys(provider),
             needs_email: children(provider, (METADATA, "NameIDFormat"))
@@ -137,6 +103,43 @@ impl ServiceProvider {
     }
 }
 
+/// The `AssertionConsumerService` elements with the binding HTTP-POST, the default first.
+fn consumer_services<'a, 'i>(provider: Node<'a, 'i>) -> Vec<Node<'a, 'i>> {
+    let mut services: Vec<_> = children(provider, (METADATA, "AssertionConsumerService"))
+        .filter(|service| service.attribute("Binding") == Some(POST_BINDING))
+        .collect();
+    // The order is: `isDefault` is true, is missing, is false.
+    services.sort_by_key(|service| {
+        let is_default = flag(*service, "isDefault");
+        (!is_default, service.has_attribute("isDefault"))
+    });
+    services
+}
+
+fn location(service: &Node<'_, '_>) -> Option<String> {
+    Some(service.attribute("Location")?.trim().to_owned())
+}
+
+/// The attributes of the first `AttributeConsumingService` that is marked as the default, or else
+/// of the first of all.
+fn requested_attributes(provider: Node<'_, '_>) -> Vec<RequestedAttribute> {
+    let services = || children(provider, (METADATA, "AttributeConsumingService"));
+    let marked = services().find(|service| flag(*service, "isDefault"));
+    let Some(service) = marked.or_else(|| services().next()) else {
+        return Vec::new();
+    };
+    let attributes = children(service, (METADATA, "RequestedAttribute")).filter_map(|attribute| {
+        let friendly_name = attribute.attribute("FriendlyName").unwrap_or_default();
+        Some(RequestedAttribute {
+            name: attribute.attribute("Name")?.trim().to_owned(),
+            friendly_name: friendly_name.to_owned(),
+            is_required: flag(attribute, "isRequired"),
+        })
+    });
+    attributes.collect()
+}
+
+/// The app's `SingleLogoutService` with the binding HTTP-Redirect, or else with HTTP-POST.
 fn logout_endpoint(provider: Node<'_, '_>) -> Option<LogoutEndpoint> {
     let bindings = [
         (REDIRECT_BINDING, Binding::Redirect),
@@ -145,15 +148,10 @@ fn logout_endpoint(provider: Node<'_, '_>) -> Option<LogoutEndpoint> {
     bindings.into_iter().find_map(|(uri, binding)| {
         let mut services = children(provider, (METADATA, "SingleLogoutService"));
         let service = services.find(|service| service.attribute("Binding") == Some(uri))?;
-        let urls = [
-            Some(service.attribute("Location")?),
-            service.attribute("ResponseLocation"),
-        ];
-        let mut urls: Vec<_> = urls
-            .into_iter()
-            .flatten()
-            .map(|url| url.trim().to_owned())
-            .collect();
+        let mut urls = vec![location(&service)?];
+        if let Some(url) = service.attribute("ResponseLocation") {
+            urls.push(url.trim().to_owned());
+        }
         urls.dedup();
         Some(LogoutEndpoint { urls, binding })
     })
@@ -185,6 +183,7 @@ pub fn identity_provider(
     certificates: &[&Certificate],
     app: Option<&Registration<'_>>,
 ) -> Result<String, ForbiddenCharacter> {
+    // The domain after the `@` in scoped attributes; empty for none.
     let scope = app.map_or("", |app| app.scope);
     let formats = NameFormat::ALL
         .into_iter()

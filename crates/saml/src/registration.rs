@@ -83,16 +83,20 @@ impl UnmetRequest {
 pub struct UnknownIndex(String);
 
 impl<'a> Registration<'a> {
-    /// The ACS URL for the response. The caller checks that it is registered.
+    /// The ACS URL for the response: the one that the request names by URL or by index, or else the
+    /// default. An index counts only for a strict app. The caller checks that the URL is
+    /// registered.
     pub fn consumer(&self, request: &'a AuthnRequest) -> Result<&'a str, UnknownIndex> {
         let default = self.consumers.first().map_or("", String::as_str);
         if let Some(consumer) = request.consumer.as_deref() {
             return Ok(consumer);
         }
-        let index = match &request.consumer_index {
-            Some(index) if self.is_strict => index,
-            _ => return Ok(default),
+        let Some(index) = &request.consumer_index else {
+            return Ok(default);
         };
+        if !self.is_strict {
+            return Ok(default);
+        }
         // If no indexes are registered and there is only one consumer, any index means that one.
         let has_single_consumer = self.indexes.is_empty() && self.consumers.len() == 1;
         match self.indexes.iter().find(|(known, _)| known == index) {
@@ -107,18 +111,15 @@ impl<'a> Registration<'a> {
     /// Anybody can forge a request. So a request can get only the `NameID` that is configured for
     /// the app, or a transient one.
     pub fn meet(&self, request: &AuthnRequest) -> Result<LoginDemands, UnmetRequest> {
-        let comparison = if self.is_strict {
-            request.comparison
-        } else {
-            Comparison::Exact
-        };
-        let contexts = context::possible(&request.contexts, comparison, &self.levels);
         if !self.is_strict {
+            // Only the contexts count, and none of them has to be possible.
             return Ok(LoginDemands {
-                contexts,
+                contexts: context::possible(&request.contexts, Comparison::Exact, &self.levels),
                 ..LoginDemands::default()
             });
         }
+        // If the request lists contexts, a login must be able to meet at least one.
+        let contexts = context::possible(&request.contexts, request.comparison, &self.levels);
         if contexts.is_empty() && !request.contexts.is_empty() {
             return Err(UnmetRequest::Context(quoted(&request.contexts.join(", "))));
         }
@@ -135,10 +136,10 @@ impl<'a> Registration<'a> {
         let is_requested = |format: NameFormat| {
             requested == format.uri() || requested == format.uri().replace("1.1", "2.0")
         };
-        if !is_requested(self.format)
-            && !is_requested(NameFormat::Unspecified)
-            && !is_requested(NameFormat::Transient)
-        {
+        let is_available = is_requested(self.format)
+            || is_requested(NameFormat::Unspecified)
+            || is_requested(NameFormat::Transient);
+        if !is_available {
             return Err(UnmetRequest::NameFormat {
                 asked: quoted(requested),
                 given: self.format,
@@ -152,6 +153,7 @@ impl<'a> Registration<'a> {
     }
 }
 
+/// Shortens text from a request for an error message.
 fn quoted(text: &str) -> String {
     text.chars().take(QUOTED_MAX).collect()
 }

@@ -24,7 +24,7 @@ pub struct AuthnRequest {
     pub id: String,
     /// Entity id of the app.
     pub issuer: String,
-    /// ACS URL for the response, if the request names one.
+    /// URL of the Assertion Consumer Service (ACS) for the response, if the request names one.
     pub consumer: Option<String>,
     /// Index of the ACS URL in the app's metadata, if the request names one.
     pub consumer_index: Option<String>,
@@ -54,9 +54,7 @@ impl AuthnRequest {
     pub(crate) fn parse(xml: &str) -> Result<Self, Error> {
         let document = parse(xml, KIB_MAX)?;
         let request = document.root_element();
-        if !request.has_tag_name((PROTOCOL, "AuthnRequest"))
-            || request.attribute("Version") != Some("2.0")
-        {
+        if !is_saml2(request, "AuthnRequest") {
             return Err(Error::Content("it is not a SAML 2.0 AuthnRequest"));
         }
         if request
@@ -78,12 +76,12 @@ impl AuthnRequest {
         {
             return Err(Error::TooLarge(SUBJECT_BYTES_MAX, "bytes in its Subject"));
         }
-        let context = child((PROTOCOL, "RequestedAuthnContext"));
-        let contexts = context
+        let requested_context = child((PROTOCOL, "RequestedAuthnContext"));
+        let contexts = requested_context
             .iter()
             .flat_map(Node::children)
             .filter(Node::is_element);
-        let policy = |name| {
+        let name_policy = |name| {
             let value = child((PROTOCOL, "NameIDPolicy"))?.attribute(name)?.trim();
             (!value.is_empty()).then(|| value.to_owned())
         };
@@ -99,14 +97,15 @@ impl AuthnRequest {
                 .attribute("AssertionConsumerServiceIndex")
                 .map(|index| index.trim().to_owned()),
             contexts: contexts.map(text).filter(|name| !name.is_empty()).collect(),
-            comparison: match context.and_then(|context| context.attribute("Comparison")) {
+            comparison: match requested_context.and_then(|context| context.attribute("Comparison"))
+            {
                 Some("better") => Comparison::Better,
                 Some("maximum") => Comparison::Maximum,
                 // This includes `minimum`, which an exact match also satisfies.
                 Some(_) | None => Comparison::Exact,
             },
-            name_format: policy("Format"),
-            name_qualifier: policy("SPNameQualifier"),
+            name_format: name_policy("Format"),
+            name_qualifier: name_policy("SPNameQualifier"),
             subject: subject.filter(|name| !name.is_empty()),
         })
     }
@@ -114,10 +113,8 @@ impl AuthnRequest {
 
 /// Returns the XML in a Base64 parameter of the Redirect or the POST binding.
 pub(crate) fn decode(parameter: &str) -> Result<String, Error> {
-    // A `+` that an app has not escaped arrives as a space.
-    let base64 = parameter.trim().replace(['\r', '\n'], "").replace(' ', "+");
     let bytes = BASE64_STANDARD
-        .decode(base64)
+        .decode(repair_base64(parameter.trim()))
         .map_err(|_| Error::Encoding)?;
     let bytes = match decompress_to_vec_with_limit(&bytes, KIB_MAX * 1024) {
         Ok(inflated) => inflated,
@@ -130,17 +127,23 @@ pub(crate) fn decode(parameter: &str) -> Result<String, Error> {
     String::from_utf8(bytes).map_err(|_| Error::Encoding)
 }
 
+/// Removes line wrapping, and restores each `+` that an app has not escaped: URL decoding has
+/// turned it into a space.
+pub(crate) fn repair_base64(base64: &str) -> String {
+    base64.replace(['\r', '\n'], "").replace(' ', "+")
+}
+
+/// Whether an element is the SAML 2.0 protocol message with this name.
+pub(crate) fn is_saml2(message: Node<'_, '_>, name: &'static str) -> bool {
+    message.has_tag_name((PROTOCOL, name)) && message.attribute("Version") == Some("2.0")
+}
+
 /// The id and the issuer of a request.
 pub(crate) fn identify(request: Node<'_, '_>) -> Result<(String, String), Error> {
-    let is_id = |id: &&str| {
-        !id.is_empty()
-            && id
-                .bytes()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte))
-    };
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
     let id = request
         .attribute("ID")
-        .filter(is_id)
+        .filter(|id| !id.is_empty() && id.bytes().all(is_allowed))
         .ok_or(Error::Content("it has no valid ID"))?;
     if id.len() > ID_BYTES_MAX {
         return Err(Error::TooLarge(ID_BYTES_MAX, "bytes in its ID"));

@@ -2,7 +2,7 @@
 //! 5 to 7; RFC 7644, 4).
 //!
 //! A `row` is the definition of one attribute in the directory's schema. `base` is the URL of the
-//! SCIM service.
+//! SCIM service. A `Schema` is that of the directory; a SCIM schema is identified by its URN.
 
 use quorid_directory::{AttributeSyntax, Role, Schema, SchemaAttribute};
 use serde_json::{Value as Json, json};
@@ -83,18 +83,10 @@ pub(super) fn types(base: &str) -> Vec<Json> {
 pub(super) fn schemas(schema: &Schema, base: &str) -> Vec<Json> {
     let all = ScimResourceType::ALL.into_iter().flat_map(|resource_type| {
         resource_type.schemas().map(move |id| {
-            let name = id.rsplit(':').next().unwrap_or_default();
-            let name = if id == resource_type.core() {
-                name.to_owned()
-            } else {
-                // For example, `…:enterprise:2.0:User` is named `EnterpriseUser`.
-                let extension = id.rsplit(':').nth(2).unwrap_or_default();
-                format!("{}{name}", capitalised(extension))
-            };
             json!({
                 "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Schema"],
                 "id": id,
-                "name": name,
+                "name": schema_name(resource_type, id),
                 "description": format!("Attributes of a {}", resource_type.name().to_lowercase()),
                 "attributes": attributes(schema, resource_type, id),
                 "meta": {
@@ -116,6 +108,17 @@ pub(super) fn list(all: &[Json]) -> Json {
         "itemsPerPage": all.len(),
         "Resources": all,
     })
+}
+
+/// The name of a SCIM schema: `User` for `…:core:2.0:User`, and `EnterpriseUser` for
+/// `…:enterprise:2.0:User`.
+fn schema_name(resource_type: ScimResourceType, urn: &str) -> String {
+    let resource = urn.rsplit(':').next().unwrap_or_default();
+    if urn == resource_type.core() {
+        return resource.to_owned();
+    }
+    let extension = urn.rsplit(':').nth(2).unwrap_or_default();
+    format!("{}{resource}", capitalised(extension))
 }
 
 fn capitalised(word: &str) -> String {
@@ -152,13 +155,13 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, schema_urn: &str
         let mut password = simple("password", "string", "writeOnly");
         password["returned"] = "never".into();
         attributes.push(password);
-        let mut parts = reference("readOnly", &["Group"]);
+        let mut parts = reference_parts("readOnly", &["Group"]);
         parts.push(simple("display", "string", "readOnly"));
         parts.push(one_of("type", "readOnly", &["direct", "indirect"]));
         attributes.push(complex_list("groups", "readOnly", &parts));
     }
     if schema_urn == ScimResourceType::Group.core() {
-        let mut parts = reference("immutable", &["User", "Group"]);
+        let mut parts = reference_parts("immutable", &["User", "Group"]);
         parts.push(one_of("type", "immutable", &["User", "Group"]));
         attributes.push(complex_list("members", "readWrite", &parts));
     }
@@ -168,6 +171,7 @@ fn attributes(schema: &Schema, resource_type: ScimResourceType, schema_urn: &str
 /// Describes a directory attribute as the SCIM attribute or sub-attribute called `name`.
 fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name: &str) -> Json {
     let is_multi_valued = row.values_max > 1;
+    // A list such as `emails`, whose entries have a `type`.
     if path.is_typed(row) {
         let value = simple(VALUE, "string", "readWrite");
         let kind = one_of("type", "readWrite", &["work", "other"]);
@@ -175,7 +179,7 @@ fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name:
         return complex_list(name, "readWrite", &[value, kind, primary]);
     }
     if row.syntax == AttributeSyntax::Reference {
-        let parts = reference("readWrite", &["User"]);
+        let parts = reference_parts("readWrite", &["User"]);
         let mut attribute = complex(name, "readWrite", &parts);
         attribute["multiValued"] = is_multi_valued.into();
         return attribute;
@@ -223,6 +227,7 @@ fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name:
     attribute
 }
 
+/// Describes an optional, single-valued attribute whose SCIM data type is `kind`.
 fn simple(name: &str, kind: &str, mutability: &str) -> Json {
     json!({
         "name": name,
@@ -244,12 +249,14 @@ fn one_of(name: &str, mutability: &str, words: &[&str]) -> Json {
     attribute
 }
 
+/// Like [`complex`], for a multi-valued attribute.
 fn complex_list(name: &str, mutability: &str, parts: &[Json]) -> Json {
     let mut attribute = complex(name, mutability, parts);
     attribute["multiValued"] = true.into();
     attribute
 }
 
+/// Describes a single-valued attribute whose sub-attributes are `parts`.
 fn complex(name: &str, mutability: &str, parts: &[Json]) -> Json {
     let mut attribute = simple(name, "complex", mutability);
     attribute["subAttributes"] = parts.into();
@@ -257,8 +264,8 @@ fn complex(name: &str, mutability: &str, parts: &[Json]) -> Json {
 }
 
 /// Describes the sub-attributes of a SCIM attribute that refers to another resource.
-fn reference(mutability: &str, types: &[&str]) -> Vec<Json> {
-    let mut address = simple("$ref", "reference", mutability);
-    address["referenceTypes"] = types.into();
-    vec![simple(VALUE, "string", mutability), address]
+fn reference_parts(mutability: &str, types: &[&str]) -> Vec<Json> {
+    let mut url = simple("$ref", "reference", mutability);
+    url["referenceTypes"] = types.into();
+    vec![simple(VALUE, "string", mutability), url]
 }

@@ -197,6 +197,7 @@ pub(super) struct AttributePath {
 impl AttributePath {
     /// Parses a SCIM attribute path without a condition, such as `name.givenName`.
     pub(super) fn plain(text: &str) -> Self {
+        // Whether the text is this URN, or starts with it and a colon, ignoring case.
         let is_prefix = |schema: &&str| {
             let start = text.get(..schema.len());
             let rest = text.get(schema.len()..).unwrap_or_default();
@@ -227,10 +228,24 @@ impl AttributePath {
         }
     }
 
-    /// Whether the path belongs to `schema`. A path without a URN belongs to `core`.
-    fn is_of(&self, schema: &str, core: &str) -> bool {
-        let urn = self.schema.as_deref().unwrap_or(core);
-        urn.eq_ignore_ascii_case(schema)
+    /// Whether the path belongs to the SCIM schema `urn`. A path without a URN belongs to the core
+    /// schema of the resource type.
+    fn is_in(&self, urn: &str, resource_type: ScimResourceType) -> bool {
+        let own_urn = self.schema.as_deref().unwrap_or(resource_type.core());
+        own_urn.eq_ignore_ascii_case(urn)
+    }
+
+    /// Whether the path selects this row, alone or with others. A path that is only a URN covers
+    /// all rows of that schema.
+    fn covers(&self, row: &SchemaAttribute, resource_type: ScimResourceType) -> bool {
+        let row_path = ScimAttributePath::for_attribute(row, resource_type);
+        let is_only_urn = self.attribute.is_empty();
+        // Sub-attributes are compared only if both have one. So `name` covers all its parts, and
+        // `emails.value` covers the row of `emails`.
+        let matches_sub = self.sub.is_none() || row_path.sub.is_none_or(|sub| self.is_sub(sub));
+        self.is_in(row_path.schema, resource_type)
+            && (is_only_urn || self.attribute.eq_ignore_ascii_case(row_path.attribute))
+            && matches_sub
     }
 
     /// Whether the path ends with the sub-attribute `name`, ignoring case.
@@ -276,7 +291,7 @@ impl<'s> SelectedAttribute<'s> {
         resource_type: ScimResourceType,
         path: &AttributePath,
     ) -> Option<Self> {
-        let is_core = path.is_of(resource_type.core(), resource_type.core());
+        let is_core = path.is_in(resource_type.core(), resource_type);
         let name = path.attribute.to_ascii_lowercase();
         // First, the attributes that are not rows of the directory's schema.
         if is_core {
@@ -290,61 +305,48 @@ impl<'s> SelectedAttribute<'s> {
                 _ => {}
             }
         }
-        // Then the rows. An empty `name` means that the path is only a URN, which selects all rows
-        // of that schema.
-        let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
-        let matches_path = |row: &&SchemaAttribute| {
+        // Then the rows.
+        let rows = resource_type.rows(schema);
+        let rows: Vec<_> = rows.filter(|row| path.covers(row, resource_type)).collect();
+        // Whether the path names something that contains the row: its schema, or its parent, as
+        // `name` does for `name.givenName`. That counts as `Several` even if there is only one row.
+        let names_container = |row: &SchemaAttribute| {
             let row_path = ScimAttributePath::for_attribute(row, resource_type);
-            // Sub-attributes are compared only if both have one. So `name` matches all its parts,
-            // and `emails.value` matches the row of `emails`.
-            let matches_sub = match (row_path.sub, &path.sub) {
-                (Some(row_sub), Some(requested)) => same(row_sub, requested),
-                (Some(_) | None, _) => true,
-            };
-            path.is_of(row_path.schema, resource_type.core())
-                && (name.is_empty() || same(row_path.attribute, &name))
-                && matches_sub
-        };
-        let rows: Vec<_> = resource_type.rows(schema).filter(matches_path).collect();
-        // Whether the path names the parent of the row, as `name` does for `name.givenName`.
-        let selects_parent = |row: &SchemaAttribute| {
-            let row_path = ScimAttributePath::for_attribute(row, resource_type);
-            row_path.sub.is_some() && path.sub.is_none()
+            name.is_empty() || (row_path.sub.is_some() && path.sub.is_none())
         };
         match rows[..] {
-            [] => {}
-            [row] if !name.is_empty() && !selects_parent(row) => {
-                return Some(match row.scim {
-                    "active" => Self::Active(row),
-                    "externalId" => Self::ExternalId(row),
-                    _ => Self::Row(row),
-                });
-            }
-            _ => return Some(Self::Several(rows)),
+            [] if resource_type == ScimResourceType::User => Self::without_row(schema, path),
+            [] => None,
+            [row] if !names_container(row) => Some(match row.scim {
+                "active" => Self::Active(row),
+                "externalId" => Self::ExternalId(row),
+                _ => Self::Row(row),
+            }),
+            _ => Some(Self::Several(rows)),
         }
-        // No row matches. Try the fallback paths before `NOT_STORED`, which also covers
-        // `name.formatted`.
-        if is_core && resource_type == ScimResourceType::User {
+    }
+
+    /// Resolves a path of a user that covers no row. It can still be in `FALLBACK_PATHS` or in
+    /// `NOT_STORED`. The former comes first, because `name.formatted` matches both.
+    fn without_row(schema: &'s Schema, path: &AttributePath) -> Option<Self> {
+        let user = ScimResourceType::User;
+        let is_core = path.is_in(user.core(), user);
+        if is_core {
             let requested = match &path.sub {
-                Some(sub) => format!("{name}.{sub}"),
-                None => name.clone(),
+                Some(sub) => format!("{}.{sub}", path.attribute),
+                None => path.attribute.clone(),
             };
-            let fallback = FALLBACK_PATHS
-                .iter()
-                .find(|(from, _)| same(from, &requested));
-            let row =
-                fallback.and_then(|(_, to)| resource_type.rows(schema).find(|row| row.scim == *to));
-            if let Some(row) = row {
-                return Some(Self::AlternativeOf(row));
+            for (fallback, main) in FALLBACK_PATHS {
+                if fallback.eq_ignore_ascii_case(&requested)
+                    && let Some(row) = user.rows(schema).find(|row| row.scim == main)
+                {
+                    return Some(Self::AlternativeOf(row));
+                }
             }
         }
-        let is_standard = is_core || path.is_of(ENTERPRISE, resource_type.core());
-        let is_not_stored = is_standard
-            && resource_type == ScimResourceType::User
-            && NOT_STORED
-                .iter()
-                .any(|unsupported| same(unsupported, &name));
-        is_not_stored.then_some(Self::NotStored)
+        let is_standard = is_core || path.is_in(ENTERPRISE, user);
+        let is_requested = |name: &str| name.eq_ignore_ascii_case(&path.attribute);
+        (is_standard && NOT_STORED.into_iter().any(is_requested)).then_some(Self::NotStored)
     }
 }
 

@@ -1,14 +1,15 @@
 //! One sync of a stored LDAP source.
 //!
-//! A *doubt* is an entry that would gain access from the replica that was read, although another
-//! replica has revoked some. It is *settled* once both replicas have the same entry.
+//! The source may have several LDAP replicas. One that lags behind could give back access that was
+//! revoked after reading another. The planner holds back such a gain and reports it as a `Doubt`,
+//! which is *settled* once both replicas have the same entry.
 
 use std::{collections::HashSet, io::Empty, time::Duration};
 
 use quorid_api::Read;
 use quorid_directory::{LdapSource, SourceRun, SyncRequest, SyncSource};
 use quorid_formats::{
-    entries::{ImportBlocksInMemory, LdifImportConverter},
+    entries::{ImportBlocksInMemory, LdifContent, LdifImportConverter},
     lines::AccountImportFileReader,
 };
 use tokio::time::timeout;
@@ -43,7 +44,9 @@ pub(super) struct Run<'a> {
     pub(super) client: &'a Client,
     source: &'a SyncSource,
     pub(super) ldap: &'a LdapSource,
+    /// The bind password.
     pub(super) secret: &'a str,
+    /// The options of the admin who requested the sync, or else the defaults.
     request: SyncRequest,
     pub(super) import: Import,
 }
@@ -94,29 +97,35 @@ impl Run<'_> {
     /// doubts, a second pass applies the gains.
     async fn execute(&self, report: &mut RunReport) -> Result {
         let approved = self.request.approved;
-        let (plan, replica) = self.plan("", HashSet::new(), approved, report).await?;
+        let (plan, replica) = self.plan(None, HashSet::new(), approved, report).await?;
         let doubts = plan.doubts();
-        let mut failure = self.apply(plan, report).await?;
+        let first_failure = self.apply(plan, report).await?;
         let settled = self.settle(&replica, doubts).await;
-        if !settled.is_empty() {
-            let mut second_report = RunReport::default();
-            // A dry run has changed nothing, so its second pass reports everything again.
-            if self.request.is_dry_run {
-                *report = RunReport::default();
-            }
-            // The first pass has used the approval, unless it was a preview.
-            let approved = if self.request.is_dry_run { approved } else { 0 };
-            let (plan, _) = self
-                .plan(&replica, settled, approved, &mut second_report)
-                .await?;
-            let applied = self.apply(plan, &mut second_report).await;
-            report.append(second_report);
-            failure = applied?;
+        if settled.is_empty() {
+            return first_failure.map_or(Ok(()), Err);
         }
-        failure.map_or(Ok(()), Err)
+
+        // The second pass plans the whole source again, so its failure replaces the first one.
+        let still_approved = if self.request.is_dry_run {
+            // The first pass has changed nothing, so the second one reports everything again.
+            *report = RunReport::default();
+            approved
+        } else {
+            // The first pass has used up the approval.
+            0
+        };
+        let mut second_report = RunReport::default();
+        let (plan, _) = self
+            .plan(Some(&replica), settled, still_approved, &mut second_report)
+            .await?;
+        let applied = self.apply(plan, &mut second_report).await;
+        report.append(second_report);
+        let second_failure = applied?;
+        second_failure.map_or(Ok(()), Err)
     }
 
-    /// Returns why a part of the plan was not applied.
+    /// Runs a plan. `Ok(Some(_))` says why a part of it was not applied, and still allows a second
+    /// pass. `Err` ends the sync.
     async fn apply(&self, plan: Plan, report: &mut RunReport) -> Result<Option<Error>> {
         let mut recorder = Recorder::new(&mut *report, &self.import);
         let outcome = plan.run(&self.import, &mut recorder).await?;
@@ -124,11 +133,14 @@ impl Run<'_> {
         Ok(outcome.failure)
     }
 
-    /// Plans from the first replica that answers, and also returns its name. The `settled` doubts
-    /// count only if that is the `previous_replica`, which is empty in the first pass.
+    /// Plans from the first replica that answers, and also returns its name.
+    ///
+    /// The `settled` doubts were checked against `first_pass_replica`, so they are dropped if
+    /// another replica answers now. Up to `approved` users may lose access regardless of the
+    /// deletion threshold.
     async fn plan(
         &self,
-        previous_replica: &str,
+        first_pass_replica: Option<&str>,
         mut settled: HashSet<Doubt>,
         approved: u32,
         report: &mut RunReport,
@@ -138,7 +150,7 @@ impl Run<'_> {
         let source = Source::live(&self.source.settings.name, self.request.adopts);
         let mut planner = Planner::new(&self.import, source).await?;
         planner.has_referrals = !entries.referrals.is_empty();
-        if replica != previous_replica {
+        if first_pass_replica != Some(replica.as_str()) {
             settled.clear();
         }
         planner.replica = Some(Replica {
@@ -146,31 +158,7 @@ impl Run<'_> {
             last_success: self.source.last_success.unwrap_or_default(),
             settled,
         });
-        let mut lines = AccountImportFileReader::<Empty>::from_ldif(entries.content);
-        // `remainder` has what is not a user, such as the groups.
-        planner.read_groups(lines.remainder.take().unwrap_or_default());
-        let mut has_users = false;
-        let mut first_problem = None;
-        for line in lines {
-            let line = line.map_err(|error| Error::input(error.to_string()))?;
-            match &line.content {
-                Ok(_) => has_users = true,
-                Err(invalid_line) => {
-                    first_problem.get_or_insert_with(|| invalid_line.message.clone());
-                }
-            }
-            planner.add(line);
-        }
-        if !has_users {
-            let why = format!(
-                "the source returned no valid users under `{}`",
-                entries.base
-            );
-            return Err(match first_problem {
-                Some(problem) => Error::input(format!("{why}; of the first entry, {problem}")),
-                None => Error::input(why).hint("check the base, the user filter and the bind DN"),
-            });
-        }
+        add_entries(&mut planner, entries.content, &entries.base)?;
         let plan = planner.finish(&self.import, approved as usize).await?;
         for referral in entries.referrals {
             report.warnings.push(format!("warning: {referral}"));
@@ -198,4 +186,32 @@ impl Run<'_> {
                 .hint("a narrower --base, or narrower filters"))
         })
     }
+}
+
+/// Gives the groups and users that were found under `base` to the planner. Fails unless at least
+/// one user is valid.
+fn add_entries(planner: &mut Planner, content: LdifContent, base: &str) -> Result {
+    let mut lines = AccountImportFileReader::<Empty>::from_ldif(content);
+    // Each line is a user. `remainder` has the rest, such as the groups.
+    planner.read_groups(lines.remainder.take().unwrap_or_default());
+    let mut has_valid_user = false;
+    let mut first_problem = None;
+    for line in lines {
+        let line = line.map_err(|error| Error::input(error.to_string()))?;
+        match &line.content {
+            Ok(_) => has_valid_user = true,
+            Err(invalid_line) => {
+                first_problem.get_or_insert_with(|| invalid_line.message.clone());
+            }
+        }
+        planner.add(line);
+    }
+    if has_valid_user {
+        return Ok(());
+    }
+    let why = format!("the source returned no valid users under `{base}`");
+    Err(match first_problem {
+        Some(problem) => Error::input(format!("{why}; of the first entry, {problem}")),
+        None => Error::input(why).hint("check the base, the user filter and the bind DN"),
+    })
 }

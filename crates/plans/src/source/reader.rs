@@ -69,8 +69,9 @@ impl Query {
 
     /// Reads all entries. Finding none is an error.
     ///
-    /// The searches do not share a snapshot, so if a member moves between them, its group shows the
-    /// new DN. IDs and DNs are therefore also listed before and after.
+    /// The searches do not share a snapshot. If an entry moves between two of them, a group can
+    /// name it by a DN other than the one under which it was read. So the immutable IDs and the DNs
+    /// are also listed before and after the main searches, and all DNs of an ID refer to one entry.
     pub async fn read(
         self,
         server: &mut LdapConnection,
@@ -80,24 +81,27 @@ impl Query {
         let root = server.root_dse().await?;
         let base = self.base(&root, &name)?;
         let mut converter = converter.for_server(&root);
-        let mut count = 0;
+        let mut entry_count = 0;
         let mut referral_urls = BTreeSet::new();
         let mut add = |converter: &mut LdifImportConverter<'_>, mut entry| {
             self.aliases.add_to(&mut entry);
-            count += 1;
+            entry_count += 1;
+            // The converter is made for files. The number of the entry stands in for its line.
             let position = FilePosition {
-                line: count,
+                line: entry_count,
                 bytes: 0,
             };
             converter.add(position, Ok(entry));
         };
-        // List the DNs that the groups have before the main searches.
+
+        // 1. List the DNs that the groups have before the main searches.
         let mut groups_before: Vec<LdifEntry> = Vec::new();
         let list = |entry| groups_before.push(entry);
         server
             .search(&base, self.groups.clone(), &ID_ATTRIBUTES, list)
             .await?;
-        // Read the users, and then the groups, with all their attributes.
+
+        // 2. Read the users, and then the groups, with all their attributes.
         let filters = [self.users, self.groups];
         for filter in filters.clone() {
             let on_entry = |entry| add(&mut converter, entry);
@@ -107,27 +111,20 @@ impl Query {
                     .await?,
             );
         }
-        // List IDs and DNs again. `locate` makes a new DN refer to the entry that was read under
-        // the old one. It returns false for an unknown ID: an entry that moves can be missed
-        // between two pages of one search, and is then read separately.
-        let mut missed = Vec::new();
-        for filter in filters {
-            let locate = |entry: LdifEntry| {
-                if !converter.locate(&entry) {
-                    missed.push(entry.dn);
-                }
-            };
-            server.search(&base, filter, &ID_ATTRIBUTES, locate).await?;
-        }
+
+        // 3. Catch up with the entries that have moved during step 2.
+        let missed = locate_moved(server, &base, filters, &mut converter).await?;
         for dn in missed {
             if let Some(entry) = server.read_entry(&dn, &REQUESTED_ATTRIBUTES).await? {
                 add(&mut converter, entry);
             }
         }
-        // Make the old DNs of moved groups refer to them too.
+
+        // 4. Make the DNs of step 1 refer to their groups too, now that these have been read.
         for entry in groups_before {
             converter.locate(&entry);
         }
+
         referral_urls.retain(|url| root.may_hide_users(url));
         let referrals: Vec<_> = referral_urls
             .iter()
@@ -138,7 +135,7 @@ impl Query {
                 )
             })
             .collect();
-        if count == 0 {
+        if entry_count == 0 {
             let why = format!("{name} returned no users or groups under `{base}`");
             let why = [&referrals[..], &[why]].concat().join("; ");
             return Err(Error::invalid(why)
@@ -167,6 +164,27 @@ impl Query {
             }
         }
     }
+}
+
+/// Lists the current ID and DN of each entry, and makes a new DN refer to the entry that was read
+/// under the old one. Returns the DNs of the entries that have not been read at all: a search can
+/// miss an entry that moves between two of its pages.
+async fn locate_moved(
+    server: &mut LdapConnection,
+    base: &str,
+    filters: [LdapFilter; 2],
+    converter: &mut LdifImportConverter<'_>,
+) -> Result<Vec<String>> {
+    let mut missed = Vec::new();
+    for filter in filters {
+        let locate = |entry: LdifEntry| {
+            if !converter.locate(&entry) {
+                missed.push(entry.dn);
+            }
+        };
+        server.search(base, filter, &ID_ATTRIBUTES, locate).await?;
+    }
+    Ok(missed)
 }
 
 pub(super) fn parse_filter(text: &str) -> Result<LdapFilter> {

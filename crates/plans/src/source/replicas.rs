@@ -1,7 +1,8 @@
-//! Asks the replicas of a source whether they agree on an entry. If they do, neither lags behind
-//! the other.
+//! Asks the LDAP replicas of a source whether they agree on an entry. If they do, neither lags
+//! behind the other.
 //!
-//! A *doubt* names an entry that would gain access, and the other replica that has revoked some.
+//! A `Doubt` names an entry that would gain access from the replica that a sync has read, and
+//! another replica that has revoked some. The gain waits until the two agree.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -18,46 +19,53 @@ use crate::{Error, Result, import::sync::Doubt, names::values};
 /// For each entry's immutable ID, the sorted values that determine access. For a user these are the
 /// attributes, as `name=value`, and the IDs of their groups. For a group they are the IDs of its
 /// nested groups.
-type Contents = HashMap<String, Vec<String>>;
+type ValuesById = HashMap<String, Vec<String>>;
 
 impl Run<'_> {
-    /// Returns the doubts that are resolved because the entry is identical on the other replica and
-    /// on `current`. An unreadable replica resolves none.
+    /// Returns the doubts that are resolved, because their replica has the same entry as `current`,
+    /// the replica that the sync has read. An unreadable replica resolves none.
     pub(super) async fn settle(&self, current: &str, mut doubts: Vec<Doubt>) -> HashSet<Doubt> {
         if doubts.is_empty() {
             return HashSet::new();
         }
         let ids: HashSet<_> = doubts.iter().map(|doubt| doubt.entry.clone()).collect();
-        let mut contents = HashMap::new();
+        let servers = self.connect_to_all().await;
+        // Drop the doubts whose replica is unreachable, so that nothing is read for them.
+        doubts.retain(|doubt| servers.iter().any(|(_, name)| *name == doubt.replica));
+        if doubts.is_empty() {
+            return HashSet::new();
+        }
+        let mut by_replica = HashMap::new();
+        for (server, name) in servers {
+            let is_needed = name == current || doubts.iter().any(|doubt| doubt.replica == name);
+            if is_needed && let Ok(by_id) = self.read_ids(server, &ids).await {
+                by_replica.insert(name, by_id);
+            }
+        }
+        let values_on = |replica: &str, entry: &str| by_replica.get(replica)?.get(entry);
+        let is_settled = |Doubt { replica, entry }: &Doubt| {
+            values_on(replica, entry).is_some_and(|other| values_on(current, entry) == Some(other))
+        };
+        doubts.into_iter().filter(is_settled).collect()
+    }
+
+    /// Returns a connection to each reachable replica, with its name. A doubt has only that name,
+    /// which may be unknown before connecting, so every URL is tried.
+    async fn connect_to_all(&self) -> Vec<(LdapConnection, String)> {
         let mut servers = Vec::new();
-        // A doubt has only the name of its replica, which may be known only after connecting. So
-        // connect to each URL, and skip those that fail.
         for url in &self.ldap.urls {
             let single_replica = LdapSource {
                 urls: vec![url.clone()],
                 ..self.ldap.clone()
             };
-            servers.extend(self.client.connect(&single_replica, self.secret).await);
+            let connected = self.client.connect(&single_replica, self.secret).await;
+            servers.extend(connected.ok());
         }
-        doubts.retain(|doubt| servers.iter().any(|(_, name)| *name == doubt.replica));
-        if doubts.is_empty() {
-            return HashSet::new();
-        }
-        for (server, name) in servers {
-            let is_needed = name == current || doubts.iter().any(|doubt| doubt.replica == name);
-            if is_needed && let Ok(entries) = self.contents(server, &ids).await {
-                contents.insert(name, entries);
-            }
-        }
-        let content = |replica: &str, entry: &str| contents.get(replica)?.get(entry);
-        doubts.retain(|Doubt { replica, entry }| {
-            content(replica, entry).is_some_and(|other| content(current, entry) == Some(other))
-        });
-        doubts.into_iter().collect()
+        servers
     }
 
-    /// Reads the entries with these IDs.
-    async fn contents(&self, server: LdapConnection, ids: &HashSet<String>) -> Result<Contents> {
+    /// Reads a whole replica, and keeps the values of the entries with these IDs.
+    async fn read_ids(&self, server: LdapConnection, ids: &HashSet<String>) -> Result<ValuesById> {
         let schema = &self.import.schema;
         let mut lines =
             AccountImportFileReader::<Empty>::from_ldif(self.read(server).await?.content);
@@ -65,42 +73,46 @@ impl Run<'_> {
         // Groups refer to their members by *handle*: the name, or a unique substitute if several
         // entries share it. `user_ids` and `group_ids` map handles to immutable IDs.
         let namesakes = &remainder.namesakes;
-        let mut contents = Contents::new();
+        let mut by_id = ValuesById::new();
         let mut user_ids = HashMap::new();
+        // Each line is a user: start with their attributes.
         for line in lines {
             let line = line.map_err(|error| Error::input(error.to_string()))?;
             let Ok(user) = line.content else { continue };
+            // The attribute has at most one value.
             let id = values(&user.attributes, &schema.name(SOURCE_ID).name).concat();
             if ids.contains(&id) {
                 let mut access_values = Vec::new();
                 for Attribute { name, values } in &user.attributes {
                     access_values.extend(values.iter().map(|value| format!("{name}={value}")));
                 }
-                contents.insert(id.clone(), access_values);
+                by_id.insert(id.clone(), access_values);
                 let username = stored_username(&user.login_name);
                 user_ids.insert(namesakes.handle(line.number, &username), id);
             }
         }
+        // The `key` of a group is its immutable ID.
         let mut group_ids = HashMap::new();
         for group in &remainder.groups {
             let handle = namesakes.handle(group.position.line, &group.line.group_name);
             group_ids.insert(handle, &group.key);
         }
+        // Add the groups of each user, and the nested groups of each group.
         for group in &remainder.groups {
             let members = group.line.members.iter();
             for id in members.filter_map(|name| user_ids.get(&stored_username(name))) {
-                let access_values = contents.entry(id.clone()).or_default();
+                let access_values = by_id.entry(id.clone()).or_default();
                 access_values.push(group.key.clone());
             }
             if ids.contains(&group.key) {
                 let names = group.line.member_groups.iter();
                 let nested = names.filter_map(|name| group_ids.get(name).copied());
-                contents.insert(group.key.clone(), nested.cloned().collect());
+                by_id.insert(group.key.clone(), nested.cloned().collect());
             }
         }
-        contents
-            .values_mut()
-            .for_each(|access_values| access_values.sort());
-        Ok(contents)
+        for access_values in by_id.values_mut() {
+            access_values.sort();
+        }
+        Ok(by_id)
     }
 }

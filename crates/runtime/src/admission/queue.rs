@@ -1,4 +1,7 @@
 //! A semaphore that alternates between client addresses, and refuses requests that would wait long.
+//!
+//! While requests wait, a dropped permit goes directly to the next one. The average time between
+//! these grants predicts how long a new request would wait.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -35,25 +38,27 @@ pub(super) struct Queue(Mutex<State>);
 struct State {
     /// Number of permits that are available.
     free: usize,
-    /// The waiting requests of each client address, oldest first.
+    /// The waiting requests of each client address, oldest first. Requests without an address
+    /// share the key `None`.
     waiting: HashMap<Option<SourceAddress>, VecDeque<oneshot::Sender<Permit>>>,
     /// The keys of `waiting`, in the order of their turns.
     turns: VecDeque<Option<SourceAddress>>,
     /// Number of requests in `waiting`.
-    count: usize,
+    waiting_count: usize,
     /// Time at which the queue was last empty.
     busy_since: Instant,
     /// Time at which a waiting request last got a permit, or `busy_since` if none has yet.
-    advanced: Instant,
+    last_grant: Instant,
     /// Average time between two permits for waiting requests.
     interval: Duration,
-    /// Number of times in that average.
+    /// Weight of that average: the number of intervals in it, up to `AVERAGED_OVER`.
     samples: u32,
     /// Time at which the last refused client should return.
-    last_retry: Instant,
+    retry_at: Instant,
 }
 
 /// Permission to use a scarce resource. Dropping it lets the next request in.
+// The field is `None` only in a permit whose drop must do nothing.
 #[derive(Debug)]
 pub struct Permit(Option<Arc<Queue>>);
 
@@ -64,15 +69,16 @@ impl Queue {
             free: permits,
             waiting: HashMap::new(),
             turns: VecDeque::new(),
-            count: 0,
+            waiting_count: 0,
             busy_since: now,
-            advanced: now,
+            last_grant: now,
             interval: Duration::ZERO,
             samples: 0,
-            last_retry: now,
+            retry_at: now,
         })))
     }
 
+    /// Takes a free permit or waits for one, unless the queue is overloaded.
     pub(super) async fn enter(
         self: Arc<Self>,
         from: Option<SourceAddress>,
@@ -92,18 +98,21 @@ impl Queue {
 }
 
 impl State {
+    /// Queues a request, or refuses it. The receiver gets the permit when it is its turn.
     fn join(
         &mut self,
         from: Option<SourceAddress>,
         now: Instant,
     ) -> Result<oneshot::Receiver<Permit>, Overloaded> {
-        if self.count == 0 {
+        // A new busy period starts, so forget the pace of the previous one.
+        if self.waiting_count == 0 {
             self.busy_since = now;
-            self.advanced = now;
+            self.last_grant = now;
             self.interval = Duration::ZERO;
             self.samples = 0;
         }
-        if now - self.busy_since >= BURST_MAX && self.expected_wait(from, now) > WAIT_MAX {
+        let outlasts_burst = now - self.busy_since >= BURST_MAX;
+        if outlasts_burst && self.expected_wait(from, now) > WAIT_MAX {
             return Err(self.refuse(now));
         }
         let (sender, receiver) = oneshot::channel();
@@ -112,32 +121,35 @@ impl State {
             self.turns.push_back(from);
         }
         same_address.push_back(sender);
-        self.count += 1;
+        self.waiting_count += 1;
         Ok(receiver)
     }
 
     /// Chooses when the refused client should return: after the previous one, by the time that it
     /// takes to serve `SERVED_PER_RETRY` requests.
     fn refuse(&mut self, now: Instant) -> Overloaded {
-        let next = self.last_retry + self.interval * SERVED_PER_RETRY;
+        let next = self.retry_at + self.interval * SERVED_PER_RETRY;
         let wait = (next - now).clamp(*RETRY_AFTER.start(), *RETRY_AFTER.end());
-        self.last_retry = now + wait;
+        self.retry_at = now + wait;
         let retry_after = Duration::from_secs(wait.as_secs());
         Overloaded { retry_after }
     }
 
+    /// Estimates how long a new request from this address would wait.
     fn expected_wait(&self, from: Option<SourceAddress>, now: Instant) -> Duration {
         let same_address = self.waiting.get(&from).map_or(0, VecDeque::len);
         // Addresses take turns, so the new request is served in round `same_address + 1`, and each
-        // round serves at most one request per address.
-        let ahead = self.count.min((same_address + 1) * self.turns.len());
+        // round serves at most one request per address. No more can be ahead than are waiting.
+        let ahead = self
+            .waiting_count
+            .min((same_address + 1) * self.turns.len());
         let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
-        // If the queue is stuck, the average is too low, so use the time since it last advanced.
-        (self.interval * ahead).max(now - self.advanced)
+        // If the queue is stuck, the average is too low, so use the time since the last grant.
+        (self.interval * ahead).max(now - self.last_grant)
     }
 
     /// Removes the oldest request of the address whose turn it is.
-    fn next(&mut self) -> Option<oneshot::Sender<Permit>> {
+    fn pop_next(&mut self) -> Option<oneshot::Sender<Permit>> {
         let from = self.turns.pop_front()?;
         let same_address = self.waiting.get_mut(&from)?;
         let next = same_address.pop_front();
@@ -146,20 +158,20 @@ impl State {
         } else {
             self.turns.push_back(from);
         }
-        self.count -= 1;
+        self.waiting_count -= 1;
         // Cancelled requests leave at once, and would make the queue seem fast.
         if next.as_ref().is_some_and(|waiter| !waiter.is_closed()) {
-            self.advance(Instant::now());
+            self.record_grant(Instant::now());
         }
         next
     }
 
-    /// Adds the time since the last permit to the average `interval`.
-    fn advance(&mut self, now: Instant) {
-        let sum = self.interval * self.samples + (now - self.advanced);
+    /// Adds the time since the last grant to the average `interval`.
+    fn record_grant(&mut self, now: Instant) {
+        let sum = self.interval * self.samples + (now - self.last_grant);
         self.interval = sum / (self.samples + 1);
         self.samples = AVERAGED_OVER.min(self.samples + 1);
-        self.advanced = now;
+        self.last_grant = now;
     }
 }
 
@@ -168,7 +180,7 @@ impl Drop for Permit {
         let Some(queue) = self.0.take() else { return };
         loop {
             let mut state = queue.0.lock();
-            let Some(next) = state.next() else {
+            let Some(next) = state.pop_next() else {
                 state.free += 1;
                 return;
             };

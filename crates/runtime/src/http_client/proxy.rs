@@ -64,12 +64,15 @@ enum Hosts {
 pub struct InvalidProxyException(String);
 
 impl Proxy {
-    /// Whether a connection to this destination goes through the proxy.
+    /// Whether a connection to this destination goes through the proxy. By default, only TLS to
+    /// other hosts does.
     pub(super) fn takes(&self, host: &str, port: u16, has_tls: bool) -> bool {
         let host = normalized(host);
         let mut exceptions = self.exceptions.iter();
-        let is_exception = exceptions.any(|exception| exception.matches(&host, port));
-        !is_exception && (self.takes_all || (has_tls && !is_loopback(&host)))
+        if exceptions.any(|exception| exception.matches(&host, port)) {
+            return false;
+        }
+        self.takes_all || (has_tls && !is_loopback(&host))
     }
 
     /// Opens a tunnel to `target`, which is `host:port`. The proxy resolves the name.
@@ -84,7 +87,7 @@ impl Proxy {
 }
 
 impl ProxyAddress {
-    /// Whether the URL has a user.
+    /// Whether the URL has credentials.
     #[must_use]
     pub fn has_login(&self) -> bool {
         self.authorization.is_some()
@@ -92,10 +95,10 @@ impl ProxyAddress {
 
     async fn tunnel(&self, network: &dyn Network, target: &str) -> io::Result<BoxedIo> {
         let mut stream = network.connect(&self.server).await?;
-        let login = self.authorization.as_ref();
-        let login = login.map_or_else(String::new, |value| {
-            format!("Proxy-Authorization: {value}\r\n")
-        });
+        let login = match &self.authorization {
+            Some(value) => format!("Proxy-Authorization: {value}\r\n"),
+            None => String::new(),
+        };
         let request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n{login}\r\n");
         stream.write_all(request.as_bytes()).await?;
         stream.flush().await?;
@@ -120,6 +123,7 @@ async fn read_status(stream: &mut BoxedIo) -> io::Result<StatusCode> {
         }
         head.push(stream.read_u8().await?);
     }
+    // The status is the second word, as in `HTTP/1.1 200 OK`.
     let line = head.strip_prefix(b"HTTP/1.").ok_or_else(invalid)?;
     let status = line
         .split(u8::is_ascii_whitespace)
@@ -135,6 +139,7 @@ impl FromStr for ProxyAddress {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+        // Split at the last `@`, because the password may have one. `login` is empty without any.
         let (login, server) = rest.rsplit_once('@').unwrap_or(("", rest));
         let server =
             Authority::from_str(server.trim_end_matches('/')).map_err(|_| InvalidProxyAddress)?;
@@ -142,13 +147,14 @@ impl FromStr for ProxyAddress {
         if host.is_empty() || !scheme.eq_ignore_ascii_case("http") {
             return Err(InvalidProxyAddress);
         }
-        // The default applies only if the URL has no port at all. An invalid one is an error.
-        let default_port = (server.as_str() == host).then_some(80);
-        let port = server
-            .port_u16()
-            .or(default_port)
-            .ok_or(InvalidProxyAddress)?;
+        let port = match server.port_u16() {
+            Some(port) => port,
+            None if server.as_str() == host => 80,
+            // Something follows the host, but it is not a valid port.
+            None => return Err(InvalidProxyAddress),
+        };
         let authorization = (!login.is_empty()).then(|| {
+            // Basic authentication needs the colon even without a password.
             let (user, password) = login.split_once(':').unwrap_or((login, ""));
             let pair: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
             format!("Basic {}", BASE64.encode(&pair))
@@ -174,6 +180,7 @@ impl fmt::Debug for ProxyAddress {
 }
 
 impl ProxyException {
+    /// Whether the entry covers this destination. `host` must be `normalized`.
     fn matches(&self, host: &str, port: u16) -> bool {
         let is_host_match = match &self.hosts {
             Hosts::All => true,
@@ -189,15 +196,15 @@ impl FromStr for ProxyException {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        let with_port = || {
-            let (hosts, port) = text.rsplit_once(':')?;
-            Some((Hosts::parse(hosts)?, Some(port.parse().ok()?)))
-        };
+        let invalid = || InvalidProxyException(text.to_owned());
         // Try it without a port first, because an IPv6 address has colons too.
-        let parsed = Hosts::parse(text)
-            .map(|hosts| (hosts, None))
-            .or_else(with_port);
-        let (hosts, port) = parsed.ok_or_else(|| InvalidProxyException(text.to_owned()))?;
+        let (hosts, port) = if let Some(hosts) = Hosts::parse(text) {
+            (hosts, None)
+        } else {
+            let (hosts, port) = text.rsplit_once(':').ok_or_else(invalid)?;
+            let hosts = Hosts::parse(hosts).ok_or_else(invalid)?;
+            (hosts, Some(port.parse().map_err(|_| invalid())?))
+        };
         Ok(Self {
             text: text.to_owned(),
             hosts,
@@ -218,9 +225,11 @@ impl Hosts {
         if text == "*" {
             return Some(Self::All);
         }
+        // A single IP address, or else a network in CIDR notation.
         if let Some(network) = ip(&text).map(IpNet::from).or_else(|| text.parse().ok()) {
             return Some(Self::Network(network));
         }
+        // `*.example.org` and `.example.org` both mean the same as `example.org`.
         let domain = text
             .strip_prefix("*.")
             .or_else(|| text.strip_prefix('.'))
@@ -251,6 +260,7 @@ fn is_within(host: &str, domain: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
 
+/// The host as an IP address, if it is one. An IPv4-mapped IPv6 address becomes IPv4.
 fn ip(host: &str) -> Option<IpAddr> {
     host.parse().ok().map(|ip: IpAddr| ip.to_canonical())
 }

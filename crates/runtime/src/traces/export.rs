@@ -79,33 +79,28 @@ impl fmt::Display for TraceCollectorAddress {
 
 pub(super) struct TraceExporter {
     pub(super) collector: TraceCollectorAddress,
+    /// Name of this server in the traces.
     pub(super) server: String,
     pub(super) client: Client,
+    /// Number of traces that the collector did not receive.
     pub(super) lost: IntCounter,
 }
 
 impl TraceExporter {
     /// Sends completed request traces to the collector until the server stops.
-    pub(super) async fn run(self, mut ended: mpsc::Receiver<CompletedTrace>) {
+    pub(super) async fn run(self, mut completed: mpsc::Receiver<CompletedTrace>) {
         let mut was_failing = false;
         let mut batch = Vec::new();
-        while ended.recv_many(&mut batch, BATCH_MAX).await > 0 {
-            let deadline = Instant::now() + BATCH_DELAY;
-            while batch.len() < BATCH_MAX {
-                let room = BATCH_MAX - batch.len();
-                let more = ended.recv_many(&mut batch, room);
-                // Stop at the deadline, or when 0 traces show that the channel is closed.
-                if !matches!(timeout_at(deadline, more).await, Ok(1..)) {
-                    break;
-                }
-            }
-            let traces = batch.len();
+        while completed.recv_many(&mut batch, BATCH_MAX).await > 0 {
+            fill_batch(&mut batch, &mut completed).await;
+            let trace_count = batch.len();
             let body = Bytes::from(self.encode(batch.drain(..)));
             let sent = timeout(SEND_TIMEOUT, self.send_with_retry(body)).await;
             let sent = sent.unwrap_or(Err(Error::TimedOut(SEND_TIMEOUT)));
             if sent.is_err() {
-                self.lost.inc_by(traces as u64);
+                self.lost.inc_by(trace_count as u64);
             }
+            // Log only when an outage begins or ends, not for every batch.
             match &sent {
                 Err(error) if !was_failing => {
                     warn!(event = "traces_failed", collector = %self.collector, %error, "cannot send traces to the collector at {}: {error}", self.collector);
@@ -154,15 +149,29 @@ impl TraceExporter {
     }
 }
 
+/// Adds traces until the batch is full, `BATCH_DELAY` has passed, or the channel is closed.
+async fn fill_batch(batch: &mut Vec<CompletedTrace>, traces: &mut mpsc::Receiver<CompletedTrace>) {
+    let deadline = Instant::now() + BATCH_DELAY;
+    while batch.len() < BATCH_MAX {
+        let room = BATCH_MAX - batch.len();
+        // `recv_many` returns 0 only if the channel is closed.
+        if let Ok(0) | Err(_) = timeout_at(deadline, traces.recv_many(batch, room)).await {
+            return;
+        }
+    }
+}
+
 /// Creates the OpenTelemetry spans of a request and of its parts.
-fn spans(ended: CompletedTrace) -> Vec<Span> {
-    let CompletedTrace { trace, code, at } = ended;
+fn spans(completed: CompletedTrace) -> Vec<Span> {
+    let CompletedTrace { trace, code, at } = completed;
     // The times of spans come from the monotonic clock, relative to the start of the request, so
     // that clock changes do not distort durations.
-    let unix_nanos = |at: Instant| {
-        let since = at.saturating_duration_since(trace.began).as_nanos();
+    let unix_nanos = |instant: Instant| {
+        let since = instant.saturating_duration_since(trace.began).as_nanos();
+        // `began_at` is the same moment as `began`, in ms since 1970.
         trace.began_at * 1_000_000 + u64::try_from(since).unwrap_or(0)
     };
+    // A gRPC method looks like `quorid.v1.Accounts/GetAccount`.
     let (service, call) = trace.method.rsplit_once('/').unwrap_or(("", trace.method));
     let request = Span {
         trace_id: trace.id.to_vec(),

@@ -14,17 +14,22 @@ use tokio_util::codec::{Decoder, Encoder};
 /// Maximum size of an LDAP message in bytes. The largest message is the entry of a group with all
 /// its members.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
+/// Maximum nesting of the BER encoding.
 const DEPTH_MAX: usize = 64;
 /// OID of the password policy control. The next two constants are values of its `error` field.
 const PASSWORD_POLICY: &[u8] = b"1.3.6.1.4.1.42.2.27.8.5.1";
 const PASSWORD_EXPIRED: u8 = 0;
 const CHANGE_AFTER_RESET: u8 = 2;
+/// Context tag of `controls` in an LDAP message (RFC 4511, 4.1.1).
+const CONTROLS_TAG: u64 = 0;
+/// Context tag of `error` in the value of the password policy control.
+const ERROR_TAG: u64 = 1;
 /// Active Directory's `ERROR_PASSWORD_EXPIRED` and `ERROR_PASSWORD_MUST_CHANGE`.
 const WINDOWS_ERRORS: [&str; 2] = ["data 532", "data 773"];
 
 pub(super) struct Codec {
     inner: LdapCodec,
-    /// Whether the last request was a bind.
+    /// Whether the last request was a bind, so that the response may have the control.
     is_binding: bool,
     /// The error in the password policy control of the last bind response.
     policy_error: Option<u8>,
@@ -39,9 +44,9 @@ impl Codec {
         }
     }
 
-    /// Whether the last bind, which has this result, had a password that has expired or must be
-    /// changed. Servers report this only if the password is correct, whereas they report a lockout
-    /// for any password.
+    /// Whether the password of the last bind has expired or must be changed. `result` is the result
+    /// of that bind. Servers report this only if the password is correct, whereas they report a
+    /// lockout for any password.
     pub(super) fn is_expired(&self, result: &LdapResult) -> bool {
         if let Some(PASSWORD_EXPIRED | CHANGE_AFTER_RESET) = self.policy_error {
             return true;
@@ -67,6 +72,7 @@ impl Decoder for Codec {
     type Error = io::Error;
 
     fn decode(&mut self, buffer: &mut BytesMut) -> io::Result<Option<LdapMsg>> {
+        // Read the control first, because `inner` consumes the message.
         if self.is_binding {
             self.policy_error = policy_error(buffer);
         }
@@ -76,9 +82,8 @@ impl Decoder for Codec {
 
 /// The error in the password policy control of the message at the start of `bytes`.
 fn policy_error(bytes: &[u8]) -> Option<u8> {
-    // A message has its controls in field [0]. Each is a sequence of an OID, an optional
-    // criticality and a value.
-    let controls = field(bytes, 0)?.expect_constructed()?;
+    let controls = field(bytes, CONTROLS_TAG)?.expect_constructed()?;
+    // A control is a sequence of an OID, an optional criticality and a value, so the value is last.
     let value = controls.into_iter().find_map(|control| {
         let parts = control.expect_constructed()?.into_iter();
         let mut parts = parts.filter_map(StructureTag::expect_primitive);
@@ -87,8 +92,8 @@ fn policy_error(bytes: &[u8]) -> Option<u8> {
         }
         parts.next_back()
     })?;
-    // Field [1] of the value is `error`, an enumeration that fits in one byte.
-    field(&value, 1)?.expect_primitive()?.pop()
+    // `error` is an enumeration, so its last byte is its whole value.
+    field(&value, ERROR_TAG)?.expect_primitive()?.pop()
 }
 
 /// The field with this context tag in the sequence at the start of `bytes`.
