@@ -81,6 +81,22 @@ impl UpdateBody {
                 .try_for_each(|operation| apply_operation(draft, operation)),
         }
     }
+
+    /// Fails for a PATCH from which a value was left out, because a PATCH is atomic. The exception
+    /// is one that deactivates or reactivates a user, which an invalid value must not prevent.
+    fn check_left_out(
+        &self,
+        left_out: &[String],
+        edits: &[AttributeEdit],
+    ) -> Result<(), ScimError> {
+        let changes_active = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
+        match (self, left_out.first()) {
+            (Self::Operations(_), Some(why)) if !edits.iter().any(changes_active) => {
+                Err(ScimError::invalid_value(why.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 fn apply_operation(draft: &mut ScimResourceDraft<'_>, operation: &Json) -> Result<(), ScimError> {
@@ -179,6 +195,9 @@ impl ScimRequest {
     }
 
     /// Changes a SCIM user or group for a PUT or PATCH request.
+    ///
+    /// A deactivation takes effect even if the rest of the request has an invalid descriptive
+    /// value, a weak password or an attribute that the client has no permission to change.
     pub(super) async fn change(
         &self,
         resource_type: ScimResourceType,
@@ -202,19 +221,13 @@ impl ScimRequest {
             let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
-            // A PATCH is atomic, so a value that was left out fails it. The exception is a PATCH
-            // that deactivates or reactivates a user, which an invalid value must not prevent.
-            let changes_active = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
-            if let (UpdateBody::Operations(_), Some(why)) = (change, left_out.first())
-                && !changes.edits.iter().any(changes_active)
-            {
-                return Err(ScimError::invalid_value(why.clone()));
-            }
+            change.check_left_out(&left_out, &changes.edits)?;
             let has_password = matches!(changes.password, PasswordChange::Set(_));
             let mut changed = self
                 .apply_changes(&reader, resource_type, &object, changes)
                 .await;
-            // A weak password or a forbidden attribute must not prevent a deactivation either.
+            // If a deactivation failed over a forbidden attribute (403) or possibly over a weak
+            // password (400), repeat it without the rest of the request.
             if let Err(error) = &changed
                 && is_active == Some(false)
                 && (error.status == StatusCode::FORBIDDEN
@@ -239,7 +252,7 @@ impl ScimRequest {
                 // decide whether to repeat it.
                 Err(error)
                     if error.status == StatusCode::PRECONDITION_FAILED
-                        && !self.headers.contains_key(header::IF_MATCH)
+                        && !self.is_conditional()
                         && attempt < ATTEMPTS_MAX =>
                 {
                     attempt += 1;
@@ -251,11 +264,7 @@ impl ScimRequest {
             let may_omit_body = resource_type == ScimResourceType::Group
                 && matches!(change, UpdateBody::Operations(_))
                 && !self.parameters.selection(resource_type).lists_attributes();
-            let is_too_large = may_omit_body && {
-                let (_, has_more) = reader.members_page(&id, None, RESPONSE_MEMBERS_MAX).await?;
-                has_more
-            };
-            let response = if is_too_large {
+            let response = if may_omit_body && is_large_group(&reader, &id).await? {
                 super::empty()
             } else {
                 self.respond(StatusCode::OK, resource_type, &reader, &object)
@@ -267,6 +276,11 @@ impl ScimRequest {
             }
             return Ok(response);
         }
+    }
+
+    /// Whether the request has an `If-Match` header.
+    fn is_conditional(&self) -> bool {
+        self.headers.contains_key(header::IF_MATCH)
     }
 
     /// Adds the client's hold to a user, and changes nothing else.
@@ -299,9 +313,7 @@ impl ScimRequest {
         }
         // A SCIM request that only adds or removes members skips the check of the group's version,
         // so that concurrent requests do not conflict.
-        let needs_version = !keeps_attributes
-            || changes.members.replace
-            || self.headers.contains_key(header::IF_MATCH);
+        let needs_version = !keeps_attributes || changes.members.replace || self.is_conditional();
         let change = ChangeRequest {
             expected_version: needs_version.then_some(object.version),
             members,
@@ -323,10 +335,9 @@ impl ScimRequest {
         let reader = self.reading(ReadConsistency::Linearizable).await?;
         let object = find_resource(&reader, resource_type, id)?;
         check_if_match(&self.headers, &object)?;
-        let conditional = self.headers.contains_key(header::IF_MATCH);
         let removal = DeleteRequest {
             target: resource_type.selector(id),
-            expected_version: conditional.then_some(object.version),
+            expected_version: self.is_conditional().then_some(object.version),
             current_password: None,
             request: None,
         };
@@ -346,6 +357,12 @@ impl ScimRequest {
         }
         Err(error)
     }
+}
+
+/// Whether a group has more than [`RESPONSE_MEMBERS_MAX`] members.
+async fn is_large_group(reader: &Reader, id: &ObjectId) -> Result<bool, ScimError> {
+    let (_, has_more) = reader.members_page(id, None, RESPONSE_MEMBERS_MAX).await?;
+    Ok(has_more)
 }
 
 /// Names the values that were left out, in `Warning` headers. Identity providers do not show these,
@@ -405,24 +422,25 @@ async fn member_edits(
     if changes.is_empty() {
         return Ok(None);
     }
-    let mut add = changes.add.clone();
-    let remove = if changes.replace {
-        members_not_listed(reader, &group.id, &mut add).await?
+    let listed = changes.add.clone();
+    let (add, remove) = if changes.replace {
+        diff_members(reader, &group.id, listed).await?
     } else {
-        selectors(reader, &changes.remove, UnknownMembers::Ignored).await?
+        let remove = selectors(reader, &changes.remove, UnknownMembers::Ignored).await?;
+        (listed, remove)
     };
     let add = selectors(reader, &add, UnknownMembers::Rejected).await?;
     let is_same = add.is_empty() && remove.is_empty();
     Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
 }
 
-/// Compares a group with the client's complete list of its members. Returns the members that are
-/// not in `listed`, and leaves in `listed` only the ids that are not members yet.
-async fn members_not_listed(
+/// Compares a group with `listed`, the client's complete list of its members. Returns the ids to
+/// add, which are not members yet, and the members to remove, which are not listed.
+async fn diff_members(
     reader: &Reader,
     group: &ObjectId,
-    listed: &mut BTreeSet<ObjectId>,
-) -> Result<Vec<ObjectSelector>, ScimError> {
+    mut listed: BTreeSet<ObjectId>,
+) -> Result<(BTreeSet<ObjectId>, Vec<ObjectSelector>), ScimError> {
     let mut not_listed = Vec::new();
     let mut after = None;
     loop {
@@ -438,7 +456,7 @@ async fn members_not_listed(
         }
         after = step.next;
         if after.is_none() {
-            return Ok(not_listed);
+            return Ok((listed, not_listed));
         }
         reader.wait_for_turn().await;
     }
@@ -465,8 +483,9 @@ async fn selectors(
         }
         let mut found = None;
         for selector in ScimResourceType::ALL.map(|resource_type| resource_type.selector(*id)) {
-            if found.is_none() && reader.find(&selector)?.is_some() {
+            if reader.find(&selector)?.is_some() {
                 found = Some(selector);
+                break;
             }
         }
         if found.is_none() && unknown_members == UnknownMembers::Rejected {

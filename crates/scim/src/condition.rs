@@ -20,7 +20,8 @@ use super::{
     filter::{CompareOp, Condition},
 };
 
-/// Operator and value of a comparison. `None` tests whether the attribute has a value.
+/// Operator and value of a comparison. `None` stands for the SCIM operator `pr`, which tests
+/// whether the attribute has a value.
 type Comparison<'a> = Option<(CompareOp, &'a Json)>;
 
 /// Data for converting a SCIM filter to a filter of the directory.
@@ -91,21 +92,11 @@ impl ScimFilterConverter<'_> {
                 Some(_) => unsupported(),
             },
             SelectedAttribute::Meta => self.meta_filter(path, comparison),
-            SelectedAttribute::Active(row) => {
-                let disabled =
-                    SearchFilter::equal(row.number, AttributeValue::Text("true".to_owned()));
-                match comparison {
-                    None => Ok(match_all()),
-                    Some((CompareOp::Equal, value)) => {
-                        match text(value).to_ascii_lowercase().as_str() {
-                            "true" => Ok(not(disabled)),
-                            "false" => Ok(disabled),
-                            _ => Ok(match_none()),
-                        }
-                    }
-                    Some(_) => unsupported(),
-                }
-            }
+            SelectedAttribute::Active(row) => match comparison {
+                None => Ok(match_all()),
+                Some((CompareOp::Equal, value)) => Ok(active_filter(row, &text(value))),
+                Some(_) => unsupported(),
+            },
             SelectedAttribute::ExternalId(row) => self.external_id_filter(row, path, comparison),
             SelectedAttribute::Members | SelectedAttribute::Groups => {
                 self.membership_filter(path, comparison)
@@ -173,12 +164,13 @@ impl ScimFilterConverter<'_> {
         path: &AttributePath,
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
+        // A typed attribute is a list such as `emails`, whose entries have `type` and `primary`.
         let is_typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
         let in_brackets = match &path.condition {
             None => None,
             Some(condition) => Some(self.bracket_filter(row, condition)?),
         };
-        let comparison = match comparison {
+        let after_path = match comparison {
             // The directory does not store the type of a SCIM list entry, such as `work` in
             // `emails`: it follows from the entry's position, which filters do not consider. So the
             // condition matches every user with a value.
@@ -201,8 +193,8 @@ impl ScimFilterConverter<'_> {
             },
         };
         Ok(match in_brackets {
-            Some(in_brackets) => SearchFilter::And(vec![in_brackets, comparison]),
-            None => comparison,
+            Some(in_brackets) => SearchFilter::And(vec![in_brackets, after_path]),
+            None => after_path,
         })
     }
 
@@ -214,6 +206,8 @@ impl ScimFilterConverter<'_> {
         condition: &Condition,
     ) -> Result<SearchFilter, ScimError> {
         convert(condition, &|path, comparison| {
+            // A name in the brackets is a sub-attribute of `row`. The attribute's own name is not
+            // needed, because `row_filter` gets the row.
             let sub_attribute = AttributePath {
                 sub: Some(path.attribute.clone()),
                 ..AttributePath::default()
@@ -235,8 +229,9 @@ impl ScimFilterConverter<'_> {
         comparison: Comparison<'_>,
     ) -> Result<SearchFilter, ScimError> {
         // The comparison is either in the brackets or after the path. Only the id, which is the
-        // sub-attribute `value`, can be compared.
+        // sub-attribute `value`, can be compared. If a path has both, the brackets are ignored.
         let (comparison, compares_id) = match (path.condition.as_deref(), comparison) {
+            // This `path` is the one inside the brackets.
             (Some(Condition::Compared { path, op, value }), None) => (
                 Some((*op, value)),
                 path.attribute.eq_ignore_ascii_case(VALUE),
@@ -244,6 +239,7 @@ impl ScimFilterConverter<'_> {
             (Some(_), None) => return Err(self.unsupported(path)),
             (_, comparison) => (comparison, path.sub.is_none() || path.is_sub(VALUE)),
         };
+        // The resource type tells the attribute: users have `groups`, and groups have `members`.
         match (comparison, self.resource_type) {
             (None, ScimResourceType::User) => Ok(SearchFilter::InAnyGroup),
             (Some((CompareOp::Equal, value)), resource_type) if compares_id => {
@@ -338,53 +334,26 @@ fn has_sub_attribute(row: &SchemaAttribute, sub: &str) -> bool {
     parts.is_some_and(|(_, row_sub)| row_sub.eq_ignore_ascii_case(sub)) || sub == "formatted"
 }
 
+/// Creates a filter for `active eq OPERAND`. The directory stores the opposite, in `disabled`.
+fn active_filter(disabled: &SchemaAttribute, operand: &str) -> SearchFilter {
+    let is_disabled = SearchFilter::equal(disabled.number, AttributeValue::Text("true".to_owned()));
+    match operand.to_ascii_lowercase().as_str() {
+        "true" => not(is_disabled),
+        "false" => is_disabled,
+        _ => match_none(),
+    }
+}
+
 fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
     let operand = text(value);
+    // A value that is invalid only for an invisible or damaged character can still be searched for.
     let parsed = row
         .syntax
         .parse(&operand)
         .or_else(|error| error.or_search_value(&operand));
-    // The SCIM operators `gt` and `lt` accept a bound that is not itself a valid value of the
-    // attribute.
-    let bound = || match (&parsed, row.syntax) {
-        (Ok(value), _) => Some(value.clone()),
-        (Err(_), AttributeSyntax::PosixNumber) => operand.parse().ok().map(AttributeValue::Number),
-        (Err(_), _) => Some(AttributeValue::Text(operand.clone())),
-    };
-    let between = |from, to| SearchFilter::Between {
-        attribute: row.number,
-        from,
-        to,
-    };
-    let range = || {
-        let is_lower_bound = matches!(op, CompareOp::Greater | CompareOp::GreaterOrEqual);
-        let Some(bound) = bound() else {
-            // The bound is not a POSIX number. An integer is then below all of them if it is not
-            // positive, and above all of them otherwise. Any other text matches nothing.
-            let matches_all = operand
-                .parse::<i128>()
-                .is_ok_and(|number| (number <= 0) == is_lower_bound);
-            return if matches_all {
-                present(row)
-            } else {
-                match_none()
-            };
-        };
-        let inclusive = if is_lower_bound {
-            between(Some(bound.clone()), None)
-        } else {
-            between(None, Some(bound.clone()))
-        };
-        // `Between` includes its bounds, so `gt` and `lt` must exclude the bound itself.
-        if matches!(op, CompareOp::Greater | CompareOp::Less) {
-            SearchFilter::And(vec![inclusive, not(SearchFilter::equal(row.number, bound))])
-        } else {
-            inclusive
-        }
-    };
     match op {
-        CompareOp::Equal => match &parsed {
-            Ok(value) => SearchFilter::equal(row.number, value.clone()),
+        CompareOp::Equal => match parsed {
+            Ok(value) => SearchFilter::equal(row.number, value),
             Err(_) => match_none(),
         },
         CompareOp::NotEqual => not(compare(row, CompareOp::Equal, value)),
@@ -394,10 +363,48 @@ fn compare(row: &SchemaAttribute, op: CompareOp, value: &Json) -> SearchFilter {
         CompareOp::Greater
         | CompareOp::GreaterOrEqual
         | CompareOp::Less
-        | CompareOp::LessOrEqual => range(),
+        | CompareOp::LessOrEqual => range_filter(row, op, &operand, parsed.ok()),
     }
 }
 
+/// Creates a filter for `gt`, `ge`, `lt` or `le`. `parsed` is `None` if `operand` is not a valid
+/// value of the attribute, which a bound need not be.
+fn range_filter(
+    row: &SchemaAttribute,
+    op: CompareOp,
+    operand: &str,
+    parsed: Option<AttributeValue>,
+) -> SearchFilter {
+    let is_lower_bound = matches!(op, CompareOp::Greater | CompareOp::GreaterOrEqual);
+    let bound = match (parsed, row.syntax) {
+        (Some(value), _) => Some(value),
+        (None, AttributeSyntax::PosixNumber) => operand.parse().ok().map(AttributeValue::Number),
+        (None, _) => Some(AttributeValue::Text(operand.to_owned())),
+    };
+    let Some(bound) = bound else {
+        // The attribute is a number, and the operand does not fit its type. All values are above a
+        // negative integer, and below a huge one. Any other text matches nothing.
+        return match operand.parse::<i128>() {
+            Ok(..=0) if is_lower_bound => present(row),
+            Ok(1..) if !is_lower_bound => present(row),
+            Ok(_) | Err(_) => match_none(),
+        };
+    };
+    let inclusive = SearchFilter::Between {
+        attribute: row.number,
+        from: is_lower_bound.then(|| bound.clone()),
+        to: (!is_lower_bound).then(|| bound.clone()),
+    };
+    // `Between` includes its bounds, so `gt` and `lt` must exclude the bound itself.
+    if matches!(op, CompareOp::Greater | CompareOp::Less) {
+        SearchFilter::And(vec![inclusive, not(SearchFilter::equal(row.number, bound))])
+    } else {
+        inclusive
+    }
+}
+
+/// Creates a filter for values that begin with `prefix`, contain `middle` and end with `suffix`,
+/// ignoring case. An empty part matches anything.
 fn substring_filter(
     row: &SchemaAttribute,
     prefix: &str,

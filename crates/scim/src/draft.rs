@@ -143,14 +143,14 @@ impl<'a> ScimResourceDraft<'a> {
         };
         match self.resource_type.rows(self.schema).find(is_missing) {
             Some(row) => {
-                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                let scim_path = self.path_of(row);
                 Err(ScimError::invalid_value(format!("{scim_path} is missing")))
             }
             None => Ok(()),
         }
     }
 
-    /// Applies one operation to the attribute at a SCIM path.
+    /// Applies one operation to the attribute at a SCIM path. A JSON `null` counts as no value.
     pub(super) fn apply(
         &mut self,
         action: PatchKind,
@@ -169,7 +169,9 @@ impl<'a> ScimResourceDraft<'a> {
                 path.attribute
             )));
         };
-        let read_only = || {
+        // For read-only attributes. Clients send them back as keys of a resource that they have
+        // read, so only a PATCH path that names one is an error.
+        let skip_or_reject = || {
             if origin == PathOrigin::Key {
                 return Ok(());
             }
@@ -181,8 +183,8 @@ impl<'a> ScimResourceDraft<'a> {
             SelectedAttribute::Id
             | SelectedAttribute::Schemas
             | SelectedAttribute::Meta
-            | SelectedAttribute::Groups => read_only(),
-            SelectedAttribute::Row(row) if is_read_only(row) => read_only(),
+            | SelectedAttribute::Groups => skip_or_reject(),
+            SelectedAttribute::Row(row) if is_read_only(row) => skip_or_reject(),
             SelectedAttribute::Members => self.members.change(action, path, value),
             SelectedAttribute::Password => self.apply_password(action, value),
             SelectedAttribute::Active(row) => {
@@ -255,15 +257,19 @@ impl<'a> ScimResourceDraft<'a> {
     /// Whether an attribute has no value that a client has chosen: it has none, or it is a full
     /// name that was derived.
     fn is_unset_or_derived(&self, row: &SchemaAttribute) -> bool {
-        let is_derived = |before: &DirectoryObject| {
-            let derived = derived_full_name(|attribute| before.values(attribute));
-            derived.is_some_and(|name| {
-                row.syntax.parse(&name).ok().as_slice() == before.values(REAL_NAME)
-            })
-        };
-        let keeps_full_name = row.number == REAL_NAME && !self.values.contains_key(&REAL_NAME);
-        self.values_of(row.number).is_empty()
-            || (keeps_full_name && self.before.is_some_and(is_derived))
+        if self.values_of(row.number).is_empty() {
+            return true;
+        }
+        // Only a full name can be derived, and one that this request sets was chosen.
+        if row.number != REAL_NAME || self.values.contains_key(&REAL_NAME) {
+            return false;
+        }
+        // The stored full name counts as derived if deriving it from the stored object gives the
+        // same value.
+        let derived = derived_full_name(|attribute| self.stored_values(attribute));
+        derived.is_some_and(|name| {
+            row.syntax.parse(&name).ok().as_slice() == self.stored_values(REAL_NAME)
+        })
     }
 
     /// Derives the full name of a user who has none, or whose full name was derived before.
@@ -285,14 +291,20 @@ impl<'a> ScimResourceDraft<'a> {
         row: &SchemaAttribute,
         text: &str,
     ) -> Result<Option<AttributeValue>, ScimError> {
-        match self.parse(row, text) {
-            Err(error) if row.is_descriptive() => {
-                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
-                self.left_out.push(format!("{scim_path}: {error}"));
-                Ok(None)
-            }
-            Ok(_) | Err(_) => self.parse_value(row, text).map(Some),
+        let why = match self.parse(row, text) {
+            Ok(value) => return Ok(Some(value)),
+            Err(error) => format!("{}: {error}", self.path_of(row)),
+        };
+        if !row.is_descriptive() {
+            return Err(ScimError::invalid_value(why));
         }
+        self.left_out.push(why);
+        Ok(None)
+    }
+
+    /// Where an attribute appears in the SCIM resource.
+    fn path_of<'r>(&self, row: &'r SchemaAttribute) -> ScimAttributePath<'r> {
+        ScimAttributePath::for_attribute(row, self.resource_type)
     }
 
     /// Values of an attribute in the draft, which are the stored ones unless it was changed.
@@ -318,15 +330,13 @@ impl<'a> ScimResourceDraft<'a> {
 
     /// Like [`parse`](Self::parse), with a SCIM error that names the attribute.
     fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
-        self.parse(row, text).map_err(|error| {
-            let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
-            ScimError::invalid_value(format!("{scim_path}: {error}"))
-        })
+        self.parse(row, text)
+            .map_err(|error| ScimError::invalid_value(format!("{}: {error}", self.path_of(row))))
     }
 
     fn clear(&mut self, action: PatchKind, row: &SchemaAttribute) -> Result<(), ScimError> {
         if is_required(row) {
-            let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+            let scim_path = self.path_of(row);
             let why = format!("{scim_path} is required: it can be replaced, but not removed");
             return Err(match action {
                 PatchKind::Remove => ScimError::mutability(why),
@@ -404,7 +414,7 @@ impl<'a> ScimResourceDraft<'a> {
             [] => None,
             [value] => Some(value),
             _ => {
-                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
+                let scim_path = self.path_of(row);
                 let why = format!("{scim_path} is single-valued");
                 return Err(ScimError::invalid_value(why));
             }
@@ -413,9 +423,9 @@ impl<'a> ScimResourceDraft<'a> {
         match (action, requested) {
             (PatchKind::Remove, _) | (_, None) => self.clear(action, row),
             (_, Some(requested)) => {
-                let value = self.parse_lenient(row, &requested)?;
-                self.values
-                    .extend(value.map(|value| (row.number, vec![value])));
+                if let Some(value) = self.parse_lenient(row, &requested)? {
+                    self.values.insert(row.number, vec![value]);
+                }
                 Ok(())
             }
         }
@@ -433,39 +443,10 @@ impl<'a> ScimResourceDraft<'a> {
         let mut current = self.values_of(row.number).to_vec();
         let left_out_before = self.left_out.len();
         let count_before = current.len();
-        let key = |value: &AttributeValue| row.syntax.key(value);
         if let Some(condition) = &path.condition {
             self.apply_to_entries(action, row, path, condition, value, &mut current)?;
         } else {
-            let requested = self.parse_list(row, value)?;
-            // The limit on the number of attribute values is checked first, because each value is
-            // then compared with all others.
-            if requested.len() > row.values_max || current.len() > row.values_max {
-                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
-                let why = format!("{scim_path} can have at most {} values", row.values_max);
-                return Err(ScimError::invalid_value(why));
-            }
-            match (action, value) {
-                (PatchKind::Remove, None) | (PatchKind::Replace, _) => current.clear(),
-                (PatchKind::Remove, Some(_)) => {
-                    current.retain(|value| {
-                        !requested.iter().any(|(other, _)| key(other) == key(value))
-                    });
-                }
-                (PatchKind::Add, _) => {}
-            }
-            if action != PatchKind::Remove {
-                for (value, is_primary) in requested {
-                    let existing = current.iter().position(|other| key(other) == key(&value));
-                    match (existing, is_primary) {
-                        // Move the existing value to the front.
-                        (Some(at), true) => current[..=at].rotate_right(1),
-                        (Some(_), false) => {}
-                        (None, true) => current.insert(0, value),
-                        (None, false) => current.push(value),
-                    }
-                }
-            }
+            self.apply_to_whole_list(action, row, value, &mut current)?;
         }
         // Leaving out an invalid value must not delete the value that it was meant to replace. So
         // the old list is kept, unless the request replaces it as a whole and has valid values too.
@@ -483,6 +464,46 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
+    /// Changes the list `current` for a SCIM path without a condition, such as `emails`.
+    fn apply_to_whole_list(
+        &mut self,
+        action: PatchKind,
+        row: &SchemaAttribute,
+        value: Option<&Json>,
+        current: &mut Vec<AttributeValue>,
+    ) -> Result<(), ScimError> {
+        let key = |value: &AttributeValue| row.syntax.key(value);
+        let requested = self.parse_list(row, value)?;
+        // The limit on the number of attribute values is checked first, because each value is then
+        // compared with all others.
+        if requested.len() > row.values_max || current.len() > row.values_max {
+            let scim_path = self.path_of(row);
+            let why = format!("{scim_path} can have at most {} values", row.values_max);
+            return Err(ScimError::invalid_value(why));
+        }
+        match (action, value) {
+            (PatchKind::Remove, Some(_)) => {
+                current
+                    .retain(|value| !requested.iter().any(|(other, _)| key(other) == key(value)));
+                return Ok(());
+            }
+            // A removal without a value has nothing in `requested`, so the list stays empty.
+            (PatchKind::Remove, None) | (PatchKind::Replace, _) => current.clear(),
+            (PatchKind::Add, _) => {}
+        }
+        for (value, is_primary) in requested {
+            let existing = current.iter().position(|other| key(other) == key(&value));
+            match (existing, is_primary) {
+                // Move the existing value to the front.
+                (Some(at), true) => current[..=at].rotate_right(1),
+                (Some(_), false) => {}
+                (None, true) => current.insert(0, value),
+                (None, false) => current.push(value),
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the values that a SCIM request has for a list attribute. The flag tells whether the
     /// value is marked as primary.
     fn parse_list(
@@ -490,7 +511,7 @@ impl<'a> ScimResourceDraft<'a> {
         row: &SchemaAttribute,
         value: Option<&Json>,
     ) -> Result<Vec<(AttributeValue, bool)>, ScimError> {
-        let is_typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
+        let is_typed = self.path_of(row).is_typed(row);
         let mut values = Vec::new();
         for entry in as_list(value) {
             let text = text(entry);
@@ -546,25 +567,27 @@ impl<'a> ScimResourceDraft<'a> {
                 self.parse_list(row, value)?.pop().map(|(new, _)| new)
             }
         };
-        // No entry is selected: append the new value if it would meet the condition there.
-        if let (Some(new), None) = (&new, selected.first()) {
-            if is_selected(new, current.is_empty()) {
-                current.push(new.clone());
-            } else if !tests_type(condition) {
-                let scim_path = ScimAttributePath::for_attribute(row, self.resource_type);
-                return Err(ScimError::no_target(format!(
-                    "no entry of {scim_path} matches the path"
-                )));
+        let Some(&first) = selected.first() else {
+            // No entry is selected: append the new value if it would meet the condition there.
+            let Some(new) = new else { return Ok(()) };
+            if is_selected(&new, current.is_empty()) {
+                current.push(new);
+                return Ok(());
             }
-            // If the value was not appended, the condition asks for a type that it cannot have,
-            // such as `home`. The value is then ignored.
-            return Ok(());
-        }
+            // The condition may ask for a type that the new entry cannot have, such as `home`. Such
+            // a value is ignored.
+            if tests_type(condition) {
+                return Ok(());
+            }
+            let why = format!("no entry of {} matches the path", self.path_of(row));
+            return Err(ScimError::no_target(why));
+        };
         // Remove the selected entries. The new value, if any, takes the place of the first of them.
         for &at in selected.iter().rev() {
             current.remove(at);
         }
-        if let (Some(new), Some(&first)) = (new, selected.first()) {
+        if let Some(new) = new {
+            // Avoid a duplicate if an entry that was not selected has this value already.
             current.retain(|value| row.syntax.key(value) != row.syntax.key(&new));
             current.insert(first.min(current.len()), new);
         }
@@ -594,7 +617,9 @@ pub(super) fn is_required(row: &SchemaAttribute) -> bool {
     row.required && row.number != REAL_NAME
 }
 
-/// Creates the path of a SCIM sub-attribute, such as `name.givenName`.
+/// Creates the path for the key `name` of the JSON object that was sent for `path`. Under the path
+/// `name`, the key `givenName` becomes a sub-attribute. Under a path that is only a schema URN,
+/// whose `attribute` is empty, the key is an attribute of that schema.
 fn sub_path(path: &AttributePath, name: &str) -> AttributePath {
     let mut part = AttributePath::plain(name);
     if part.schema.is_none() {

@@ -1,4 +1,15 @@
 //! Parser for SCIM filters and attribute paths (RFC 7644, 3.4.2.2 and 3.5.2).
+//!
+//! The parser has a method for each rule of this grammar. Their argument `depth` counts the
+//! enclosing negations, parentheses and brackets.
+//!
+//! ```text
+//! disjunction = conjunction { `or` conjunction }
+//! conjunction = operand { `and` operand }
+//! operand     = `not` operand | `(` disjunction `)` | term
+//! term        = path `pr` | path OPERATOR value | path with brackets
+//! path        = NAME [ `[` disjunction `]` [ `.` NAME ] ]
+//! ```
 
 use quorid_directory::SearchFilter;
 use serde_json::Value as Json;
@@ -98,7 +109,7 @@ impl<'t> ScimFilterParser<'t> {
         while self.consume_word("or") {
             all.push(self.conjunction(depth)?);
         }
-        Ok(one_or(all, Condition::Or))
+        Ok(combine(all, Condition::Or))
     }
 
     fn conjunction(&mut self, depth: usize) -> Result<Condition, ScimError> {
@@ -106,7 +117,7 @@ impl<'t> ScimFilterParser<'t> {
         while self.consume_word("and") {
             all.push(self.operand(depth)?);
         }
-        Ok(one_or(all, Condition::And))
+        Ok(combine(all, Condition::And))
     }
 
     /// Parses an operand of `and` or `or`: a negation, a filter in parentheses, or a term.
@@ -186,21 +197,8 @@ impl<'t> ScimFilterParser<'t> {
     /// Parses the JSON value of a comparison in a SCIM filter.
     fn value(&mut self) -> Result<Json, ScimError> {
         self.skip_spaces();
-        let rest = self.rest();
-        let end = match rest.strip_prefix('"') {
-            Some(inside) => {
-                let mut escaped = false;
-                let end = inside.find(|c| {
-                    let ends = c == '"' && !escaped;
-                    escaped = c == '\\' && !escaped;
-                    ends
-                });
-                // Include both quotation marks.
-                end.map(|end| end + 2)
-            }
-            None => Some(rest.find([' ', ')', ']']).unwrap_or(rest.len())),
-        };
-        let text = end.map_or("", |end| &rest[..end]);
+        // An unterminated string gives an empty text, which fails below as invalid JSON.
+        let text = value_text(self.rest()).unwrap_or_default();
         // Entra ID capitalizes booleans in SCIM filters, as in `True`.
         let value = serde_json::from_str(text).or_else(|_| {
             let lower = text.to_ascii_lowercase();
@@ -268,8 +266,24 @@ impl<'t> ScimFilterParser<'t> {
     }
 }
 
+/// Returns the JSON value at the start of `rest`: a string with its quotation marks, or else
+/// everything up to a space, `)` or `]`. `None` for a string without its closing quotation mark.
+fn value_text(rest: &str) -> Option<&str> {
+    let Some(inside) = rest.strip_prefix('"') else {
+        return rest.split([' ', ')', ']']).next();
+    };
+    let mut is_escaped = false;
+    let inside_len = inside.find(|c| {
+        let is_closing = c == '"' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        is_closing
+    })?;
+    // Include both quotation marks.
+    Some(&rest[..inside_len + 2])
+}
+
 /// Returns the only condition, or else combines the conditions with `several`.
-fn one_or(mut all: Vec<Condition>, several: fn(Vec<Condition>) -> Condition) -> Condition {
+fn combine(mut all: Vec<Condition>, several: fn(Vec<Condition>) -> Condition) -> Condition {
     match all.len() {
         1 => all.remove(0),
         _ => several(all),

@@ -34,7 +34,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::any,
 };
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts};
 use percent_encoding::percent_decode_str;
 use quorid_directory::{DirectoryObject, ObjectId};
 use quorid_frontend::{
@@ -247,13 +247,7 @@ async fn dispatch(
 ) -> Result<Response, ScimError> {
     let segments: Vec<_> = segments.iter().map(String::as_str).collect();
     let (parts, body) = request.into_parts();
-    let host = parts.headers.get(header::HOST);
-    let host = host.and_then(|host| host.to_str().ok());
-    let host = host.or(parts.uri.authority().map(|authority| authority.as_str()));
-    // The host from the request is part of the URL of every SCIM resource and member, so a long
-    // host would enlarge the response.
-    let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
-    let base = host.map_or(PATH.to_owned(), |host| format!("https://{host}{PATH}"));
+    let base = base_url(&parts);
     let parameters = ScimSearchParameters::from_query(parts.uri.query().unwrap_or_default());
     // The router removes the body from the response to HEAD.
     let method = match parts.method {
@@ -322,6 +316,18 @@ async fn dispatch(
     }
 }
 
+/// URL of the SCIM service as the client reaches it. Only its path if the request names no usable
+/// host.
+fn base_url(parts: &Parts) -> String {
+    let host = parts.headers.get(header::HOST);
+    let host = host.and_then(|host| host.to_str().ok());
+    let host = host.or(parts.uri.authority().map(|authority| authority.as_str()));
+    // The host from the request is part of the URL of every SCIM resource and member, so a long
+    // host would enlarge the response.
+    let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
+    host.map_or(PATH.to_owned(), |host| format!("https://{host}{PATH}"))
+}
+
 fn no_route(why: HttpRouteError, segments: &[&str]) -> ScimError {
     match why {
         HttpRouteError::Method(allowed) => ScimError::wrong_method(allowed),
@@ -335,7 +341,7 @@ fn no_route(why: HttpRouteError, segments: &[&str]) -> ScimError {
 }
 
 /// Creates the SCIM responses that need no login: service provider configuration, resource types
-/// and schemas. With an id, the response has only the resource type or schema with that id.
+/// and schemas. An empty `id` asks for the whole list, any other for one resource type or schema.
 fn about(
     frontend: &Frontend,
     what: ScimDiscoveryDocument,
@@ -479,37 +485,10 @@ impl ScimRequest {
 
     /// Reads the JSON object in the body of a SCIM request.
     async fn body(&self, body: Body) -> Result<Map<String, Json>, ScimError> {
-        // This check of the media type prevents cross-site requests: another web page can make a
-        // browser send forms or text with an admin's certificate, but not JSON.
-        let media_type = self.headers.get(header::CONTENT_TYPE);
-        let media_type = media_type
-            .and_then(|value| value.to_str().ok())
-            .unwrap_or_default();
-        let media_type = media_type.split(';').next().unwrap_or_default().trim();
-        if ![SCIM_JSON, "application/json"]
-            .iter()
-            .any(|known| known.eq_ignore_ascii_case(media_type))
-        {
-            let why = format!("the Content-Type header must be {SCIM_JSON}");
-            return Err(ScimError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
-        }
-        let length = self.headers.get(header::CONTENT_LENGTH);
-        let length = length.and_then(|value| value.to_str().ok()?.parse().ok());
-        // Only an authenticated client may send a large body, and it first waits for a memory
-        // reservation. A body of unknown length counts as large.
-        let is_short = length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX);
-        let allows_large_body = !is_short && {
-            // Clients without read access get an authentication error instead of an error about the
-            // size of the request body.
-            self.reading(ReadConsistency::Leased).await?;
-            let service = &self.frontend.service;
-            let login = service
-                .authenticator()
-                .log_in(&self.caller, ReadConsistency::Leased);
-            // An admin is authenticated by a certificate, so `login` is not awaited for one.
-            self.caller.admin.is_some() || login.await.is_ok()
-        };
-        let (max, _reservation) = if allows_large_body {
+        check_media_type(&self.headers)?;
+        // A large body first waits for a memory reservation. It uses the same limit as large
+        // responses.
+        let (max, _reservation) = if self.allows_large_body().await? {
             let reservation = self
                 .remote
                 .reserve_response(&self.frontend.large_responses)
@@ -528,6 +507,44 @@ impl ScimRequest {
             ScimError::invalid_syntax(why)
         })
     }
+
+    /// Whether the body gets the larger size limit: it may need it, and the client is
+    /// authenticated. A body of unknown length may need it.
+    async fn allows_large_body(&self) -> Result<bool, ScimError> {
+        let length = self.headers.get(header::CONTENT_LENGTH);
+        let length = length.and_then(|value| value.to_str().ok()?.parse().ok());
+        if length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX) {
+            return Ok(false);
+        }
+        // Clients without read access get an authentication error instead of an error about the
+        // size of the request body.
+        self.reading(ReadConsistency::Leased).await?;
+        // An admin is authenticated by a certificate, and needs no login.
+        if self.caller.admin.is_some() {
+            return Ok(true);
+        }
+        let authenticator = self.frontend.service.authenticator();
+        let login = authenticator.log_in(&self.caller, ReadConsistency::Leased);
+        Ok(login.await.is_ok())
+    }
+}
+
+/// Fails unless the request's body is declared as JSON. This prevents cross-site requests: another
+/// web page can make a browser send forms or text with an admin's certificate, but not JSON.
+fn check_media_type(headers: &HeaderMap) -> Result<(), ScimError> {
+    let media_type = headers.get(header::CONTENT_TYPE);
+    let media_type = media_type
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
+    let media_type = media_type.split(';').next().unwrap_or_default().trim();
+    if ![SCIM_JSON, "application/json"]
+        .iter()
+        .any(|known| known.eq_ignore_ascii_case(media_type))
+    {
+        let why = format!("the Content-Type header must be {SCIM_JSON}");
+        return Err(ScimError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, why));
+    }
+    Ok(())
 }
 
 fn json(value: &impl Serialize) -> Response {

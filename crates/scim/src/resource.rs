@@ -1,4 +1,7 @@
 //! Conversion of accounts and groups to SCIM resources.
+//!
+//! A `row` is the definition of one attribute in the directory's schema. `row.scim` is its standard
+//! SCIM path, if it has one.
 
 use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, Revision};
 use quorid_service::{Reader, ServiceError};
@@ -65,6 +68,8 @@ impl ScimResourceBuilder<'_> {
             attributes.insert("groups".to_owned(), groups.into());
         }
         self.selection.trim(&mut attributes);
+        // An extension is listed only if the resource still has attributes of it. They are in an
+        // object whose key is the extension's URN.
         let is_used = |schema: &&str| {
             *schema == self.resource_type.core() || attributes.contains_key(*schema)
         };
@@ -101,6 +106,7 @@ impl ScimResourceBuilder<'_> {
                     values.iter().find_map(id_of_client)
                 }
                 _ if values.is_empty() => None,
+                // A list such as `emails`, whose entries get `type` and `primary` by position.
                 _ if path.is_typed(row) => {
                     let entries = values.iter().enumerate().filter_map(|(index, value)| {
                         let entry = ListEntry {
@@ -122,12 +128,12 @@ impl ScimResourceBuilder<'_> {
             };
             // Find the JSON object that holds the value: the resource itself, a complex attribute
             // such as `name`, or the object of an extension schema.
-            let parts = match (path.schema == self.resource_type.core(), path.sub) {
+            let parent = match (path.schema == self.resource_type.core(), path.sub) {
                 (true, None) => &mut *attributes,
                 (true, Some(_)) => object_at(attributes, path.attribute),
                 (false, _) => object_at(attributes, path.schema),
             };
-            parts.insert(path.sub.unwrap_or(path.attribute).to_owned(), value);
+            parent.insert(path.sub.unwrap_or(path.attribute).to_owned(), value);
         }
     }
 
@@ -165,6 +171,7 @@ fn object_at<'m>(attributes: &'m mut Map<String, Json>, name: &str) -> &'m mut M
 
 /// Computes the ETag of a SCIM resource from the version of the object and a checksum of a user's
 /// groups, because these groups can change without a new version of the account.
+/// Its text is `VERSION.CHECKSUM`, or only `VERSION` if there are no groups.
 fn etag(version: Revision, groups: &[Json]) -> String {
     if groups.is_empty() {
         return format!("W/\"{}\"", version.etag());

@@ -53,6 +53,7 @@ enum ScimSortCriterion<'s> {
     /// Sort by creation time, which is also the order of the ids.
     Age,
     LastChange,
+    /// Sort by the first value of this attribute, ignoring case.
     Row(&'s SchemaAttribute),
 }
 
@@ -79,10 +80,10 @@ pub(super) async fn search(
     };
     let mut search = reader.search(search_filter, after).await?;
     let mut reservation = None;
-    // Sorting needs much memory, and so does a "long" search, which holds many candidate ids.
+    // Sorting needs much memory, and so does a search that holds many candidate ids (`is_long`).
+    // The latter is known only once the search has begun.
     if order.is_some() || search.is_long() {
-        // The search is dropped while it waits for a memory reservation, so that it holds no
-        // memory.
+        // Drop the search, so that it holds no memory during the wait, and begin it again.
         let filter = search.into_filter();
         reservation = Some(reserve_memory.await);
         search = reader.search(filter, after).await?;
@@ -98,7 +99,8 @@ pub(super) async fn search(
                 let next = reader.next(&mut search, count - found.ids.len()).await?;
                 found.ids.extend(next.iter().map(|object| object.id));
             }
-            // With `count=0` the first page ends before the first resource, at id zero.
+            // The cursor is the id after which the search continues. With `count=0` the first page
+            // has none, so id zero, which precedes all others, stands in.
             let next = search.after().unwrap_or(ObjectId::from_bytes([0; 16]));
             found.next = (!search.has_ended()).then_some(next);
         }
@@ -108,7 +110,7 @@ pub(super) async fn search(
             found.total = Some(total);
             found.start = Some(start);
         }
-        (ScimPageStart::Index(start), Some((criterion, descending))) => {
+        (ScimPageStart::Index(start), Some((criterion, is_descending))) => {
             let mut all = Vec::new();
             while !search.has_ended() {
                 let next = reader.next(&mut search, usize::MAX).await?;
@@ -121,7 +123,7 @@ pub(super) async fn search(
                 }
             }
             all.sort_unstable();
-            if descending {
+            if is_descending {
                 all.reverse();
             }
             found.total = Some(all.len());

@@ -86,18 +86,19 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     let is_alone = identity
         .as_ref()
         .is_some_and(|identity| identity.is_alone());
-    // Report this problem first, because the advice is taken from the first problem, and this one
-    // may warn that the data directory is the only copy of some changes.
     let mut problems = Vec::new();
+    // The admin is shown the advice of the first problem. So the identity is checked first: its
+    // problem may warn that the data directory is the only copy of some changes.
     if let Some(Err(refusal)) = identity.as_ref().map(StartRefusal::check_identity) {
         problems.push(DataDirectoryProblem::at_start(refusal));
     }
-    let log = directory.log().map_err(|error| {
+    let log = directory.log().inspect_err(|error| {
         let what = format!("reading the log: {error}");
-        problems.push(DataDirectoryProblem::new(what, remedy(&error, is_alone)));
+        problems.push(DataDirectoryProblem::new(what, remedy(error, is_alone)));
     });
     let log = log.ok();
-    let state = read_state(&directory).map_err(|fault| {
+    let state = read_state(&directory).inspect_err(|fault| {
+        // A starting server recovers by itself from damage, but not from other faults.
         let advice = state_advice(log.as_ref(), is_alone, fault.is_damage());
         problems.push(DataDirectoryProblem::new(fault, advice));
     });
@@ -151,7 +152,8 @@ fn check_start(
     level: FeatureLevel,
 ) -> Result<(), DataDirectoryProblem> {
     let Some(identity) = identity else {
-        if log.last.or(state.applied).is_none() {
+        // Only a server without any data may have no identity.
+        if log.last.is_none() && state.applied.is_none() {
             return Ok(());
         }
         return Err(DataDirectoryProblem::at_start(StartRefusal::IdentityGone));
@@ -169,7 +171,8 @@ fn check_start(
     };
     StartRefusal::check_log(identity, &summary, state).map_err(DataDirectoryProblem::at_start)?;
     if state.log_coverage(log.last, log.purged) == LogCoverage::StateBehind {
-        let [purged, applied] = [log.purged, state.applied].map(|at| at.map_or(0, |at| at.index));
+        let purged = log.purged.map_or(0, |at| at.index);
+        let applied = state.applied.map_or(0, |at| at.index);
         let what =
             format!("the log begins after entry {purged}, but the state ends at entry {applied}");
         let advice = state_advice(Some(log), identity.is_alone(), /* is_detected */ true);
@@ -178,7 +181,8 @@ fn check_start(
     Ok(())
 }
 
-/// Decodes the commands that a start would apply.
+/// Decodes the commands that a start would apply: those after `checkpoint`, the last entry that the
+/// state on disk includes.
 fn check_commands(
     directory: &ReadOnlyDataDirectory,
     checkpoint: Option<RaftLogPosition>,
@@ -198,8 +202,8 @@ fn check_commands(
 /// Advice for a state that is unusable. `is_alone` means that the cluster has no other server, and
 /// `is_detected` that the server notices the problem by itself when it starts.
 fn state_advice(log: Option<&RaftLogFilesSummary>, is_alone: bool, is_detected: bool) -> String {
-    // A log from which nothing was purged still has every entry.
-    let source = if log.is_some_and(|log| log.purged.is_none()) {
+    let has_whole_log = log.is_some_and(|log| log.purged.is_none());
+    let recovery = if has_whole_log {
         "rebuilds the state from its log"
     } else if is_alone {
         return ServerStartError::RESTORE_ADVICE.to_owned();
@@ -207,8 +211,8 @@ fn state_advice(log: Option<&RaftLogFilesSummary>, is_alone: bool, is_detected: 
         "fetches the state from another server"
     };
     if is_detected {
-        format!("start the server again: it detects the damage and {source}")
+        format!("start the server again: it detects the damage and {recovery}")
     } else {
-        format!("rename state.redb and start the server again: it {source}")
+        format!("rename state.redb and start the server again: it {recovery}")
     }
 }

@@ -39,8 +39,8 @@ use serde::Deserialize;
 use self::{
     checks::{
         advertised, backup, check_initial_servers, check_timing, console_address, email, http,
-        invalid_setting, language, ldap, missing, parse_all, password, raise_level_after,
-        server_threads, tls, traces, within,
+        invalid_setting, language, ldap, missing, optional_within, parse_all, password,
+        raise_level_after, server_threads, tls, traces, within,
     },
     proxy::ProxyVariables,
     settings::MergeableSettingsLayer as _,
@@ -236,36 +236,32 @@ impl ValidatedServerConfig {
             peer_listen,
         } = Placement::take_from(&mut settings, &mut warnings)?;
 
+        let parse_url = |key: &'static str, text: Option<&str>| {
+            let url = text.map(OidcIssuerUrl::normalize).transpose();
+            url.map_err(invalid_setting(key))
+        };
         // The URL and the audit log come from the table `fallback` unless they are configured.
-        let url = settings.url.as_deref().map(OidcIssuerUrl::normalize);
-        let url = url.transpose().map_err(invalid_setting("url"))?;
+        let url = parse_url("url", settings.url.as_deref())?;
         let mut fallback = settings.fallback;
+        // Unless `fallback.defaults` is false, backups and the audit log default to paths in the
+        // data directory.
         if fallback.defaults != Some(false)
             && let Some(data_dir) = &settings.data_dir
         {
             fallback = fallback.with_defaults_in(data_dir);
         }
-        let fallback_url = fallback.url.as_deref().map(OidcIssuerUrl::normalize);
-        let fallback_url = fallback_url
-            .transpose()
-            .map_err(invalid_setting("fallback.url"))?;
+        let fallback_url = parse_url("fallback.url", fallback.url.as_deref())?;
         let has_fallback_url = url.is_none() && fallback_url.is_some();
         let url = url.or(fallback_url);
-        let fallback_audit_log = if settings.audit_log.is_none() {
-            fallback.audit_log.clone()
-        } else {
-            None
+        let (audit_log, default_audit_log_bytes) = match (settings.audit_log, &fallback.audit_log) {
+            // Only the fallback audit log has a size limit by default.
+            (None, Some(path)) => (
+                Some(AuditLogDestination::File(path.clone())),
+                Some(256 * MEBIBYTE),
+            ),
+            (configured, _) => (configured, None),
         };
-        // Only the fallback audit log has a size limit by default.
-        let audit_log_bytes = settings
-            .audit_log_bytes
-            .or(fallback_audit_log.as_ref().map(|_| 256 * MEBIBYTE));
-        let audit_log_bytes =
-            audit_log_bytes.map(|bytes| within("audit_log_bytes", bytes, MEBIBYTE..=TEBIBYTE));
-        let metrics_from = settings
-            .metrics_from
-            .is_some()
-            .then(|| parse_all("metrics_from", &settings.metrics_from));
+        let audit_log_bytes = settings.audit_log_bytes.or(default_audit_log_bytes);
         let default_console = url
             .as_ref()
             .map_or(&*own.client_address, OidcIssuerUrl::authority);
@@ -306,7 +302,10 @@ impl ValidatedServerConfig {
             language,
             has_fallback_url,
             console_follows_issuer: has_fallback_url && settings.console_address.is_none(),
-            metrics_from: metrics_from.transpose()?,
+            metrics_from: match settings.metrics_from {
+                Some(_) => Some(parse_all("metrics_from", &settings.metrics_from)?),
+                None => None,
+            },
             console_address: console_address(settings.console_address, default_console)?,
             url,
             timing,
@@ -334,10 +333,12 @@ impl ValidatedServerConfig {
             mail: email(settings.mail, language)?,
             outgoing_proxy,
             traces: traces(settings.trace_collector, settings.trace_one_in)?,
-            audit_log: settings
-                .audit_log
-                .or(fallback_audit_log.map(AuditLogDestination::File)),
-            audit_log_bytes: audit_log_bytes.transpose()?,
+            audit_log,
+            audit_log_bytes: optional_within(
+                "audit_log_bytes",
+                audit_log_bytes,
+                MEBIBYTE..=TEBIBYTE,
+            )?,
             log_format: settings.log_format.unwrap_or_default(),
             verbose: settings.verbose.unwrap_or(false),
             own,
@@ -366,6 +367,8 @@ impl Placement {
         check_name(&name).map_err(invalid_setting("name"))?;
         let mut join = settings.join.unwrap_or(false);
         let mut initial_servers = settings.initial_servers.take().unwrap_or_default();
+        // With `join_if_unlisted`, all servers can have the same list: those that are not in it
+        // join the cluster that the others form.
         if settings.join_if_unlisted.unwrap_or(false)
             && initial_servers.iter().all(|server| server.name != name)
         {

@@ -66,22 +66,7 @@ impl Archive {
 
     /// Returns the lineages that have a backup, the oldest first. Reads only names.
     pub fn lineages(&self) -> io::Result<Vec<Lineage>> {
-        let files = self.files()?;
-        let verified: BTreeSet<_> = files
-            .iter()
-            .filter_map(|(name, _)| name.strip_suffix(VERIFIED_SUFFIX))
-            .collect();
-        // A backup in a bucket counts only if a marker object says that it was verified.
-        let needs_marker = matches!(self.0, Location::Bucket(..));
-        let mut lineages = BTreeMap::<(String, u32), Lineage>::new();
-        for (name, bytes) in &files {
-            if let Some((origin, backup)) = Backup::from_name(name, *bytes)
-                && (!needs_marker || verified.contains(name.as_str()))
-            {
-                let key = (origin.cluster.to_owned(), origin.timeline);
-                lineages.entry(key).or_default().backups.push(backup);
-            }
-        }
+        let mut lineages = self.backups_by_lineage()?;
         if lineages.is_empty() {
             return Ok(Vec::new());
         }
@@ -92,11 +77,10 @@ impl Archive {
             if let Some(origin) = Origin::of_segment(name)
                 && let Some(lineage) =
                     lineages.get_mut(&(origin.cluster.to_owned(), origin.timeline))
+                && let Some(segment) = SegmentName::parse(name, origin.name_prefix, bytes)
             {
-                let segment = SegmentName::parse(name, origin.name_prefix, bytes);
-                lineage
-                    .segments
-                    .extend(segment.map(|segment| SegmentName { path, ..segment }));
+                // `parse` assumes the usual folder. Keep the path at which the file really is.
+                lineage.segments.push(SegmentName { path, ..segment });
             }
         }
         // The map is ordered by cluster and then by timeline. So a lineage is abandoned if the next
@@ -116,6 +100,27 @@ impl Archive {
         }
         sorted.sort_by_key(|lineage| lineage.start().time);
         Ok(sorted)
+    }
+
+    /// Groups the backups by cluster and timeline. Only `backups` is set in each lineage.
+    fn backups_by_lineage(&self) -> io::Result<BTreeMap<(String, u32), Lineage>> {
+        let files = self.files()?;
+        let verified: BTreeSet<_> = files
+            .iter()
+            .filter_map(|(name, _)| name.strip_suffix(VERIFIED_SUFFIX))
+            .collect();
+        // A backup in a bucket counts only if a marker object says that it was verified.
+        let needs_marker = matches!(self.0, Location::Bucket(..));
+        let mut lineages = BTreeMap::<_, Lineage>::new();
+        for (name, bytes) in &files {
+            if let Some((origin, backup)) = Backup::from_name(name, *bytes)
+                && (!needs_marker || verified.contains(name.as_str()))
+            {
+                let key = (origin.cluster.to_owned(), origin.timeline);
+                lineages.entry(key).or_default().backups.push(backup);
+            }
+        }
+        Ok(lineages)
     }
 
     /// Opens a file or object of size `bytes`. Calls `on_retry` with the error each time the bucket
@@ -227,7 +232,8 @@ impl Lineage {
         let mut windows: Vec<(Point, Point)> = Vec::new();
         for point in self.backups.iter().map(Backup::point) {
             match windows.last_mut() {
-                // This backup is inside the last window.
+                // This backup is inside the last window. If it is later than the window's end, the
+                // window extends to its time.
                 Some((_, end)) if point.revision <= end.revision => {
                     end.time = end.time.max(point.time)
                 }

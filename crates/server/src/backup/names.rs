@@ -55,6 +55,7 @@ impl<'a> Origin<'a> {
 
     /// `trailing_fields` is the number of dash-separated fields after the writer's prefix.
     fn from_name(name: &'a str, trailing_fields: usize) -> Option<Self> {
+        // `label` is `CLUSTER[.TIMELINE]`.
         let (label, _) = name.strip_prefix(PREFIX)?.split_once('-')?;
         let (cluster, timeline) = match label.split_once('.') {
             Some((cluster, timeline)) => (cluster, timeline.parse().ok()?),
@@ -97,7 +98,7 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// Names a new backup.
+    /// Names a new backup. Its timeline is read from `name_prefix`, and `bytes` is 0.
     pub(crate) fn new(time: Time, revision: u64, name_prefix: &str) -> Self {
         let name = format!("{name_prefix}{}-{revision}{BACKUP_SUFFIX}", compact(time));
         Self {
@@ -187,6 +188,8 @@ impl SegmentName {
             path: format!("{}/{name}", Self::folder(name_prefix)),
             bytes,
         };
+        // Accept only the exact name that `format` gives, and a range that is not empty and begins
+        // at revision 1 or later. `reach` relies on the latter.
         let is_canonical =
             Self::format(name_prefix, segment.first, segment.last, segment.time) == name;
         (is_canonical && (1..=segment.last).contains(&segment.first)).then_some(segment)
@@ -216,6 +219,8 @@ pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
         if segment.first - 1 > point.revision {
             break;
         }
+        // Segments can overlap, so this one may end before `point`. Points compare by revision
+        // first.
         point = point.max(segment.point());
     }
     point
@@ -237,24 +242,30 @@ pub(crate) fn backups_to_prune(
     if matches!(&backups[..], [.., before, last] if before.timeline != last.timeline) {
         return Vec::new();
     }
+    let mut to_prune = Vec::new();
+    while backups.len() > keep.max(1) {
+        let index = next_to_prune(&backups, every);
+        to_prune.push(backups.remove(index));
+    }
+    to_prune
+}
+
+/// Returns the index of the backup to remove first. `backups` has at least two, the oldest first.
+fn next_to_prune(backups: &[Backup], every: Duration) -> usize {
     let are_close = |before: &Backup, after: &Backup| {
         before.timeline == after.timeline
             && Duration::from_millis(after.time.0.abs_diff(before.time.0)) < every / 2
     };
-    let mut to_prune = Vec::new();
-    while backups.len() > keep.max(1) {
-        // Find the first backup, other than the newest, that came soon after its predecessor.
-        let early = (1..backups.len() - 1).find(|&i| are_close(&backups[i - 1], &backups[i]));
-        // Such a backup may have been made to bridge a gap in the log. So if its successor is not
-        // close too, keep it and prune its predecessor instead.
-        let index = match early {
-            Some(i) if are_close(&backups[i], &backups[i + 1]) => i,
-            Some(i) => i - 1,
-            None => 0,
-        };
-        to_prune.push(backups.remove(index));
+    // Find the first backup, other than the newest, that came soon after its predecessor.
+    match (1..backups.len() - 1).find(|&i| are_close(&backups[i - 1], &backups[i])) {
+        // It is close to both neighbors, so it adds the least.
+        Some(i) if are_close(&backups[i], &backups[i + 1]) => i,
+        // It is the later of a close pair, and may have been made to bridge a gap in the log. So
+        // the earlier one goes.
+        Some(i) => i - 1,
+        // There is no such backup, so the oldest goes.
+        None => 0,
     }
-    to_prune
 }
 
 /// Formats a time for the names of backup files, without `-` and `:`, as in `20261218T150000Z`.

@@ -201,28 +201,7 @@ pub(super) fn open_content<'r>(
     keys: &BackupDecryptionKeys,
     magic: &[u8; 16],
 ) -> Result<(Content<'r>, bool), BackupFileError> {
-    let mut from = BufReader::new(from);
-    // A file that is encrypted with age begins with `AGE`. The bytes that are read to find this out
-    // are put back in front of the rest, in `file`.
-    let mut first_bytes = Vec::new();
-    from.by_ref()
-        .take(AGE.len() as u64)
-        .read_to_end(&mut first_bytes)
-        .map_err(BackupFileError::Io)?;
-    let is_encrypted = first_bytes == AGE;
-    if is_encrypted {
-        header::read_rest(&mut from, &mut first_bytes)?;
-    }
-    let file = io::Cursor::new(first_bytes).chain(from);
-    let compressed: Box<dyn Read> = if is_encrypted {
-        let decryptor = Decryptor::new_buffered(file)?;
-        if keys.identities().next().is_none() {
-            return Err(BackupFileError::Encrypted);
-        }
-        Box::new(decryptor.decrypt(keys.identities())?)
-    } else {
-        Box::new(file)
-    };
+    let (compressed, is_encrypted) = decrypt(from, keys)?;
     let mut compressed = BufReader::new(compressed);
     // A single `fill_buf` returns at least the four bytes of the zstd signature, unless the
     // decrypted content is shorter.
@@ -234,14 +213,46 @@ pub(super) fn open_content<'r>(
     decoder
         .window_log_max(WINDOW_LOG_MAX)
         .map_err(BackupFileError::Io)?;
-    let mut from = BufReader::new(decoder.single_frame());
+    let mut content = BufReader::new(decoder.single_frame());
     let mut actual_magic = [0; MAGIC.len()];
-    from.read_exact(&mut actual_magic)
+    content
+        .read_exact(&mut actual_magic)
         .map_err(BackupFileError::from_io)?;
     if actual_magic != *magic {
         return Err(BackupFileError::Foreign);
     }
-    Ok((from, is_encrypted))
+    Ok((content, is_encrypted))
+}
+
+/// Returns the decrypted bytes of a file, and whether it is encrypted. An unencrypted file is
+/// passed through.
+fn decrypt<'r>(
+    from: impl Read + 'r,
+    keys: &BackupDecryptionKeys,
+) -> Result<(Box<dyn Read + 'r>, bool), BackupFileError> {
+    let mut from = BufReader::new(from);
+    // A file that is encrypted with age begins with `AGE`. The bytes that are read to find this out
+    // are put back in front of the rest, in `file`.
+    let mut first_bytes = Vec::new();
+    from.by_ref()
+        .take(AGE.len() as u64)
+        .read_to_end(&mut first_bytes)
+        .map_err(BackupFileError::Io)?;
+    let is_encrypted = first_bytes == AGE;
+    if is_encrypted {
+        // This limits the size of the header before age parses it.
+        header::read_rest(&mut from, &mut first_bytes)?;
+    }
+    let file = io::Cursor::new(first_bytes).chain(from);
+    if !is_encrypted {
+        return Ok((Box::new(file), is_encrypted));
+    }
+    let decryptor = Decryptor::new_buffered(file)?;
+    if keys.identities().next().is_none() {
+        return Err(BackupFileError::Encrypted);
+    }
+    let decrypted = decryptor.decrypt(keys.identities())?;
+    Ok((Box::new(decrypted), is_encrypted))
 }
 
 /// Fails if data follows the content, or if the checks at the end of the file fail.
@@ -256,7 +267,8 @@ pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileErro
         Err(error) => Err(BackupFileError::from_io(error)),
     };
     expect_eof(content)?;
-    expect_eof(content.get_mut().get_mut())
+    let decrypted = content.get_mut().get_mut();
+    expect_eof(decrypted)
 }
 
 fn out_of_order() -> BackupFileError {

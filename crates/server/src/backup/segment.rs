@@ -46,7 +46,8 @@ pub(crate) struct Segment {
     pub(crate) secrets: Vec<BackupSecret>,
 }
 
-/// A log entry. One with neither a command nor a membership is blank.
+/// A log entry. Its index follows from its position in the segment. One with neither a command nor
+/// a cluster membership is blank.
 #[derive(Clone, Message)]
 struct Entry {
     #[prost(uint64, tag = "1")]
@@ -58,8 +59,10 @@ struct Entry {
 }
 
 impl Segment {
-    /// Creates a segment from applied entries. `confirmed` is a time at which they were proven to
-    /// be the end of the log. Without it, the segment gets the time of its last command, or else 0.
+    /// Creates a segment from applied entries.
+    ///
+    /// `confirmed` is a time at which these entries were proven to be the end of the log, and
+    /// becomes `time_ms`. Without it, that is the time of the last command, or 0 if there is none.
     pub(crate) fn new(
         cluster_id: String,
         applied: AppliedEntries,
@@ -130,6 +133,7 @@ impl Segment {
         let sealed = encryptor(recipients, history)?.wrap_output(Vec::new())?;
         let mut encoder = begin_content(sealed, MAGIC)?;
         encoder.write_all(&self.encode_to_vec())?;
+        // End the compression, then the encryption around it.
         encoder.finish()?.finish()
     }
 
@@ -145,6 +149,7 @@ impl Segment {
             .take(CONTENT_BYTES_MAX)
             .read_to_end(&mut bytes);
         read.map_err(BackupFileError::from_io)?;
+        // This also rejects content that is longer than the limit.
         expect_end(&mut content)?;
         Self::decode(Bytes::from(bytes)).map_err(BackupFileError::damaged)
     }

@@ -219,6 +219,15 @@ pub(super) fn within<T: PartialOrd + Display>(
     ))
 }
 
+/// Like [`within`], for a setting that may be unset.
+pub(super) fn optional_within<T: PartialOrd + Display>(
+    key: &'static str,
+    value: Option<T>,
+    bounds: RangeInclusive<T>,
+) -> Result<Option<T>, ServerConfigError> {
+    value.map(|value| within(key, value, bounds)).transpose()
+}
+
 /// Number of processors that this process may use.
 pub(super) fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
@@ -226,8 +235,8 @@ pub(super) fn cores() -> usize {
 
 /// Returns the number of server threads: from its setting, or one for each processor up to a limit.
 pub(super) fn server_threads(configured: Option<u64>) -> Result<usize, ServerConfigError> {
-    let preset = u64::try_from(cores()).unwrap_or(DEFAULT_THREADS_MAX);
-    let threads = configured.unwrap_or(preset.min(DEFAULT_THREADS_MAX));
+    let processors = u64::try_from(cores()).unwrap_or(DEFAULT_THREADS_MAX);
+    let threads = configured.unwrap_or(processors.min(DEFAULT_THREADS_MAX));
     let threads = within("server_threads", threads, 1..=THREADS_MAX)?;
     Ok(usize::try_from(threads).unwrap_or(1))
 }
@@ -330,21 +339,15 @@ pub(super) fn email(
         return Ok(None);
     }
     let secret_file = email_secret_file(&section)?;
-    let rate = section.invitations_per_minute.map(|rate| {
-        within(
-            "mail.invitations_per_minute",
-            rate,
-            1..=INVITATIONS_PER_MINUTE_MAX,
-        )
-    });
     let server = section.server.ok_or_else(|| missing("mail.server"))?;
     // A login needs both a user and a secret.
-    if section.user.is_some() != secret_file.is_some() {
-        return Err(missing(match section.user {
-            Some(_) => "mail.password_file",
-            None => "mail.user",
-        }));
+    match (&section.user, &secret_file) {
+        (Some(_), None) => return Err(missing("mail.password_file")),
+        (None, Some(_)) => return Err(missing("mail.user")),
+        (Some(_), Some(_)) | (None, None) => {}
     }
+    // Reuse the parser of the email settings that are stored in the directory. There, an empty
+    // string or 0 means unset. The secret is in `secret_file` instead.
     let email = SiteEmail {
         server,
         from: section.from.ok_or_else(|| missing("mail.from"))?,
@@ -353,7 +356,12 @@ pub(super) fn email(
         token_address: section.token_address.unwrap_or_default(),
         client_id: section.client_id.unwrap_or_default(),
         scope: section.scope.unwrap_or_default(),
-        invitations_per_minute: rate.transpose()?.unwrap_or_default(),
+        invitations_per_minute: optional_within(
+            "mail.invitations_per_minute",
+            section.invitations_per_minute,
+            1..=INVITATIONS_PER_MINUTE_MAX,
+        )?
+        .unwrap_or_default(),
         secret: Vec::new(),
     };
     let settings =
@@ -365,7 +373,8 @@ pub(super) fn email(
     }))
 }
 
-/// Returns the password file, or the client secret file if XOAUTH2 is used.
+/// Returns the password file, or the client secret file if `token_address` selects XOAUTH2. Fails
+/// if settings of the two login methods are mixed.
 fn email_secret_file(section: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
     if section.token_address.is_none() {
         if section.client_id.is_some()
@@ -432,9 +441,7 @@ pub(super) fn password(
     within("password.iterations", iterations, 1..=ITERATIONS_MAX)?;
     within("password.threads", settings.threads, 1..=256)?;
     within("password.queue", settings.queue, 0..=65_536)?;
-    if let Some(length_min) = settings.length_min {
-        within("password.length_min", length_min, 1..=64)?;
-    }
+    optional_within("password.length_min", settings.length_min, 1..=64)?;
     Ok(settings)
 }
 
@@ -466,18 +473,16 @@ pub(super) fn backup(
         return Ok(None);
     }
     let fallback_recipients = parse_all("fallback.backup_recipients", &fallback.backup_recipients)?;
-    let bounded =
-        |key, value: Option<u32>, max| value.map(|value| within(key, value, 1..=max)).transpose();
     let directory = section
         .directory
         .or_else(|| fallback.backup_directory.clone());
     Ok(Some(ScheduledBackupSettings {
         directory: directory.ok_or_else(|| missing("backup.directory"))?,
-        keep: bounded("backup.keep", section.keep, BackupSchedule::KEEP_MAX)?,
-        every_minutes: bounded(
+        keep: optional_within("backup.keep", section.keep, 1..=BackupSchedule::KEEP_MAX)?,
+        every_minutes: optional_within(
             "backup.every_minutes",
             section.every_minutes,
-            BackupSchedule::EVERY_MINUTES_MAX,
+            1..=BackupSchedule::EVERY_MINUTES_MAX,
         )?,
         recipients: parse_all("backup.recipients", &section.recipients)?,
         fallback_recipients,

@@ -9,7 +9,8 @@ use super::{
 };
 
 /// Prints the listed settings as TOML lines, with each field's name as the key. `as` names the
-/// function that formats a value.
+/// function that formats a value. For example, `lines!(f, self.tls => ca as path)` prints `ca = `
+/// and then `path(&self.tls.ca)`.
 macro_rules! lines {
     ($f:ident, $section:expr => $($key:ident $(as $format:ident)?),+) => {
         $(writeln!($f, "{} = {}", stringify!($key), $($format)?(&$section.$key))?;)+
@@ -68,8 +69,8 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self => cache_bytes, log_cache_bytes);
         match &self.outgoing_proxy {
             Some(proxy) => {
-                // The password is not printed, so comment the line out to keep it from being
-                // loaded.
+                // A proxy's password is not printed, so the URL would not work if it were loaded
+                // again. Print it as a comment then.
                 let comment_prefix = if proxy.address.has_login() { "# " } else { "" };
                 writeln!(
                     f,
@@ -136,6 +137,7 @@ impl fmt::Display for ValidatedServerConfig {
         writeln!(f, "\n[password]")?;
         lines!(f, self.password => memory_kib, iterations, parallelism, threads, queue);
         optional_lines!(f, self.password => length_min);
+        // The output has no final newline, and this line may be the last.
         write!(
             f,
             "shared_networks = {}",

@@ -92,7 +92,8 @@ pub fn describe_toml_error(error: &toml::de::Error) -> String {
     text
 }
 
-/// Removes the value from a quoted line that may have the password of a proxy.
+/// Hides the password of a proxy in one line of a TOML error, which quotes the file. The value of
+/// `outgoing_proxy` is removed if it has an `@`, as in `http://USER:PASSWORD@HOST`.
 fn without_proxy_login(line: &str) -> String {
     const KEY: &str = "outgoing_proxy";
     match line.split_once(KEY) {
@@ -101,6 +102,8 @@ fn without_proxy_login(line: &str) -> String {
     }
 }
 
+/// Fails if `table` has a key that is not in `known`. `table_prefix` precedes the key in the error:
+/// the table's name and a dot, or nothing for the top level.
 fn reject_unknown_keys(
     path: &Path,
     table_prefix: &str,
