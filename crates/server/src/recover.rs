@@ -139,7 +139,7 @@ pub fn inspect(
     let tail = directory
         .log_after(state.durable().applied)
         .or_fault(READING)?;
-    survey(path, directory.identity(), &state, &tail, accept_loss)
+    check_recoverable(path, directory.identity(), &state, &tail, accept_loss)
 }
 
 /// Creates a new cluster from the data directory of a surviving server.
@@ -164,7 +164,8 @@ pub fn recover(
     let tail = replacement
         .log_after(state.durable().applied)
         .or_fault(READING)?;
-    let server = survey(path, replacement.identity(), &state, &tail, accept_loss)?.server;
+    let server =
+        check_recoverable(path, replacement.identity(), &state, &tail, accept_loss)?.server;
     apply_entries(&state, &tail.entries)?;
     let log = disk
         .open_log(&LogOptions::default())
@@ -206,9 +207,9 @@ pub fn recover(
     })
 }
 
-/// Decides whether the content of a data directory can be recovered, and describes it. `tail` is
-/// the part of the log after the state's last checkpoint.
-fn survey(
+/// Describes what a recovery would keep, or fails if the data directory cannot be recovered. `tail`
+/// is the part of the log after the state's last checkpoint.
+fn check_recoverable(
     path: &Path,
     identity: io::Result<Option<ServerIdentity>>,
     state: &DirectoryStore,
@@ -216,12 +217,11 @@ fn survey(
     accept_loss: bool,
 ) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
     let survivor = identify(path, identity, state, tail)?;
-    let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
     let log = tail.summary;
     let checkpoint = state.durable();
     let coverage = checkpoint.log_coverage(log.last, log.purged);
     if coverage == LogCoverage::StateBehind {
-        let purged = index(log.purged);
+        let purged = log.purged.map_or(0, |at| at.index);
         let why = format!(
             "entries are missing: the log begins after entry {purged}, but the state ends earlier"
         );
@@ -230,15 +230,7 @@ fn survey(
     if tail.last().is_none() {
         return Err(Fault::new(READING, "its beginning is missing, and so is the state").into());
     }
-    let loss = tail.gap.as_ref().map(|gap| {
-        let kept = index(tail.last());
-        let last = index(log.last);
-        if last > kept {
-            format!("the log had entries up to {last}, but is only usable up to {kept}: {gap}")
-        } else {
-            format!("the log is usable up to entry {kept}, but may have had more entries: {gap}")
-        }
-    });
+    let loss = describe_loss(tail);
     if let Some(loss) = &loss
         && !accept_loss
     {
@@ -250,11 +242,24 @@ fn survey(
         server: survivor.server,
         others: survivor.others,
         last: tail.last(),
-        // An applied entry is committed too, but no entry after the usable log is kept.
+        // An applied entry is committed too, even if the log does not say so (`max`). Entries after
+        // the usable log are not kept, even if they were committed (`min`).
         committed: log.committed.max(checkpoint.applied).min(tail.last()),
         loss,
         is_log_behind: coverage == LogCoverage::LogBehind,
         is_end_proven: tail.is_end_proven,
+    })
+}
+
+/// Says which entries damage in the log has made unusable; `None` if the log has no gap.
+fn describe_loss(tail: &LogTail) -> Option<String> {
+    let gap = tail.gap.as_ref()?;
+    let kept = tail.last().map_or(0, |at| at.index);
+    let last = tail.summary.last.map_or(0, |at| at.index);
+    Some(if last > kept {
+        format!("the log had entries up to {last}, but is only usable up to {kept}: {gap}")
+    } else {
+        format!("the log is usable up to entry {kept}, but may have had more entries: {gap}")
     })
 }
 
@@ -266,7 +271,8 @@ struct Survivor {
     others: Vec<String>,
 }
 
-/// Finds out which server the data directory belongs to.
+/// Finds out which server the data directory belongs to. `identity` is the result of reading
+/// `identity.json`. Its error counts only if the state does not identify the server either.
 fn identify(
     path: &Path,
     identity: io::Result<Option<ServerIdentity>>,

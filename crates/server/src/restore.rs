@@ -207,7 +207,7 @@ pub fn open_verified(
     keys: &BackupDecryptionKeys,
 ) -> Result<(File, VerifiedBackupSummary), BackupRestoreError> {
     let path = file.display().to_string();
-    let opened = open(file).map_err(|error| BackupRestoreError::File {
+    let opened = open_regular_file(file).map_err(|error| BackupRestoreError::File {
         path: path.clone(),
         error,
     })?;
@@ -247,8 +247,9 @@ fn restore_backup(
     })
 }
 
-/// Begins a new cluster from a backup or a point-in-time recovery. `load` completes the restored
-/// state, which `backup` describes.
+/// Runs [`create_cluster`] with the extra steps that a backup or a point-in-time recovery needs,
+/// because its state may be out of date. `load` brings the new cluster's state to the content that
+/// `backup` describes.
 fn install(
     directory: &Path,
     replacement: DataDirectoryReplacement,
@@ -287,8 +288,8 @@ fn install(
     Ok(summary)
 }
 
-/// Replaces the content of a data directory by that of a new cluster. `fill` copies the restored
-/// rows into the new cluster's state.
+/// Replaces the content of a data directory by that of a new cluster. Every kind of restore ends
+/// here. `fill` copies the restored rows into the new cluster's state, and describes them.
 fn create_cluster(
     directory: &Path,
     replacement: DataDirectoryReplacement,
@@ -306,7 +307,8 @@ fn create_cluster(
     let identity = begin_new_cluster(&*disk, &*log, &state, server, &ThreadRandom)?;
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let revision = applied.index;
-    // Record the restore in the state, with the period whose changes are lost.
+    // Record the restore in the state, with the period whose changes are lost. As in `amend`, there
+    // is no log entry for this, so the log position is written back unchanged.
     state.write(|batch| {
         batch.applied(applied);
         batch.add_restore(Restore {
@@ -362,7 +364,7 @@ fn open_state(disk: Arc<dyn Disk>) -> Result<DirectoryStore, Fault> {
 
 /// Opens the backup file. It must be a regular file, because it is read twice and reading must not
 /// block.
-fn open(path: &Path) -> io::Result<File> {
+fn open_regular_file(path: &Path) -> io::Result<File> {
     if !std::fs::metadata(path)?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
@@ -378,11 +380,11 @@ fn check_no_server(
 ) -> Result<(), BackupRestoreError> {
     match replacement.identity().or_fault(CHECKING_DIRECTORY)? {
         None => Ok(()),
-        Some(identity) => Err(taken_error(directory, identity)),
+        Some(identity) => Err(in_use_error(directory, identity)),
     }
 }
 
-fn taken_error(directory: &Path, identity: ServerIdentity) -> BackupRestoreError {
+fn in_use_error(directory: &Path, identity: ServerIdentity) -> BackupRestoreError {
     BackupRestoreError::InUse {
         path: directory.display().to_string(),
         server_id: identity.server_id,

@@ -38,13 +38,9 @@ const PATHS: &str =
 
 /// Creates the routes of the client port. The path of a request decides which interface answers.
 pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
-    let probes = probes().into_iter();
-    let probes = probes.fold(Router::new(), |router, (path, handler)| {
-        router.route(path, handler)
-    });
     quorid_grpc::router(frontend)
         .fallback(not_found)
-        .merge(probes.with_state(Arc::clone(web)))
+        .merge(probe_router(probes(), web))
         .merge(quorid_scim::router(frontend))
         .merge(fail_fast::wrap(web.router(), frontend))
 }
@@ -53,13 +49,17 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
 /// metrics.
 pub(crate) fn public_router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter().filter(|(path, _)| *path != "/metrics");
-    let probes = probes.fold(Router::new(), |router, (path, handler)| {
-        router.route(path, handler)
-    });
-    probes
-        .with_state(Arc::clone(web))
+    probe_router(probes, web)
         .merge(quorid_scim::router(frontend))
         .merge(fail_fast::wrap(web.router(), frontend))
+}
+
+fn probe_router(probes: impl IntoIterator<Item = Probe>, web: &Arc<Web>) -> Router {
+    let mut router: Router<Arc<Web>> = Router::new();
+    for (path, handler) in probes {
+        router = router.route(path, handler);
+    }
+    router.with_state(Arc::clone(web))
 }
 
 /// Creates the routes of port 80: HTTP-01 challenges, and a redirect to the public URL.
@@ -149,8 +149,11 @@ fn starting(request: &Request, is_empty: bool) -> Response {
     }
 }
 
-/// HTTP paths of the health checks and of `/metrics`, all for the method `GET`.
-fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
+/// The path and handler of an endpoint for monitoring.
+type Probe = (&'static str, MethodRouter<Arc<Web>>);
+
+/// The health checks and `/metrics`, all for the method `GET`.
+fn probes() -> [Probe; 4] {
     [
         ("/healthz", get(async || "alive\n")),
         ("/readyz", get(ready)),
@@ -163,10 +166,10 @@ fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
 /// unauthenticated, so it does not read the state.
 async fn ready(State(web): State<Arc<Web>>, request: Request) -> Response {
     let remote = request.extensions().get::<Remote>();
-    if remote
-        .is_some_and(|remote| matches!(&remote.holder, Holder::Server(name) if *name == web.name))
-    {
-        return ready_for_browsers(&web, request.uri());
+    let has_own_key = remote
+        .is_some_and(|remote| matches!(&remote.holder, Holder::Server(name) if *name == web.name));
+    if has_own_key {
+        return ready_for_keepalived(&web, request.uri());
     }
     readiness(&web)
 }
@@ -176,7 +179,7 @@ async fn ready(State(web): State<Arc<Web>>, request: Request) -> Response {
 ///
 /// The query may report the *floating IP*, the address that keepalived moves between servers.
 /// Joining servers copy that address, so no other client may report it.
-fn ready_for_browsers(web: &Web, uri: &Uri) -> Response {
+fn ready_for_keepalived(web: &Web, uri: &Uri) -> Response {
     let reported = uri
         .query()
         .and_then(|query| query.strip_prefix("floating_ip=")?.parse().ok());
@@ -241,10 +244,10 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         let text = "your IP address is not in the metrics_from setting\n";
         return (StatusCode::FORBIDDEN, text).into_response();
     }
-    // The request counts against the limit of its IP address until the response is sent. `begin`
-    // returns `None` if that limit is reached.
+    // The request counts against the limit of its IP address until the response is sent.
     let permit = remote.map(Remote::begin);
-    if let Some(None) = permit {
+    let is_over_limit = matches!(permit, Some(None));
+    if is_over_limit {
         let text = "too many requests from your IP address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     }

@@ -150,9 +150,10 @@ pub fn allow_open_files() -> u64 {
 /// descriptors remain for the log and the state. The port for reverse proxies may have as many
 /// connections as all other ports for clients.
 fn limit_connections(config: &mut ValidatedServerConfig, open_files: u64) {
-    // Each allowed connection counts twice to leave that half free, and twice again if the port for
-    // reverse proxies (`config.http`) is open.
-    let files_per_connection: u64 = if config.http.is_some() { 4 } else { 2 };
+    // Each allowed connection takes one descriptor and leaves one free. The port for reverse
+    // proxies doubles that.
+    let has_proxy_port = config.http.is_some();
+    let files_per_connection: u64 = if has_proxy_port { 4 } else { 2 };
     let requested = config.connections_max;
     let affordable = (open_files / files_per_connection).max(1);
     if requested > affordable {
@@ -230,18 +231,20 @@ async fn serve(
         threads: Arc::clone(&seams.threads),
     };
     tokio::spawn(certificates.clone().follow(hangup));
-    // A server that is starting never counts as stalled.
+    // `keep_alive` feeds the service manager's watchdog unless its argument says that the server is
+    // stalled. A server that is starting never counts as stalled.
     let startup_keep_alive = tokio::spawn(service_manager::keep_alive(|| false));
     let revoked_error = || RevokedError {
         remedy: tls.remedy(&certificates.own),
     };
+    let explain_full_disk = |error| DiskFullError::explained(error, &*disk, &data_dir);
     let threads = Arc::clone(&seams.threads);
     let saved_logins = logins::LoginFile::read(&data_dir);
     // Start the server, unless its certificate is revoked or a signal arrives first.
     let mut server = tokio::select! {
         () = certificates.until_revoked() => return Err(revoked_error().into()),
         started = RunningServer::start(config, &tls, seams, service_manager::listening) => {
-            started.map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?
+            started.map_err(explain_full_disk)?
         }
         signal = signals.next() => {
             info!(event = "stopped", "received {signal} during startup; stopped");
@@ -253,7 +256,7 @@ async fn serve(
     startup_keep_alive.abort();
     let service = Arc::clone(server.service());
     let logins = logins::LoginFile::new(&data_dir, saved_logins, Arc::clone(&service), threads);
-    let saving = tokio::spawn(Arc::clone(&logins).save_regularly());
+    let regular_saves = tokio::spawn(Arc::clone(&logins).save_regularly());
     tokio::spawn(service_manager::keep_alive(move || {
         service.cluster().is_stalled()
     }));
@@ -263,7 +266,7 @@ async fn serve(
     ));
     tokio::spawn(service_manager::follow(server.cluster()));
     // Serve until there is a reason to stop. After a fault, there is no orderly shutdown.
-    let result = tokio::select! {
+    let exit_result = tokio::select! {
         signal = signals.next() => {
             info!(event = "stopping", "{signal}: shutting down");
             Ok(())
@@ -274,15 +277,15 @@ async fn serve(
             Err(revoked_error.into())
         }
         error = server.failed() => {
-            let error = DiskFullError::explained(error, &*disk, &data_dir);
+            let error = explain_full_disk(error);
             error!(event = "fault", "{error:#}; stopping now to avoid sending incorrect responses");
             return Err(error);
         }
     };
     service_manager::stopping();
-    saving.abort();
-    // Save concurrently with the shutdown, so that a slow disk does not delay the leader's
-    // handover.
+    regular_saves.abort();
+    // Save the recent logins concurrently with the shutdown, so that a slow disk does not delay the
+    // leader's handover.
     let save = async move { logins.save().await };
     let limit = SHUTDOWN_TIMEOUT + Duration::from_millis(server.config().shutdown_delay_ms);
     let stop = async {
@@ -292,8 +295,8 @@ async fn serve(
     tokio::select! {
         done = timeout(limit, stop) => {
             done.context("the shutdown took too long; acknowledged changes are safe in the log")?
-                .map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?;
-            result
+                .map_err(explain_full_disk)?;
+            exit_result
         }
         signal = signals.next() => {
             anyhow::bail!("received a second {signal} and stopped immediately; acknowledged \

@@ -28,24 +28,26 @@ fn host_bytes() -> u64 {
 /// content of `/proc/self/cgroup`, and `root` the directory at which the groups are mounted. A
 /// container may see its own group as the root, so missing directories are skipped.
 fn cgroup_limit(groups: &str, root: &Path) -> Option<u64> {
-    let limit_of = |line: &str| {
-        // A line is `ID:CONTROLLERS:PATH`. The controllers are empty for cgroup v2, and named for
-        // v1.
-        let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
-        let (root, file) = match controllers {
-            "" => (root.to_owned(), "memory.max"),
-            "memory" => (root.join("memory"), "memory.limit_in_bytes"),
-            _ => return None,
-        };
-        let read = |group: &Path| fs::read_to_string(root.join(group).join(file)).ok();
-        let limits = Path::new(group.trim_start_matches('/'))
-            .ancestors()
-            .filter_map(read);
-        limits
-            .filter_map(|text| text.trim().parse::<u64>().ok())
-            .min()
+    let limits = groups.lines().filter_map(|line| limit_of(line, root));
+    limits.min()
+}
+
+/// Returns the lowest memory limit for one line of `/proc/self/cgroup`, `ID:CONTROLLERS:PATH`.
+fn limit_of(line: &str, root: &Path) -> Option<u64> {
+    let (_id, rest) = line.split_once(':')?;
+    let (controllers, group) = rest.split_once(':')?;
+    // cgroup v2 names no controllers. In v1, the memory controller has a directory of its own.
+    let (mount, file) = match controllers {
+        "" => (root.to_owned(), "memory.max"),
+        "memory" => (root.join("memory"), "memory.limit_in_bytes"),
+        _ => return None,
     };
-    groups.lines().filter_map(limit_of).min()
+    // In v2, the file of a group without a limit contains `max`, which the parsing skips.
+    Path::new(group.trim_start_matches('/'))
+        .ancestors()
+        .filter_map(|group| fs::read_to_string(mount.join(group).join(file)).ok())
+        .filter_map(|text| text.trim().parse::<u64>().ok())
+        .min()
 }
 
 #[cfg(test)]

@@ -3,12 +3,7 @@
 //! Only this module and `crates/storage/src/format_one.rs` read that format. Both can be removed
 //! once nobody has such a directory.
 
-use std::{
-    collections::{HashMap, hash_map::Entry},
-    fs,
-    os::unix::fs::MetadataExt as _,
-    path::Path,
-};
+use std::{collections::HashMap, fs, os::unix::fs::MetadataExt as _, path::Path};
 
 use prost::Message as _;
 use quorid_directory::{
@@ -154,27 +149,26 @@ struct FormatV1AccountTotals {
     accounts: u64,
     /// Total size of the rows of all accounts in format version 1, in bytes.
     bytes: u64,
+    /// The accounts that a lookup by username will not find after the restore.
     unreachable: Vec<NonCanonicalAccount>,
 }
 
-/// Reads all accounts of format version 1. Returns a fault if one is damaged, or if two have the
-/// same username.
+/// Validates and counts all accounts of format version 1, before anything is written. Returns a
+/// fault if one is damaged, or if two have the same username.
 fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
     let mut totals = FormatV1AccountTotals::default();
     let mut ids_by_username = HashMap::new();
+    // The callback returns whether the scan continues.
     rows.scan(&ACCOUNTS, None, |key, row| {
-        let (object, _) = account(key, row)?;
+        let (object, _) = parse_account(key, row)?;
         let username = object.username();
-        match ids_by_username.entry(username.to_owned()) {
-            Entry::Vacant(vacant) => drop(vacant.insert(object.id)),
-            Entry::Occupied(occupied) => {
-                let one = occupied.get();
-                let other = object.id;
-                let why = format!("{one} and {other} have the same username, `{username}`");
-                return Err(Fault::new("comparing login names", why));
-            }
+        if let Some(one) = ids_by_username.insert(username.to_owned(), object.id) {
+            let other = object.id;
+            let why = format!("{one} and {other} have the same username, `{username}`");
+            return Err(Fault::new("comparing login names", why));
         }
-        if !Username::parse(username).is_ok_and(|parsed| parsed.as_str() == username) {
+        let is_canonical = Username::parse(username).is_ok_and(|name| name.as_str() == username);
+        if !is_canonical {
             totals.unreachable.push(NonCanonicalAccount {
                 id: object.id,
                 login_name: username.to_owned(),
@@ -195,7 +189,7 @@ fn copy(
     changes: &mut StateWriteBatch<'_, '_>,
 ) -> Result<(), Fault> {
     rows.scan(&ACCOUNTS, None, |key, row| {
-        let (object, verifier) = account(key, row)?;
+        let (object, verifier) = parse_account(key, row)?;
         let id = object.id;
         let unique_keys: Vec<_> = object
             .unique_keys(Schema::builtin())
@@ -231,7 +225,7 @@ fn copy(
 }
 
 /// Converts a row of format version 1 into an account and its password hash.
-fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash>), Fault> {
+fn parse_account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash>), Fault> {
     const READING: &str = "reading an account";
     let row = FormatV1Account::decode(row).or_fault(READING)?;
     if row.id != key {

@@ -47,19 +47,11 @@ impl LaterRevocations {
         Ok(revocations)
     }
 
-    /// Collects the tokens that were revoked later. The tokens of a deleted service account are
-    /// restored with it, unless they were revoked before the deletion.
+    /// Collects the API tokens and client secrets that are gone from the later state, and so count
+    /// as revoked. The tokens of a deleted service account are an exception: they are restored with
+    /// it, unless they were revoked before the deletion.
     fn add_tokens(&mut self, restored: &ReadView, later: &ReadView) -> Result<(), Fault> {
-        // Find the tokens whose revocation is in the change history after the restored point.
-        let mut revoked = BTreeSet::new();
-        later.changes(restored.revision()?, |_, record| {
-            let effects = record
-                .object()
-                .into_iter()
-                .flat_map(|record| &record.tokens);
-            revoked.extend(effects.filter(|token| !token.created).map(|token| token.id));
-            Ok(true)
-        })?;
+        let revoked = tokens_revoked_since(restored, later)?;
         let purposes = [TokenPurpose::Program, TokenPurpose::ClientSecret];
         let mut cursor = None;
         loop {
@@ -67,14 +59,16 @@ impl LaterRevocations {
                 purposes.contains(&token.purpose)
             })?;
             for token in tokens {
-                // A token that is gone from the later state counts as revoked, unless it only
-                // vanished with its deleted service account.
-                if later.token(&token.id)?.is_none()
-                    && let Some(account) = restored.object(&token.account)?
-                    && (account.kind == ObjectKind::User
-                        || revoked.contains(&token.id)
-                        || later.object(&token.account)?.is_some())
-                {
+                if later.token(&token.id)?.is_some() {
+                    continue;
+                }
+                let Some(account) = restored.object(&token.account)? else {
+                    continue;
+                };
+                let vanished_with_service_account = account.kind != ObjectKind::User
+                    && !revoked.contains(&token.id)
+                    && later.object(&token.account)?.is_none();
+                if !vanished_with_service_account {
                     self.tokens.push((token.id, account.name().to_owned()));
                 }
             }
@@ -125,4 +119,19 @@ impl LaterRevocations {
             Ok(())
         })
     }
+}
+
+/// Returns the tokens whose revocation is in the change history of `later`, after the revision of
+/// `restored`.
+fn tokens_revoked_since(restored: &ReadView, later: &ReadView) -> Result<BTreeSet<TokenId>, Fault> {
+    let mut revoked = BTreeSet::new();
+    later.changes(restored.revision()?, |_, record| {
+        let effects = record
+            .object()
+            .into_iter()
+            .flat_map(|record| &record.tokens);
+        revoked.extend(effects.filter(|token| !token.created).map(|token| token.id));
+        Ok(true)
+    })?;
+    Ok(revoked)
 }

@@ -29,7 +29,7 @@ use quorid_storage::{
 use self::dates::Dates;
 use super::{
     BackupRestoreError, BackupRestoreSummary, CHECKING_DIRECTORY, LaterRevocations, RestoreOptions,
-    check_no_server, check_server, install, open_state, taken_error,
+    check_no_server, check_server, in_use_error, install, open_state,
 };
 use crate::backup::{
     BackupDecryptionKeys, BackupFileError, BackupReader, VerifiedBackupSummary,
@@ -159,7 +159,8 @@ struct Replay<'a> {
     verified: Point,
     /// Size of the entries that were applied since the last checkpoint.
     unwritten_bytes: usize,
-    /// If the target is a time: commands up to this revision are applied regardless of their time.
+    /// If the target is a time: commands up to this revision are known to precede it, so they are
+    /// applied regardless of their time. See [`Dates::floor`].
     floor_revision: u64,
     /// If the target is a time: the points of the backup and of the commands applied after
     /// `floor_revision`.
@@ -196,10 +197,11 @@ impl Rebuild<'_> {
         }
         let summary = replay.finish()?;
         // If the archive continues, find what it revokes later, so that this stays revoked.
-        let mut revocations = LaterRevocations::default();
-        if summary.head.revision < end.revision {
-            revocations = self.later_revocations(&state, &directory.join(FOLDER))?;
-        }
+        let revocations = if summary.head.revision < end.revision {
+            self.later_revocations(&state, &directory.join(FOLDER))?
+        } else {
+            LaterRevocations::default()
+        };
         Ok(RebuiltState {
             summary,
             base: base.clone(),
@@ -245,7 +247,8 @@ impl Rebuild<'_> {
             Err(error @ (RebuildError::Unavailable(..) | RebuildError::Restore(_))) => {
                 return Err(error);
             }
-            replayed => replayed.err().map(|error| error.to_string()),
+            Err(error) => Some(error.to_string()),
+            Ok(()) => None,
         };
         let restored = restored.read()?;
         let later = state.read()?;
@@ -257,20 +260,21 @@ impl Rebuild<'_> {
         Ok(revocations)
     }
 
-    /// Loads the newest usable backup that is not past the target.
+    /// Loads the newest usable backup that is not past the target. Damaged and missing backups are
+    /// skipped; if no other is left, the error is that of the newest one.
     fn load_best(&self, state: &DirectoryStore) -> Result<(&Backup, BackupHead), RebuildError> {
         let mut first_error = None;
         let dates = self.dates();
         let is_credible = |time| dates.as_ref().is_none_or(|dates| dates.is_credible(time));
         let backups = self.lineage.backups.iter().rev();
         let backups = backups.filter(|backup| is_credible(backup.time));
-        for backup in backups.filter(|backup| self.until.admits(backup.point())) {
+        for backup in backups.filter(|backup| self.until.includes(backup.point())) {
             (self.progress)(Progress::Loading(backup));
             match self.load(backup, state) {
                 // A backup can include changes made shortly after the time in its name, so check
                 // its last change too, unless that has an implausible date.
                 Ok((head, last_change))
-                    if self.until.admits(last_change) || !is_credible(last_change.time) =>
+                    if self.until.includes(last_change) || !is_credible(last_change.time) =>
                 {
                     return Ok((backup, head));
                 }
@@ -329,7 +333,8 @@ impl Rebuild<'_> {
         loop {
             (self.progress)(Progress::Replayed(replay.point));
             let revision = replay.point.revision;
-            // A backup of the same revision proves that nothing has happened until then.
+            // A later backup that still has this revision proves that nothing changed in between,
+            // so the state is also that of the backup's time.
             let backups = self.lineage.backups.iter();
             for backup in backups.filter(|backup| backup.revision == revision) {
                 replay.point.time = replay.point.time.max(backup.time);
@@ -345,10 +350,12 @@ impl Rebuild<'_> {
             candidates.retain(|segment| segment.last > revision);
             // Prefer the segment that reaches furthest.
             candidates.sort_by_key(|segment| std::cmp::Reverse(segment.last));
-            let gap = match self.read_any(&candidates, replay) {
+            let obstacle = match self.read_any(&candidates, replay) {
                 Ok(Some(segment)) => {
-                    let has_stopped_at_target = replay.apply(&segment, self.until)?;
-                    if has_stopped_at_target {
+                    replay.apply(&segment, self.until)?;
+                    let is_target_inside_segment = replay.point.revision != segment.last();
+                    if is_target_inside_segment {
+                        replay.adopt_target_time(self.until);
                         return Ok(());
                     }
                     continue;
@@ -364,12 +371,13 @@ impl Rebuild<'_> {
                 Err(gap @ RebuildError::Gap { .. }) => gap,
                 Err(unavailable) => return Err(unavailable),
             };
-            // The replay cannot continue, which is fine if nothing before the target is missing.
+            // The replay cannot continue. If it had reached a target time and only went on to look
+            // for earlier commands, that is fine, provided that none can be missing.
             if is_reached && self.can_stop_at(replay.point) {
                 replay.adopt_target_time(self.until);
                 return Ok(());
             }
-            return Err(gap);
+            return Err(obstacle);
         }
     }
 
@@ -381,10 +389,10 @@ impl Rebuild<'_> {
                 time: segment.time.after(NAME_ROUNDING_MS),
                 ..segment.point()
             };
-            segment.last > point.revision && self.until.admits(end)
+            segment.last > point.revision && self.until.includes(end)
         };
         !self.lineage.segments.iter().any(ends_before_target)
-            && self.dates().is_none_or(|dates| dates.is_final(point))
+            && self.dates().is_none_or(|dates| dates.is_trusted(point))
     }
 
     /// Reads the first usable segment among `candidates`; `None` if there are no candidates. If
@@ -455,38 +463,31 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Applies the new entries of a segment, up to the target. Returns true if it stopped at the
-    /// target before the end of the segment.
-    fn apply(&mut self, segment: &Segment, until: RebuildTarget) -> Result<bool, RebuildError> {
+    /// Applies the new entries of a segment, up to the target, and moves `point` past them.
+    fn apply(&mut self, segment: &Segment, until: RebuildTarget) -> Result<(), RebuildError> {
         let last = match until {
-            RebuildTarget::Latest => u64::MAX,
-            RebuildTarget::Revision(revision) => revision,
-            RebuildTarget::Time(time) => self.last_revision_until(time, segment),
+            RebuildTarget::Latest => None,
+            RebuildTarget::Revision(revision) => Some(revision),
+            RebuildTarget::Time(time) => self.split_at_time(time, segment),
         };
         let entries: Vec<_> = segment
             .entries()
-            .filter(|(at, _)| at.index > self.point.revision && at.index <= last)
+            .filter(|(at, _)| at.index > self.point.revision)
+            .filter(|(at, _)| last.is_none_or(|last| at.index <= last))
             .collect();
-        let gap_error = |why: &dyn fmt::Display| RebuildError::Gap {
-            why: format!(
-                "revisions {} to {} cannot be replayed: {why}",
-                segment.first,
-                segment.last()
-            ),
-            good: self.verified,
-            needs_key: false,
-        };
         apply_entries(self.state, &entries).map_err(|fault| {
             // A full or failed disk on this host says nothing about the segment.
-            if fault.is_final() && !fault.is_damage() {
+            let is_local_failure = fault.is_final() && !fault.is_damage();
+            if is_local_failure {
                 fault.into()
             } else {
-                gap_error(&fault)
+                self.gap_error(segment, fault)
             }
         })?;
-        let found = self.state.level().map_err(|fault| gap_error(&fault))?;
+        let level = self.state.level();
+        let found = level.map_err(|fault| self.gap_error(segment, fault))?;
         if found > FeatureLevel::SUPPORTED {
-            return Err(gap_error(&BackupFileError::Level { found }));
+            return Err(self.gap_error(segment, BackupFileError::Level { found }));
         }
         self.unwritten_bytes += entries
             .iter()
@@ -503,15 +504,9 @@ impl<'a> Replay<'a> {
         // only if the segment was applied to its end.
         let is_complete = revision == segment.last();
         let has_checksum = is_complete && !segment.sum.is_empty();
-        if has_checksum
-            && self
-                .state
-                .sum_at(revision)
-                .is_none_or(|sum| sum.to_bytes() != *segment.sum)
-        {
-            return Err(gap_error(
-                &"the result differs from the state that the cluster had",
-            ));
+        if has_checksum && !self.matches_checksum(segment) {
+            let why = "the result differs from the state that the cluster had";
+            return Err(self.gap_error(segment, why));
         }
         self.update_secret(segment);
         let time = if is_complete {
@@ -527,18 +522,36 @@ impl<'a> Replay<'a> {
         if has_checksum {
             self.verified = self.point;
         }
-        if !is_complete {
-            self.adopt_target_time(until);
-        }
-        Ok(!is_complete)
+        Ok(())
     }
 
-    /// Returns the last revision of `segment` to apply, or `u64::MAX` for all of it. Finds the last
-    /// command that is not dated after `target`, and stops just before the next command.
+    /// Whether the state after the last entry of `segment` equals the one that the cluster had.
+    fn matches_checksum(&self, segment: &Segment) -> bool {
+        let sum = self.state.sum_at(segment.last());
+        sum.is_some_and(|sum| sum.to_bytes() == *segment.sum)
+    }
+
+    /// The error for a segment that cannot be applied. The cause may lie in any entry since the
+    /// last matching checksum, so the last good point is `verified`, not `point`.
+    fn gap_error(&self, segment: &Segment, why: impl fmt::Display) -> RebuildError {
+        RebuildError::Gap {
+            why: format!(
+                "revisions {} to {} cannot be replayed: {why}",
+                segment.first,
+                segment.last()
+            ),
+            good: self.verified,
+            needs_key: false,
+        }
+    }
+
+    /// Splits the commands of `segment` after the last one that is not dated after `target`.
+    /// Records the first part in `applied` and the second in `unapplied`, for the later check of
+    /// the dates.
     ///
-    /// Records the commands up to there in `applied` and the others in `unapplied`, for the later
-    /// check of the dates.
-    fn last_revision_until(&mut self, target: Time, segment: &Segment) -> u64 {
+    /// Returns the revision just before the second part; `None` if that part is empty, so that the
+    /// whole segment is to be applied.
+    fn split_at_time(&mut self, target: Time, segment: &Segment) -> Option<u64> {
         let last_certain = self.point.revision.max(self.floor_revision);
         let mut commands: Vec<_> = segment
             .entries()
@@ -560,15 +573,13 @@ impl<'a> Replay<'a> {
         };
         self.unapplied = commands.split_off(count_to_apply);
         self.applied.extend(commands);
-        let Some(next) = self.unapplied.first().copied() else {
-            return u64::MAX;
-        };
+        let next = *self.unapplied.first()?;
         // The time of the segment itself is one more date by which a wrong clock can show.
         self.unapplied.push(Point {
             revision: segment.last(),
             time: Time(segment.time_ms),
         });
-        next.revision - 1
+        Some(next.revision - 1)
     }
 
     /// If the target is a time, makes it the time of the restored point.
@@ -612,7 +623,7 @@ impl<'a> Replay<'a> {
 
 impl RebuildTarget {
     /// Whether `point` is at or before the target.
-    fn admits(self, point: Point) -> bool {
+    fn includes(self, point: Point) -> bool {
         match self {
             Self::Latest => true,
             Self::Revision(revision) => point.revision <= revision,
@@ -708,7 +719,7 @@ impl Scratch {
     /// Creates an empty state in [`FOLDER`]. Fails if `directory` belongs to a server.
     fn open(directory: &Path) -> Result<(Self, DirectoryStore), BackupRestoreError> {
         if let Some(identity) = read_identity(directory).or_fault(CHECKING_DIRECTORY)? {
-            return Err(taken_error(directory, identity));
+            return Err(in_use_error(directory, identity));
         }
         let is_new = !directory.exists();
         let path = directory.join(FOLDER);

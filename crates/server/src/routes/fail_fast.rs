@@ -18,7 +18,8 @@ use quorid_net::ports::Remote;
 use quorid_service::NotReady;
 use tokio::time::sleep;
 
-/// Header with which a reverse proxy says that it tries another server after a 503.
+/// Header with which a reverse proxy says that it tries another server after a 503. Its value is
+/// then `refuse`.
 const HEADER: &str = "quorid-if-not-ready";
 /// Time for an API request to succeed from local state, as for JWKS or `sso.stale_reads`.
 const GRACE: Duration = Duration::from_millis(200);
@@ -52,7 +53,7 @@ async fn reject_if_cut_off(
         .and_then(|value| value.to_str().ok());
     let is_page = accept.is_some_and(|accept| accept.contains("text/html"));
     let should_reload = is_page && request.method() == Method::GET;
-    let cut_off = async {
+    let until_cut_off = async {
         // Pages get no grace period, because a login page from stale state would have a challenge
         // that other servers reject.
         if !is_page {
@@ -62,9 +63,11 @@ async fn reject_if_cut_off(
             sleep(POLL_INTERVAL).await;
         }
     };
+    // The request is abandoned as soon as `until_cut_off` ends. `biased` polls that first, so a
+    // page is not even begun on a server that is already cut off.
     tokio::select! {
         biased;
-        () = cut_off => {}
+        () = until_cut_off => {}
         response = next.run(request) => return response,
     }
     let headers = [

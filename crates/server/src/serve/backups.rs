@@ -64,9 +64,10 @@ use crate::{
     config::{ScheduledBackupSettings, ValidatedServerConfig},
 };
 
-/// Delay before a failed scheduled backup is retried, unless the next one is due earlier. Also the
-/// interval at which the bucket is listed.
-const RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// Delay before a failed scheduled backup is retried, unless the next one is due earlier.
+const RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
+/// Interval at which the bucket is listed. It is long, because a listing takes many requests.
+const BUCKET_LIST_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Interval at which the server checks whether a backup is due. A single long timer would be wrong
 /// after the clock was set or the host was suspended.
 const DUE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -145,8 +146,8 @@ struct Progress {
     is_remote: bool,
     /// Whether the last backup lacks the cluster secret, although there is one.
     lacks_secret: bool,
-    /// Why the last attempt failed or was postponed; empty if it succeeded.
-    error: String,
+    /// Why the last attempt failed or was postponed, if it was.
+    error: Option<String>,
 }
 
 /// Reason why a scheduled backup failed.
@@ -236,6 +237,17 @@ impl PlaceState {
             was_used: AtomicBool::default(),
         }
     }
+
+    /// Makes the full backup task check at its next tick whether a backup is due, even if it is
+    /// waiting to retry.
+    fn wake_backup_task(&self) {
+        self.wakeups.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Makes a full backup due, until there is one of at least this revision.
+    fn request_backup(&self, revision: u64) {
+        self.due_revision.fetch_max(revision, Ordering::Relaxed);
+    }
 }
 
 impl ScheduledBackupTask {
@@ -254,23 +266,22 @@ impl ScheduledBackupTask {
         }
         // Reads the current settings, and adds the archiver's request for a backup.
         let read_job = |frontend: &Frontend| {
-            let job = self.job(kind, frontend)?;
-            let due_revision = job
-                .due_revision
-                .max(state.due_revision.load(Ordering::Relaxed));
-            Some(Job {
-                due_revision,
-                ..job
-            })
+            let mut job = self.job(kind, frontend)?;
+            let requested = state.due_revision.load(Ordering::Relaxed);
+            job.due_revision = job.due_revision.max(requested);
+            Some(job)
         };
-        let mut active_job = None;
+        // The job to which `progress` belongs.
+        let mut active_job: Option<Job> = None;
         let mut known_wakeups = 0;
         let mut progress = Progress::default();
         while let Some(frontend) = self.frontend.upgrade() {
             let mut job = read_job(&frontend);
-            if let (Some(job), None) = (&job, &active_job) {
-                // The first check can take a long time, and `quorid backup now` must already know
-                // about the place.
+            if active_job.is_none()
+                && let Some(job) = &job
+            {
+                // Report a new place before its first check, which can take a long time, because
+                // `quorid backup now` must already know about it.
                 let pending = BackupPlace {
                     // No backup has been attempted yet.
                     tried_revision: 0,
@@ -292,7 +303,8 @@ impl ScheduledBackupTask {
             // The result of the read barrier; `None` if no check is due.
             let mut barrier = None;
             if job.is_some() && (is_check_due || job != active_job) {
-                // A backup must be as recent as its date, and so must the keys that encrypt it.
+                // Catch up with the cluster, so that a backup has every change up to its date. That
+                // may bring new settings, such as the keys that encrypt it, so read them again.
                 barrier = Some(read_barrier(&self.node).await);
                 job = read_job(&frontend);
             }
@@ -311,6 +323,7 @@ impl ScheduledBackupTask {
                         Box::pin(place.remove_old_segments(&progress.survey)).await;
                     }
                 }
+                // No check is due, so the last report stands.
                 (Some(_), None) => {}
                 (None, _) => frontend.note_backups(kind, None),
             }
@@ -340,7 +353,8 @@ impl ScheduledBackupTask {
         }
     }
 
-    /// `None` if this server has nothing to do in a place now.
+    /// Returns the place's [`settings`](Self::settings) if this server is responsible for it now.
+    /// Only the leader is responsible for the bucket.
     fn job(&self, kind: PlaceKind, frontend: &Frontend) -> Option<Job> {
         if kind == PlaceKind::Bucket && !self.node.cluster().borrow().leads() {
             return None;
@@ -433,20 +447,12 @@ impl Place<'_> {
         progress: &mut Progress,
         barrier_error: Option<ServerUnavailable>,
     ) -> bool {
-        // `blocker` is the first error that rules out a backup now. It counts only if one is due.
-        let mut blocker = barrier_error.map(ScheduledBackupFailure::Stale);
-        match self.survey().await {
-            Ok(survey) => progress.survey = survey,
-            Err(error) => {
-                // Only an I/O error of the directory discards the last survey. An unresponsive
-                // place still has its backups, and forgetting them would make a backup due early.
-                if matches!(error, ScheduledBackupFailure::Directory { .. }) {
-                    progress.survey = Survey::default();
-                }
-                blocker.get_or_insert(error);
-            }
-        }
-        let retry_delay = RETRY_INTERVAL.min(self.interval());
+        let survey_error = self.update_survey(progress).await.err();
+        // Either error rules out a backup now, and that of the barrier takes precedence. It is
+        // reported only if a backup is due.
+        let stale = barrier_error.map(ScheduledBackupFailure::Stale);
+        let blocker = stale.or(survey_error);
+        let retry_delay = RETRY_DELAY.min(self.interval());
         let may_try = progress
             .failed_at
             .is_none_or(|at| at.elapsed() >= retry_delay);
@@ -455,37 +461,50 @@ impl Place<'_> {
         if !is_due && blocker.is_none() {
             // The place is reachable and has a recent backup, so an earlier error is obsolete.
             progress.failed_at = None;
-            progress.error.clear();
+            progress.error = None;
         }
         if is_due && may_try {
             // A stale server postpones the backup. That is not a failure, so no retry delay starts.
+            // `next_check` is not moved either, so the next tick tries again.
             let result = match blocker {
                 Some(error @ ScheduledBackupFailure::Stale(_)) => {
-                    if progress.error.is_empty() {
+                    if progress.error.is_none() {
                         warn!(
                             event = "backup_postponed",
                             "the scheduled backup is {error}"
                         );
                     }
-                    progress.error = error.to_string();
+                    progress.error = Some(error.to_string());
                     return false;
                 }
                 Some(error) => Err(error),
                 None => self.create_backup(progress.survey.timeline).await,
             };
-            is_created = self.record(result, progress).await;
+            is_created = self.finish_attempt(result, progress).await;
         }
         progress.is_remote = self.job.bucket.is_some() || self.folder.is_share().await;
         if let Some(last) = self.latest_backup(&progress.survey) {
             progress.lacks_secret = self.lacks_secret(last).await;
         }
         let pause = if self.job.bucket.is_some() {
-            RETRY_INTERVAL
+            BUCKET_LIST_INTERVAL
         } else {
             DUE_CHECK_INTERVAL
         };
         progress.next_check = Some(Instant::now() + pause.min(self.interval()));
         is_created
+    }
+
+    /// Surveys the place, and stores the result in `progress`.
+    async fn update_survey(&self, progress: &mut Progress) -> Result<()> {
+        let survey = self.survey().await;
+        // Only an I/O error of the directory discards the last survey. An unresponsive place still
+        // has its backups, and forgetting them would make a backup due early.
+        if matches!(survey, Err(ScheduledBackupFailure::Directory { .. })) {
+            progress.survey = Survey::default();
+        }
+        progress.survey = survey?;
+        Ok(())
     }
 
     /// Whether there is no backup, or the latest is too old or before `due_revision`. Its age is
@@ -517,19 +536,21 @@ impl Place<'_> {
         })
     }
 
+    /// Whether a date is not in the future. A minute is tolerated, because the clock of the last
+    /// leader may have been a little ahead.
     fn is_plausible(&self, time: Time) -> bool {
-        // The clock of the last leader may have been a little ahead.
         time <= self.frontend.clock.now().after(60_000)
     }
 
-    /// Logs the outcome of an attempt. After a success, removes old backups and returns true.
-    async fn record(&self, result: Result<Backup>, progress: &mut Progress) -> bool {
+    /// Logs the outcome of an attempt, and stores it in `progress`. After a success, removes old
+    /// backups and returns true.
+    async fn finish_attempt(&self, result: Result<Backup>, progress: &mut Progress) -> bool {
         let backup = match result {
             Ok(backup) => backup,
             Err(error) => {
                 self.frontend.metrics.backups_failed.inc();
                 progress.failed_at = Some(Instant::now());
-                progress.error = error.to_string();
+                progress.error = Some(error.to_string());
                 error!(event = "backup_failed", %error, "the scheduled backup failed: {error}");
                 return false;
             }
@@ -546,7 +567,7 @@ impl Place<'_> {
         self.mark_own(backup.timeline, revision);
         progress.made_at = Some(Instant::now());
         progress.failed_at = None;
-        progress.error.clear();
+        progress.error = None;
         progress.survey.may_have_diverged = false;
         progress.survey.backups.push(backup);
         match self.remove_old().await {
@@ -628,6 +649,8 @@ impl Place<'_> {
         Ok(listing)
     }
 
+    /// Whether a file name says that the file is from this server or, in the bucket, from any
+    /// leader of this cluster.
     fn owns(&self, origin: &Origin<'_>) -> bool {
         origin.name_prefix == self.name_prefix(origin.timeline)
     }
@@ -661,8 +684,8 @@ impl Place<'_> {
         let removed = async {
             let kept = self.list().await?.own;
             let newest = kept.last().map_or(0, |backup| backup.timeline);
-            let oldest_pruned = survey.timeline.saturating_sub(PRUNED_TIMELINES_MAX);
-            for timeline in oldest_pruned.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {
+            let first_timeline = survey.timeline.saturating_sub(PRUNED_TIMELINES_MAX);
+            for timeline in first_timeline.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {
                 let oldest = kept.iter().find(|backup| backup.timeline == timeline);
                 SegmentStore::new(self, timeline)?
                     // Without a backup, a timeline cannot be restored, so all its segments go.
@@ -676,6 +699,7 @@ impl Place<'_> {
         }
     }
 
+    /// Returns a client for the bucket; `None` if this place is the directory.
     fn bucket(&self) -> Result<Option<BucketStore<'_>>> {
         let settings = self.job.bucket.as_ref();
         settings
@@ -708,7 +732,7 @@ impl Place<'_> {
             revision: last.map_or(0, |last| last.revision),
             bytes: last.map_or(0, |last| last.bytes),
             lacks_secret: last.is_some() && progress.lacks_secret,
-            error: progress.error.clone(),
+            error: progress.error.clone().unwrap_or_default(),
             tried_revision: self.job.due_revision,
             archive: self.job.is_archiving.then(ArchiveStatus::default),
             backups: backups.collect(),

@@ -30,6 +30,15 @@ pub(super) struct CertificateReloader {
     pub(super) threads: Arc<dyn Executor>,
 }
 
+/// Outcome of reading the certificate files.
+enum Reload {
+    /// The files had new certificates, which are in use now.
+    Renewed,
+    Unchanged,
+    /// The files cannot be used, so the old certificates stay in use.
+    Rejected(TlsSetupError),
+}
+
 impl CertificateReloader {
     /// Reloads changed certificate files until the server stops.
     pub(super) async fn follow(self, mut hangup: Signal) {
@@ -48,7 +57,7 @@ impl CertificateReloader {
             let Ok(reloaded) = self.reload().await else {
                 return;
             };
-            if matches!(reloaded, Ok(true)) {
+            if matches!(reloaded, Reload::Renewed) {
                 warned_at = None;
             }
             last_error = self.log_reload(reloaded, is_sighup, last_error);
@@ -60,7 +69,7 @@ impl CertificateReloader {
     pub(super) async fn until_revoked(&self) {
         loop {
             self.tls.until_revoked().await;
-            if matches!(self.reload().await, Ok(Ok(true))) {
+            if matches!(self.reload().await, Ok(Reload::Renewed)) {
                 self.log_renewed();
             }
             if self.tls.is_revoked() {
@@ -69,12 +78,16 @@ impl CertificateReloader {
         }
     }
 
-    /// Reads the server's certificate files. Returns true if they had new certificates, which are
-    /// in use now. The outer error comes from the thread pool, the inner one from the files.
-    async fn reload(&self) -> Result<Result<bool, TlsSetupError>, Fault> {
+    /// Reads the server's certificate files. Fails only if the thread pool does.
+    async fn reload(&self) -> Result<Reload, Fault> {
         let tls = Arc::clone(&self.tls);
         let own = self.own.clone();
-        self.threads.run_in_pool(move || tls.renew(&own)).await
+        let reload = move || match tls.renew(&own) {
+            Ok(true) => Reload::Renewed,
+            Ok(false) => Reload::Unchanged,
+            Err(error) => Reload::Rejected(error),
+        };
+        self.threads.run_in_pool(reload).await
     }
 
     /// Logs the result of reading the certificate files. If the new certificates were rejected,
@@ -84,18 +97,18 @@ impl CertificateReloader {
     /// replaces the files, the new certificate and the old key do not match for a moment.
     fn log_reload(
         &self,
-        reloaded: Result<bool, TlsSetupError>,
+        reloaded: Reload,
         is_sighup: bool,
         last_error: Option<String>,
     ) -> Option<String> {
         match reloaded {
-            Ok(true) => self.log_renewed(),
-            Ok(false) if is_sighup => info!(
+            Reload::Renewed => self.log_renewed(),
+            Reload::Unchanged if is_sighup => info!(
                 event = "certificates_unchanged",
                 "SIGHUP: the certificate files are unchanged"
             ),
-            Ok(false) => {}
-            Err(error) => {
+            Reload::Unchanged => {}
+            Reload::Rejected(error) => {
                 let reason = error.to_string();
                 if is_sighup || last_error.as_ref() != Some(&reason) {
                     warn!(

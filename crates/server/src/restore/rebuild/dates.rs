@@ -60,16 +60,16 @@ impl Dates {
     }
 
     /// Whether the date of `point` can be trusted: later file names show no sign of a wrong clock.
-    pub(super) fn is_final(&self, point: Point) -> bool {
-        self.revision_before_clock_reset(&[point]).is_none()
+    pub(super) fn is_trusted(&self, point: Point) -> bool {
+        self.end_of_doubt(&[point]).is_none()
     }
 
     /// The revisions that may lie on either side of the target, for a replay that has stopped.
     /// `None` if the dates leave no doubt.
     ///
     /// `applied` holds the points of the replay's backup and of the commands that it applied after
-    /// [`Self::floor`]. `unapplied` holds the following commands that were read, or else a date
-    /// that proves that none followed.
+    /// [`Self::floor`]. `unapplied` holds the remaining commands of the segment in which it
+    /// stopped, then the end of that segment. It is empty if no command remained.
     pub(super) fn ambiguous_revisions(
         &self,
         applied: &[Point],
@@ -83,32 +83,36 @@ impl Dates {
         let earlier = self.named_points.iter().filter(is_earlier);
         let mut before: Vec<_> = earlier.chain(applied).copied().collect();
         before.sort();
-        let is_late = |point: &Point| {
-            self.is_credible(point.time) && point.time > self.target.after(TOLERANCE_MS)
-        };
-        let is_too_old = |point: &Point| point.time < *self.credible.start();
-        // The doubt begins before the first date that is well after the target, or else where
-        // the dates start to be too old for this archive.
-        let last_not_too_old = before.iter().rposition(|point| !is_too_old(point));
-        let too_old_from = last_not_too_old
-            .map(|index| index + 1)
-            .filter(|index| *index < before.len());
-        let first = match before.iter().position(is_late).or(too_old_from) {
-            Some(index) => before[index.saturating_sub(1)].revision + 1,
-            None => last.revision + 1,
-        };
+        let last_certain = self.last_before_wrong_date(&before).unwrap_or(last);
+        let first = last_certain.revision + 1;
         // The doubt ends at `last`, unless a later reset of the clock shows that unapplied commands
         // may be before the target too.
-        let end = self
-            .revision_before_clock_reset(unapplied)
-            .unwrap_or(last.revision);
+        let end = self.end_of_doubt(unapplied).unwrap_or(last.revision);
         (first <= end).then_some(first..=end)
     }
 
-    /// Returns the last revision before the clock was set back, if it was. The clock may have been
-    /// ahead for a long time, so the first point in `unapplied` may really be older than the
-    /// target.
-    fn revision_before_clock_reset(&self, unapplied: &[Point]) -> Option<u64> {
+    /// Looks for a date that contradicts the assumption that all `points` precede the target.
+    /// Returns the point before it, or the first point if that has the date itself.
+    fn last_before_wrong_date(&self, points: &[Point]) -> Option<Point> {
+        let is_late = |point: &Point| {
+            self.is_credible(point.time) && point.time > self.target.after(TOLERANCE_MS)
+        };
+        let first_late = points.iter().position(is_late);
+        // Dates from before the start of the archive matter only if no later point corrects them.
+        let is_recent = |point: &Point| point.time >= *self.credible.start();
+        let too_old_from = points.iter().rposition(is_recent).map(|index| index + 1);
+        let too_old_from = too_old_from.filter(|index| *index < points.len());
+        let first_wrong = first_late.or(too_old_from)?;
+        Some(points[first_wrong.saturating_sub(1)])
+    }
+
+    /// Checks whether the clock was ahead at the first point in `unapplied`, which may then really
+    /// be older than the target. Returns the last revision to which that doubt extends, if any.
+    ///
+    /// The evidence is a later date that steps back, because the clock was corrected, or else that
+    /// the first point is dated in the future.
+    fn end_of_doubt(&self, unapplied: &[Point]) -> Option<u64> {
+        // `next` is the first command that the replay would leave out.
         let next = *unapplied.first()?;
         let read_until = unapplied.last()?.revision;
         let named_later = self
@@ -225,6 +229,6 @@ mod tests {
             dates.ambiguous_revisions(&[backup], &[ahead]),
             Some(5001..=5001)
         );
-        assert!(!dates.is_final(ahead));
+        assert!(!dates.is_trusted(ahead));
     }
 }

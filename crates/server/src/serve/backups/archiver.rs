@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::{
-    Job, Place, PlaceState, RETRY_INTERVAL, Result, ScheduledBackupTask, TICK, read_barrier,
+    BUCKET_LIST_INTERVAL, Job, Place, PlaceState, Result, ScheduledBackupTask, TICK, read_barrier,
     segments::SegmentStore,
     survey::{Ancestry, file_at},
 };
@@ -49,9 +49,11 @@ const GAP_ERROR: &str =
 struct Archiver {
     job: Job,
     timeline: u32,
-    /// The end of the segments; `None` until the place has a backup that they can continue.
+    /// The point after which the next segment begins; `None` until the place has a backup that
+    /// segments can continue.
     end: Option<Point>,
-    /// The latest point that a restore reaches.
+    /// The latest point that a restore reaches, which is the one reported. It is behind `end` while
+    /// a gap is open, and ahead of it while the segments catch up with a newer backup.
     recoverable: Point,
     /// The revision after which the segments resume, while no backup bridges the gap before it.
     gap: Option<u64>,
@@ -66,10 +68,17 @@ struct Archiver {
     /// A stopping server may have no majority, so it skips the read barrier that confirms that its
     /// log is complete.
     is_stopping: bool,
-    /// The reason why archiving is interrupted; empty if it is not.
-    error: String,
+    /// The reason why archiving is interrupted, if it is.
+    error: Option<String>,
     /// The segments of `timeline`; `None` until the first scan.
     store: Option<SegmentStore>,
+}
+
+/// When the archiver should take its next step.
+#[derive(PartialEq)]
+enum Next {
+    Now,
+    AfterPause,
 }
 
 impl ScheduledBackupTask {
@@ -85,9 +94,7 @@ impl ScheduledBackupTask {
             if known_epoch.is_some() && epoch.is_some() && epoch != known_epoch {
                 // Request a full backup, so that the newest backup has the current keys and feature
                 // level without a log replay.
-                state
-                    .due_revision
-                    .fetch_max(self.node.written().0, Ordering::Relaxed);
+                state.request_backup(self.node.written().0);
             }
             known_epoch = epoch;
             // Discard the progress if this server no longer archives, or if the place or the keys
@@ -136,7 +143,7 @@ impl ScheduledBackupTask {
         };
         let written = self.node.written().0;
         let archived = async {
-            while Box::pin(archiver.step(&place, is_current)).await? {}
+            while Box::pin(archiver.step(&place, is_current)).await? == Next::Now {}
             Result::Ok(())
         };
         let error = match timeout(STOP_TIMEOUT, archived).await {
@@ -178,23 +185,23 @@ impl Archiver {
             has_failed: false,
             awaits_backup: false,
             is_stopping: false,
-            error: String::new(),
+            error: None,
             store: None,
         }
     }
 
-    /// Uploads at most one segment. Returns true if the next step should follow without a pause.
-    /// `is_current` says whether the place and the keys of the job are still in effect.
-    async fn step(&mut self, place: &Place<'_>, is_current: impl Fn() -> bool) -> Result<bool> {
+    /// Uploads at most one segment. `is_current` says whether the place and the keys of the job are
+    /// still in effect.
+    async fn step(&mut self, place: &Place<'_>, is_current: impl Fn() -> bool) -> Result<Next> {
         let backup_count = place.state.backup_count.load(Ordering::Relaxed);
         if self.next_scan <= Instant::now() || backup_count != self.backups_at_scan {
             self.scan(place).await?;
             self.backups_at_scan = backup_count;
         }
         let Some(end) = self.end else {
-            return Ok(false);
+            return Ok(Next::AfterPause);
         };
-        let mut now = place.frontend.clock.now();
+        let now = place.frontend.clock.now();
         let pending_entries = place.node.written().0.saturating_sub(end.revision);
         // Everything is archived. While the server is ready, the recoverable time advances without
         // an upload.
@@ -202,22 +209,23 @@ impl Archiver {
             if place.node.check_ready().is_ok() {
                 self.advance(end.revision, now);
             }
-            return Ok(false);
+            return Ok(Next::AfterPause);
         }
         if self.next_upload > Instant::now() && pending_entries < PENDING_ENTRIES_MAX {
-            return Ok(false);
+            return Ok(Next::AfterPause);
         }
         let started = Instant::now();
         // Another writer may have added segments: an earlier leader, or this same process before
-        // its VM was reverted to a snapshot.
+        // its VM was reverted to a snapshot. Then scan again, which checks whose history they have.
         let first_unchecked = place.own_revision(self.timeline) + 1;
         if !self.store().list(first_unchecked).await?.is_empty() {
             self.next_scan = started;
-            return Ok(true);
+            return Ok(Next::Now);
         }
-        now = place.frontend.clock.now();
         // `now` is read before the barrier. If the barrier succeeds, this server has applied every
-        // change that was acknowledged before `now`.
+        // change that was acknowledged before `now`. If the segment then includes all applied
+        // entries, the archive is complete up to `now`, so that becomes the segment's date.
+        let now = place.frontend.clock.now();
         let is_confirmed = !self.is_stopping && read_barrier(place.node).await.is_ok();
         let applied = place
             .node
@@ -226,10 +234,10 @@ impl Archiver {
         // `None` means that the log was truncated after `end`, which leaves a gap.
         let Some(applied) = applied else {
             self.skip_gap(place);
-            return Ok(false);
+            return Ok(Next::AfterPause);
         };
         if applied.entries.is_empty() || !is_current() {
-            return Ok(false);
+            return Ok(Next::AfterPause);
         }
         let is_complete = applied.is_complete;
         let history = applied.history;
@@ -239,10 +247,12 @@ impl Archiver {
         // A segment's date is never in the future, and otherwise not before that of the last one.
         segment.time_ms = segment.time_ms.max(end.time.0).min(now.0);
         self.upload(place, segment, history).await?;
-        if is_complete {
-            self.next_upload = started + UPLOAD_EVERY;
+        if !is_complete {
+            // The remaining entries did not fit into this segment.
+            return Ok(Next::Now);
         }
-        Ok(!is_complete)
+        self.next_upload = started + UPLOAD_EVERY;
+        Ok(Next::AfterPause)
     }
 
     /// Finds the end of the segments that continue the newest backup. Uploads resume there, which
@@ -251,8 +261,9 @@ impl Archiver {
         let survey = place.survey().await?;
         if survey.timeline != self.timeline {
             if self.has_failed {
-                // The task for full backups has not seen this timeline either.
-                place.state.wakeups.fetch_add(1, Ordering::Relaxed);
+                // The last step failed, so the full backup task may have failed in this place too,
+                // and be waiting to retry. It must see this timeline without that delay.
+                place.state.wake_backup_task();
             }
             self.store = Some(SegmentStore::new(place, survey.timeline)?);
             self.timeline = survey.timeline;
@@ -266,11 +277,11 @@ impl Archiver {
         };
         // `base` is the newest backup. Without one that can be continued, wait for a full backup.
         let Some((base, earlier)) = backups else {
-            // The full backup task detects an empty place by itself.
-            let must_wake = !survey.backups.is_empty();
-            // Wake it only once, not at every scan.
-            if must_wake && !std::mem::replace(&mut self.awaits_backup, true) {
-                place.state.wakeups.fetch_add(1, Ordering::Relaxed);
+            // Wake the full backup task once, not at every scan. It detects an empty place by
+            // itself.
+            if !survey.backups.is_empty() && !self.awaits_backup {
+                self.awaits_backup = true;
+                place.state.wake_backup_task();
             }
             self.end = None;
             self.recoverable = Point::default();
@@ -278,38 +289,43 @@ impl Archiver {
             return Ok(());
         };
         self.awaits_backup = false;
-        let mut reached = reach(base.point(), &survey.segments);
-        // A file may be dated in the future by a wrong clock. Then report the time of the backup
-        // instead, or no time if that is in the future too.
-        let plausible = [reached.time, base.time]
-            .into_iter()
-            .find(|time| place.is_plausible(*time));
-        reached.time = plausible.unwrap_or_default();
-        // If no segment reaches `base`, resume where the earlier segments end, so that earlier
-        // backups can be replayed without a gap.
-        let mut end = reached;
-        if survey.segments.is_empty() {
-            if let Some(known_end) = self.end {
-                end = end.min(known_end);
-            } else if let Some(earlier) = earlier.last() {
-                end = end.min(self.own_log_end(place, earlier).await?.unwrap_or(end));
-            }
-        }
-        self.recoverable = reached;
+        let recoverable = recoverable_point(place, base, &survey.segments);
+        let end = if survey.segments.is_empty() {
+            self.resume_point(place, recoverable, earlier).await?
+        } else {
+            recoverable
+        };
+        self.recoverable = recoverable;
         // A gap closes once a backup reaches it. Until then, uploads continue after the gap.
-        self.gap.take_if(|gap| *gap <= reached.revision);
+        self.gap.take_if(|gap| *gap <= recoverable.revision);
         if self.gap.is_none() || self.end.is_none() {
             self.end = Some(end);
         }
         // Listing a day's segments takes many requests to a bucket.
         let is_costly = self.job.bucket.is_some() && self.gap.is_none();
         let pause = if is_costly {
-            RETRY_INTERVAL
+            BUCKET_LIST_INTERVAL
         } else {
             SCAN_EVERY
         };
         self.next_scan = Instant::now() + pause;
         Ok(())
+    }
+
+    /// Returns where uploads resume if no segment reaches the newest backup, which is at `newest`.
+    /// That is where the older segments end, if known, so that the `earlier` backups can be
+    /// replayed without a gap too.
+    async fn resume_point(
+        &self,
+        place: &Place<'_>,
+        newest: Point,
+        earlier: &[Backup],
+    ) -> Result<Point> {
+        let older_end = match (self.end, earlier.last()) {
+            (None, Some(previous)) => self.own_log_end(place, previous).await?,
+            (end, _) => end,
+        };
+        Ok(older_end.map_or(newest, |end| newest.min(end)))
     }
 
     /// The end of the segments after `backup`, if it belongs to this server's history. Files from
@@ -336,14 +352,13 @@ impl Archiver {
         let revision = place.node.written().0;
         self.gap = Some(revision);
         self.next_scan = Instant::now();
+        // The time of `end` only keeps the next segment from being dated earlier. No segment ends
+        // here, so there is no such limit.
         self.end = Some(Point {
             revision,
             time: Time(0),
         });
-        place
-            .state
-            .due_revision
-            .fetch_max(revision, Ordering::Relaxed);
+        place.state.request_backup(revision);
     }
 
     /// Encrypts and stores a segment, and moves `end` past it.
@@ -384,23 +399,26 @@ impl Archiver {
 
     /// Records the result of a `step`, and logs when archiving is interrupted or resumes. Returns
     /// the pause before the next step.
-    fn record(&mut self, result: Result<bool>, place: &Place<'_>) -> Duration {
-        // The place works again, but archiving needs a full backup. Wake the task that makes them,
-        // which may be waiting to retry.
-        if (self.gap.is_some() || self.end.is_none()) && result.is_ok() && self.has_failed {
-            place.state.wakeups.fetch_add(1, Ordering::Relaxed);
+    fn record(&mut self, result: Result<Next>, place: &Place<'_>) -> Duration {
+        // After an outage of the place, the full backup task may be waiting to retry.
+        let needs_backup = self.gap.is_some() || self.end.is_none();
+        let works_again = self.has_failed && result.is_ok();
+        if works_again && needs_backup {
+            place.state.wake_backup_task();
         }
         self.has_failed = result.is_err();
-        let gap_error = self.gap.map_or("", |_| GAP_ERROR).to_owned();
+        let gap_error = self.gap.is_some().then(|| GAP_ERROR.to_owned());
         let (error, pause) = match result {
-            Ok(true) => (gap_error, Duration::ZERO),
-            Ok(false) => (gap_error, TICK),
-            Err(error) => (error.to_string(), RETRY_AFTER),
+            Ok(Next::Now) => (gap_error, Duration::ZERO),
+            Ok(Next::AfterPause) => (gap_error, TICK),
+            Err(error) => (Some(error.to_string()), RETRY_AFTER),
         };
         let location = place.location();
-        if error.is_empty() && !self.error.is_empty() {
+        if error.is_none() && self.error.is_some() {
             info!(event = "archive_resumed", %location, "archiving to {location} has resumed");
-        } else if error != self.error {
+        } else if error != self.error
+            && let Some(error) = &error
+        {
             warn!(event = "archive_failed", %location, %error, "archiving to {location} is interrupted: {error}");
         }
         self.error = error;
@@ -411,7 +429,18 @@ impl Archiver {
         ArchiveStatus {
             recoverable_time_ms: self.recoverable.time.0,
             revision: self.recoverable.revision,
-            error: self.error.clone(),
+            error: self.error.clone().unwrap_or_default(),
         }
     }
+}
+
+/// Returns the latest point that a restore reaches from the backup `base` through `segments`.
+fn recoverable_point(place: &Place<'_>, base: &Backup, segments: &[SegmentName]) -> Point {
+    let mut point = reach(base.point(), segments);
+    // A file may be dated in the future by a wrong clock. Then report the time of the backup
+    // instead, or no time if that is in the future too.
+    let mut times = [point.time, base.time].into_iter();
+    let plausible = times.find(|time| place.is_plausible(*time));
+    point.time = plausible.unwrap_or_default();
+    point
 }

@@ -23,6 +23,7 @@ const SPOOL_FILE: &str = "next.backup";
 
 /// Creates a client with the site's credentials.
 pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> {
+    // With a role, the credentials come from that role, so the settings have no secret to decrypt.
     let secret = match settings.role {
         Some(_) => Some(Zeroizing::default()),
         None => frontend.service.sso().site_secret(&settings.secret),
@@ -98,11 +99,13 @@ impl<'a> BucketStore<'a> {
             self.client.put(&marker, Bytes::new()).await?;
             Ok(bytes)
         };
+        // Remove the local file whether or not the upload succeeds.
         let stored = stored.await;
         self.spool.remove(vec![SPOOL_FILE.to_owned()]).await?;
         stored
     }
 
+    /// Uploads the local file: in one request if it fits, else as a multipart upload.
     async fn send(&self, name: &str, bytes: u64) -> Result<()> {
         let part = async |offset| {
             self.spool
@@ -128,6 +131,7 @@ impl<'a> BucketStore<'a> {
         sent
     }
 
+    /// Downloads the uploaded object, and compares it with the local file.
     async fn verify(&self, name: &str, bytes: u64) -> Result<()> {
         for offset in (0..bytes).step_by(RANGE_BYTES) {
             if self.client.range(name, offset).await?
@@ -146,13 +150,15 @@ impl<'a> BucketStore<'a> {
         let _ = self.client.abort_uploads(name_prefix).await;
         let (verified, unverified) = self.verified_and_unverified(name_prefix).await?;
         for backup in unverified.iter().rev() {
-            if self.client.delete(&backup.name).await? {
+            let may_delete = self.client.delete(&backup.name).await?;
+            if may_delete {
                 continue;
             }
-            // The access key may not delete. If this unverified backup is newer than all verified
-            // ones, check that the key can at least read it. An error cancels the next upload, so
-            // that backups that can be neither verified nor deleted do not pile up.
-            if verified.last() < Some(backup) {
+            // The access key is not allowed to delete, so the older backups stay too. If the last
+            // attempt left this one, check that the key can at least read it. An error cancels the
+            // next upload, so that backups that can be neither verified nor deleted do not pile up.
+            let is_newest = verified.last().is_none_or(|last| last < backup);
+            if is_newest {
                 self.client.range(&backup.name, 0).await?;
             }
             break;

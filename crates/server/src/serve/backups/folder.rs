@@ -57,6 +57,7 @@ pub(super) struct NewBackup {
 /// A partly written backup file. Dropping it removes the file, which must also happen in the thread
 /// pool.
 struct Unfinished {
+    /// `None` before the file is created, and while a step in the pool uses the writer.
     writer: Option<BackupWriter<AtomicFileWriter>>,
     threads: Arc<dyn Executor>,
 }
@@ -128,6 +129,7 @@ impl Folder {
                 match fs::symlink_metadata(path.join(&name)) {
                     Ok(file) if file.is_file() => files.push((name, file.len())),
                     Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                    // Not a regular file, or removed since it was listed.
                     Ok(_) | Err(_) => {}
                 }
             }
@@ -188,6 +190,7 @@ impl Folder {
             writer: None,
             threads: Arc::clone(&self.threads),
         };
+        // `keys` can decrypt the new file, which its verification needs.
         let begin = move || {
             let created = AtomicFileWriter::create(&path, REPLACE)?;
             let (writer, keys) =
@@ -237,6 +240,7 @@ impl Folder {
     }
 
     /// Runs `work` in the thread pool. Fails at once if earlier work still uses the directory.
+    /// After `limit`, the caller gets an error, but the work runs on and keeps the lock.
     async fn run<T: Send + 'static>(
         &self,
         limit: Duration,

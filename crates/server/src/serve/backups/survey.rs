@@ -42,6 +42,7 @@ pub(super) struct OwnHistory {
 
 /// How a file relates to this server's history.
 pub(super) enum Ancestry {
+    /// The file has the same history as this server.
     Own,
     /// The cluster's data was rolled back after the file was written.
     Abandoned,
@@ -64,15 +65,15 @@ impl Place<'_> {
     pub(super) async fn survey(&self) -> Result<Survey> {
         let Listing { own, others } = self.list().await?;
         let timelines = own.iter().chain(&others).map(|backup| backup.timeline);
-        let lowest_timeline = self.state.timeline.load(Ordering::Relaxed);
-        let timeline = timelines.fold(lowest_timeline.max(FIRST_TIMELINE), u32::max);
+        // Continue the highest timeline that has a backup, or that this process has begun.
+        let begun = self.state.timeline.load(Ordering::Relaxed);
+        let timeline = timelines.fold(begun.max(FIRST_TIMELINE), u32::max);
         let mut survey = Survey {
             timeline,
             backups: own,
             ..Survey::default()
         };
-        // Find the timeline's last file and the revision at which it ends. Unless that revision is
-        // already known to be this server's own, compare the file with the log.
+        // Find the timeline's last file and the revision at which it ends.
         let (revision, path) = if let Some(base) = survey.current().last().cloned() {
             let store = SegmentStore::new(self, timeline)?;
             survey.segments = store.list(base.revision).await?;
@@ -83,8 +84,10 @@ impl Place<'_> {
             // Servers that share a directory share its timelines, because a restore merges them.
             (other.revision, other.name.clone())
         } else {
+            // The timeline has no backup yet, so there is nothing to compare.
             return Ok(survey);
         };
+        // Compare that file with the log, unless its revision is already known to be this server's.
         if revision <= self.own_revision(timeline) {
             return Ok(survey);
         }
@@ -111,6 +114,7 @@ impl Place<'_> {
                 return Ok(Ancestry::Abandoned);
             }
         }
+        // A deliberate bug that only the simulation switches on, to prove that it finds it.
         if is_planted(PlantedBug::ArchiveTrustsRevisions) {
             return Ok(Ancestry::Own);
         }
@@ -124,13 +128,16 @@ impl Place<'_> {
         })
     }
 
-    /// The revision up to which a timeline is known to have this server's history.
+    /// The revision up to which a timeline is known to have this server's history; 0 if nothing is
+    /// known about this timeline at the place's current location.
     pub(super) fn own_revision(&self, timeline: u32) -> u64 {
         let own_history = self.state.own_history.lock();
         let applies = own_history.timeline == timeline && own_history.location == self.location();
         if applies { own_history.revision } else { 0 }
     }
 
+    /// Remembers that a timeline has this server's history up to `revision`, so that later surveys
+    /// need not compare its files again.
     pub(super) fn mark_own(&self, timeline: u32, revision: u64) {
         let revision = revision.max(self.own_revision(timeline));
         *self.state.own_history.lock() = OwnHistory {
@@ -140,6 +147,8 @@ impl Place<'_> {
         };
     }
 
+    /// Switches to `timeline`, because the file `abandoned` is from before a rollback. Both tasks
+    /// of the place may find that out, and only the first one logs it.
     fn begin_timeline(&self, timeline: u32, abandoned: &str) {
         if self.state.timeline.fetch_max(timeline, Ordering::Relaxed) < timeline {
             let location = self.location();
